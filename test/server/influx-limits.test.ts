@@ -7,6 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -48,6 +49,17 @@ test("a body of 25 MB is written, a longer one is refused", async () => {
   assert.equal(fits.length, bodyBytesMax);
   assert.equal(await write(fits), "204 ");
   assert.equal(await write(`${fits}y`), '413 {"error":"Request Entity Too Large"}\n');
+});
+
+test("a client that sends all of a refused body before it reads gets the answer", async () => {
+  const { port, hostname } = new URL(server.url("/"));
+  const socket = connect(Number(port), hostname);
+  const length = bodyBytesMax + 1;
+  const head = `POST /write?db=db HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${length}\r\n\r\n`;
+  await new Promise((sent, failed) => {
+    socket.on("error", failed).write(head + "#".repeat(length), (error) => error ?? sent(0));
+  });
+  assert.match(await text(socket), /^HTTP\/1.1 413 /);
 });
 
 test("packed bodies are unpacked within bounds, broken ones refused", async () => {

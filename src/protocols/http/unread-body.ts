@@ -28,8 +28,9 @@ export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOpt
   askFirst(server);
   server.addHook("onSend", async (request, reply, payload: unknown) => {
     const { raw, headers } = request;
+    const isWhole = typeof payload === "string" || Buffer.isBuffer(payload);
     // If the body is complete, there is nothing to wait for.
-    if (typeof payload !== "string" || raw.complete !== false || !hasBody(headers)) return payload;
+    if (!isWhole || raw.complete !== false || !hasBody(headers)) return payload;
     reply.header("connection", "close").header("content-length", Buffer.byteLength(payload));
     return untilBodyEnds(payload, raw, options);
   });
@@ -37,7 +38,7 @@ export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOpt
 
 /** The text at once; its end when the rest of the body is read, or read long enough. */
 function untilBodyEnds(
-  text: string,
+  text: string | Buffer,
   body: IncomingMessage,
   { clock, endless }: UnreadBodyOptions,
 ): Readable {
