@@ -15,6 +15,7 @@ import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build } from "esbuild";
 import type { Plugin } from "esbuild";
+import { fastSpreads } from "./fast-spreads.ts";
 import { writeTypes } from "./package-types.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
@@ -53,7 +54,7 @@ export async function bundle(root: string): Promise<void> {
     platform: "node",
     target: "node20.19",
     external: ["lmdb"],
-    plugins: [nodeModules],
+    plugins: [nodeModules, fastSpreads(root)],
     // With --enable-source-maps, stack traces show the lines of the sources.
     sourcemap: true,
     sourcesContent: false,
