@@ -66,7 +66,8 @@ class Converter {
   #object(): boolean {
     if (++this.#depth > DEPTH_MAX) return false;
     const names = this.#names;
-    const [start, first] = [this.#to, names.length];
+    const start = this.#to;
+    const first = names.length;
     this.#to += 4;
     this.#at++;
     let next = this.#next();
@@ -121,7 +122,8 @@ class Converter {
 
   /** Whether the object has a name already that is the same as the last one. */
   #isKnown(first: number, nameAt: number): boolean {
-    const [bytes, names] = [this.#bytes, this.#names];
+    const bytes = this.#bytes;
+    const names = this.#names;
     for (let each = first; each < names.length; each++) {
       let other = names[each] as number;
       let at = nameAt;
@@ -136,8 +138,10 @@ class Converter {
 
   /** Copies what is between quotes. */
   #characters(): boolean {
-    const [text, bytes] = [this.#text, this.#bytes];
-    let [at, to] = [this.#at + 1, this.#to];
+    const text = this.#text;
+    const bytes = this.#bytes;
+    let at = this.#at + 1;
+    let to = this.#to;
     for (;;) {
       const byte = text[at++];
       if (byte === quote) break;
@@ -193,7 +197,8 @@ class Converter {
     const start = this.#at;
     const isNegative = text[start] === minus;
     const first = isNegative ? start + 1 : start;
-    let [at, value] = [first, 0];
+    let at = first;
+    let value = 0;
     let byte = text[at];
     while (byte !== undefined && byte >= zero && byte <= nine) {
       value = value * 10 + byte - zero;

@@ -164,7 +164,8 @@ function openSources(view: LayeredView, span: Span, reverse: boolean): EntrySour
     visible.seek(span);
     sources.push(visible);
   };
-  for (const { image } of [{ image: view.top }, ...view.layers]) {
+  for (let layer = -1; layer < view.layers.length; layer++) {
+    const image = layer < 0 ? view.top : (view.layers[layer] as Layer).image;
     if (image.entryCount > 0) open(new ImageSource(image, reverse));
     if (image.hidden !== undefined) hidden = [...hidden, image.hidden];
   }

@@ -221,8 +221,9 @@ export class Memtable {
   lookup(key: Key): Entry | undefined {
     const newest = this.#newest.get(key);
     if (newest !== undefined && newest.write <= this.#writes) {
-      const [swept, writes] = [this.#swept, this.#writes];
-      const isGone = swept.length > 0 && isSwept(key, newest.write, { swept, writes });
+      const swept = this.#swept;
+      const isGone =
+        swept.length > 0 && isSwept(key, newest.write, { swept, writes: this.#writes });
       if (!isGone) return newest.entry;
     }
     if (this.#hidden.size === 0) return undefined;

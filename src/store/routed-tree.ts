@@ -73,6 +73,26 @@ class RoutedView implements ReadView {
   }
 }
 
+class RoutedSnapshot extends RoutedView implements TreeSnapshot {
+  readonly #main: TreeSnapshot;
+  readonly #routed: TreeSnapshot;
+
+  constructor(routes: readonly Route[], main: TreeSnapshot, routed: TreeSnapshot) {
+    super(routes, main, routed);
+    this.#main = main;
+    this.#routed = routed;
+  }
+
+  get pinnedBytes(): number {
+    return this.#main.pinnedBytes + this.#routed.pinnedBytes;
+  }
+
+  release(): void {
+    this.#main.release();
+    this.#routed.release();
+  }
+}
+
 export class RoutedTree implements BaseTree {
   readonly #main: BaseTree;
   readonly #routed: BaseTree;
@@ -107,20 +127,7 @@ export class RoutedTree implements BaseTree {
   }
 
   snapshot(): TreeSnapshot {
-    const main = this.#main.snapshot();
-    const routed = this.#routed.snapshot();
-    const view = new RoutedView(this.#routes, main, routed);
-    return {
-      get pinnedBytes(): number {
-        return main.pinnedBytes + routed.pinnedBytes;
-      },
-      get: (key) => view.get(key),
-      range: (start, end, options) => view.range(start, end, options),
-      release: () => {
-        main.release();
-        routed.release();
-      },
-    };
+    return new RoutedSnapshot(this.#routes, this.#main.snapshot(), this.#routed.snapshot());
   }
 
   stats(): BaseTreeStats {

@@ -178,12 +178,19 @@ export function listIndexes(
 ): readonly IndexInfo[] {
   const view = session.view();
   const bucket = parts.buckets.get(view, session, name);
-  return bucket.indexes.map((index) => ({
+  const known = listed.get(bucket);
+  if (known !== undefined) return known;
+  const indexes = bucket.indexes.map((index) => ({
     ...index,
     isMultikey: index.fields.some(({ isMultikey }) => isMultikey),
     progress: index.state === "ready" ? 1 : progressOf(view, bucket, index),
   }));
+  if (indexes.every(({ state }) => state === "ready")) listed.set(bucket, indexes);
+  return indexes;
 }
+
+/** Each SORTBY asks for them. A bucket never changes: another one takes its place. */
+const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
 /** How far a build is, judged by where it is among the ids; exact enough to watch it. */
 function progressOf(view: ReadView, bucket: Bucket, { id }: Index): number {

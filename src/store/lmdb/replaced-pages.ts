@@ -5,22 +5,20 @@
 import { pagesReplaced } from "./lmdb-stats.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 
-/** A commit that is held. */
-export interface HeldPages {
-  /** Bytes that were replaced since. */
-  readonly pinnedBytes: number;
-  release(): void;
-}
-
 export class ReplacedPages {
   #bytes = 0;
   /** What the environment told last. */
   #seen: number;
-  /** What had been replaced when each was taken, oldest first. */
-  readonly #held = new Set<{ readonly bytes: number }>();
+  /** Oldest first. */
+  readonly #held = new Set<HeldPages>();
 
   constructor(environment: LmdbEnvironment) {
     this.#seen = pagesReplaced(environment);
+  }
+
+  /** Replaced so far. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** To be called after each commit. */
@@ -33,19 +31,37 @@ export class ReplacedPages {
   /** Of all that is held. */
   get pinnedBytes(): number {
     const [oldest] = this.#held;
-    return oldest === undefined ? 0 : this.#bytes - oldest.bytes;
+    return oldest?.pinnedBytes ?? 0;
   }
 
   /** Holds the newest commit. */
   hold(): HeldPages {
-    const held = { bytes: this.#bytes };
+    const held = new HeldPages(this);
     this.#held.add(held);
-    const pinnedBytes = (): number => this.#bytes - held.bytes;
-    return {
-      get pinnedBytes() {
-        return pinnedBytes();
-      },
-      release: () => void this.#held.delete(held),
-    };
+    return held;
+  }
+
+  release(held: HeldPages): void {
+    this.#held.delete(held);
+  }
+}
+
+/** A commit that is held. */
+export class HeldPages {
+  readonly #replaced: ReplacedPages;
+  readonly #bytesBefore: number;
+
+  constructor(replaced: ReplacedPages) {
+    this.#replaced = replaced;
+    this.#bytesBefore = replaced.bytes;
+  }
+
+  /** Bytes that were replaced since. */
+  get pinnedBytes(): number {
+    return this.#replaced.bytes - this.#bytesBefore;
+  }
+
+  release(): void {
+    this.#replaced.release(this);
   }
 }

@@ -67,3 +67,13 @@ test("latin1Keys: keys of any bytes, and a RangeError when the buffer is too sma
   }
   assert.throws(() => latin1Keys.writeKey(key, buffer, 45), RangeError);
 });
+
+test("RowCodec: the checksum is zlib's for all lengths and bytes", () => {
+  const codec = new RowCodec("file");
+  for (let length = 0; length < 200; length++) {
+    const value = Buffer.from(Array.from({ length }, (_, at) => (at * 131 + length) & 0xff));
+    const key = Buffer.from([0, 255, length, ...value.subarray(0, length % 50)]);
+    const stored = codec.store(key.toString("latin1"), value);
+    assert.equal(stored.readUInt32LE(length), crc32(Buffer.concat([value, key])));
+  }
+});

@@ -16,7 +16,6 @@ import { crc32 } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { keyBytesMax } from "../base-tree.ts";
 import type { Damage, NameDamage } from "../name-damage.ts";
 
 /** Bytes that a row takes besides its key and value. */
@@ -24,18 +23,26 @@ export const rowChecksumBytes = 4;
 
 /** Up to this length a loop is faster than a call that leaves JavaScript. */
 const loopBytesMax = 32;
+const checksumLoopBytesMax = 80;
 
-/** A bound longer than any row's key, cut to what LMDB takes, has this many bytes. */
-export const boundBytesMax = keyBytesMax + 1;
+/** The table of zlib's CRC-32. */
+const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
+  return crc;
+});
 
-/** The bytes of the key of which a checksum is being made, as a view of each length. */
-const keyScratch = Buffer.alloc(boundBytesMax);
-const keyViews: Buffer[] = [];
+/** Leaving JavaScript costs as much as a hundred bytes in a loop: keys and small values stay. */
+function checksumOf(key: Key, value: Uint8Array): number {
+  let crc = -1;
+  if (value.length > checksumLoopBytesMax) crc = ~crc32(value);
+  else for (let i = 0; i < value.length; i++) crc = nextCrc(crc, byteAt(value, i));
+  for (let i = 0; i < key.length; i++) crc = nextCrc(crc, key.charCodeAt(i));
+  return ~crc >>> 0;
+}
 
-function keyBytes(key: Key): Buffer {
-  const { length } = key;
-  writeLatin1(key, keyScratch, 0);
-  return (keyViews[length] ??= keyScratch.subarray(0, length));
+function nextCrc(crc: number, byte: number): number {
+  return (crcTable[(crc ^ byte) & 0xff] as number) ^ (crc >>> 8);
 }
 
 function writeLatin1(text: string, target: Buffer, start: number): void {
@@ -78,8 +85,8 @@ export class RowCodec {
   store(key: Key, value: Uint8Array): Buffer {
     const { length } = value;
     const stored = Buffer.allocUnsafe(length + rowChecksumBytes);
-    copyBytes(value, stored, length);
-    stored.writeUInt32LE(crc32(keyBytes(key), crc32(value)), length);
+    stored.set(value);
+    stored.writeUInt32LE(checksumOf(key, value), length);
     return stored;
   }
 
@@ -114,7 +121,7 @@ export class RowCodec {
         (byteAt(read, length + 2) << 16) |
         (byteAt(read, length + 3) << 24)) >>>
       0;
-    return crc32(keyBytes(key), crc32(value)) === stored ? value : undefined;
+    return checksumOf(key, value) === stored ? value : undefined;
   }
 
   /** The stored bytes of the value that was read last, as they are. */

@@ -30,13 +30,22 @@ export interface Query {
 }
 
 export function queryIn(argument: Buffer): Query {
-  const given = documentIn(argument, "Query");
-  return {
-    filter: filterOf(given),
-    get text() {
-      return textOf(given);
-    },
-  };
+  return new GivenQuery(documentIn(argument, "Query"));
+}
+
+/** A class, because a literal with a getter takes a microsecond to make. */
+class GivenQuery implements Query {
+  readonly filter: BsonDocument;
+  readonly #given: BsonDocument;
+
+  constructor(given: BsonDocument) {
+    this.filter = filterOf(given);
+    this.#given = given;
+  }
+
+  get text(): string {
+    return textOf(this.#given);
+  }
 }
 
 export function textOf(query: BsonValue): string {
