@@ -3,6 +3,12 @@ import { map } from "./conversation.ts";
 import type { Conversation, Expected } from "./conversation.ts";
 
 const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;
+const notSet = (name: string, reason: string): Expected => {
+  return `-ERR CONFIG SET failed (possibly related to argument '${name}') - ${reason}`;
+};
+const atLeast = (name: string, min: number): Expected => {
+  return notSet(name, `argument must be between ${min} and 9223372036854775807 inclusive`);
+};
 
 export const upkeepConversations: readonly Conversation[] = [
   {
@@ -43,6 +49,23 @@ export const upkeepConversations: readonly Conversation[] = [
       ["CLIENT UNBLOCK x", "-ERR value is not an integer or out of range"],
       ["CLIENT TRACKINGINFO", map("$flags", ["$off"], "$redirect", ":-1", "$prefixes", [])],
       ["CLIENT REPLY SKIP x", arity("client|reply")],
+    ],
+  },
+  {
+    name: "CONFIG SET checks numbers and names",
+    steps: [
+      ["CONFIG SET slowlog-max-len -1", atLeast("slowlog-max-len", 0)],
+      ["CONFIG SET tracking-table-max-keys -1", atLeast("tracking-table-max-keys", 0)],
+      ["CONFIG SET latency-monitor-threshold -1", atLeast("latency-monitor-threshold", 0)],
+      ["CONFIG SET slowlog-log-slower-than -2", atLeast("slowlog-log-slower-than", -1)],
+      ["CONFIG SET timeout 0 timeout 0", notSet("timeout", "duplicate parameter")],
+      ["CONFIG SET timeout 0 save", "-ERR syntax error"],
+      ["CONFIG SET maxmemory-policy NoEviction", "+OK"],
+      ["CONFIG SET slowlog-log-slower-than 1001", "+OK"],
+      ["CONFIG GET slowlog-log-slower-than", map("$slowlog-log-slower-than", "$1001")],
+      ["CONFIG SET hash-max-ziplist-value 65", "+OK"],
+      ["CONFIG GET hash-max-listpack-value", map("$hash-max-listpack-value", "$65")],
+      ["CONFIG SET slowlog-log-slower-than 10000 hash-max-listpack-value 64", "+OK"],
     ],
   },
   {

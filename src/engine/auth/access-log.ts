@@ -2,7 +2,9 @@
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Denial } from "./access-request.ts";
 
-const ENTRIES_MAX = 128;
+const ENTRIES_DEFAULT = 128;
+/** The most that `lengthMax` may be: each denial searches all entries. */
+export const ENTRIES_LIMIT = 10_000;
 /** Entries that say the same within this time are one. */
 const SAME_MS = 60_000;
 
@@ -17,6 +19,8 @@ export interface AccessLogEntry {
 }
 
 export class AccessLog {
+  /** Entries that are kept, from the next denial on. */
+  lengthMax = ENTRIES_DEFAULT;
   readonly #listeners: ((entry: AccessLogEntry) => void)[] = [];
   #entries: { readonly entry: AccessLogEntry; readonly count: number }[] = [];
 
@@ -43,7 +47,7 @@ export class AccessLog {
     });
     const [known] = same < 0 ? [] : this.#entries.splice(same, 1);
     this.#entries.unshift({ entry, count: (known?.count ?? 0) + 1 });
-    this.#entries.splice(ENTRIES_MAX);
+    this.#entries.splice(this.lengthMax);
   }
 
   clear(): void {

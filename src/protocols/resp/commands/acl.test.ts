@@ -208,3 +208,13 @@ scenario("ACL rules may still name @cluster, which Redis does not have", async (
   await bob.check("CLUSTER KEYSLOT a", ":15495\r\n");
   await bob.check("GET a", "-NOPERM this user has no permissions to run the 'get' command\r\n");
 });
+
+scenario("acllog-max-len limits ACL LOG to the newest entries", async (admin) => {
+  await admin.check("CONFIG SET acllog-max-len 1", "+OK\r\n");
+  await admin.check("AUTH ann x", wrong);
+  await admin.check("AUTH bob x", wrong);
+  admin.ask("ACL LOG", "PING");
+  assert.match(await admin.match(/\+PONG\r\n$/), /^\*1\r\n[^]*username\r\n\$3\r\nbob\r\n/);
+  admin.ask("CONFIG SET acllog-max-len 10001");
+  await admin.match(/^-ERR .* must be between 0 and 10000 inclusive\r\n$/);
+});

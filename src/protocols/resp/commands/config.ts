@@ -5,15 +5,18 @@
 import { isError } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
+import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
 import type { CommandSpec, RespClient, RespServer } from "../command.ts";
 import { requestLimits } from "../parser.ts";
-import { arityError, ReplyError } from "../reply-error.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { subcommandHandler } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 
 /** Percentiles of a command's latency in INFO. */
 const PERCENTILES_MAX = 64;
+/** The upper bound that Redis names for settings without one of their own. */
+const INT64_MAX = 2n ** 63n - 1n;
 
 interface Parameter {
   readonly get: (server: RespServer) => string;
@@ -21,19 +24,31 @@ interface Parameter {
   readonly set?: (server: RespServer, value: string) => void;
 }
 
+const packedEntries = remembered("hash-max-listpack-entries", "128");
+const packedValue = remembered("hash-max-listpack-value", "64");
+
 const parameters: Readonly<Record<string, Parameter>> = {
+  "acllog-max-len": {
+    get: ({ accessLog }) => String(accessLog.lengthMax),
+    set: ({ accessLog }, value) => {
+      accessLog.lengthMax = integerIn(value, 0, ENTRIES_LIMIT);
+    },
+  },
   appendfsync: fixed("always"),
   appendonly: fixed("yes"),
   bind: { get: ({ host }) => host },
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
   databases: fixed("1"),
-  "hash-max-listpack-entries": remembered("hash-max-listpack-entries", "128"),
-  "hash-max-listpack-value": remembered("hash-max-listpack-value", "64"),
+  "hash-max-listpack-entries": packedEntries,
+  "hash-max-listpack-value": packedValue,
+  // Their names before Redis 7.
+  "hash-max-ziplist-entries": packedEntries,
+  "hash-max-ziplist-value": packedValue,
   "latency-monitor-threshold": {
     get: ({ clients }) => String(clients.latency.thresholdMs),
     set: ({ clients }, value) => {
-      clients.latency.thresholdMs = Math.max(0, integerIn(value));
+      clients.latency.thresholdMs = integerIn(value, 0);
     },
   },
   "latency-tracking": {
@@ -61,15 +76,15 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "proto-max-bulk-len": fixed(String(requestLimits.bulkBytes)),
   save: fixed(""),
   "slowlog-log-slower-than": {
-    get: ({ clients }) => String(clients.slowLog.slowerThanMs * 1_000),
+    get: ({ clients }) => String(Math.round(clients.slowLog.slowerThanMs * 1_000)),
     set: ({ clients }, value) => {
-      clients.slowLog.slowerThanMs = integerIn(value) / 1_000;
+      clients.slowLog.slowerThanMs = integerIn(value, -1) / 1_000;
     },
   },
   "slowlog-max-len": {
     get: ({ clients }) => String(clients.slowLog.lengthMax),
     set: ({ clients }, value) => {
-      clients.slowLog.lengthMax = Math.max(0, integerIn(value));
+      clients.slowLog.lengthMax = integerIn(value, 0);
     },
   },
   "tcp-keepalive": fixed("300"),
@@ -77,7 +92,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "tracking-table-max-keys": {
     get: ({ engine }) => String(engine.keyspaceEvents.tracking.keysMax),
     set: ({ engine }, value) => {
-      engine.keyspaceEvents.tracking.keysMax = Math.max(0, integerIn(value));
+      engine.keyspaceEvents.tracking.keysMax = integerIn(value, 0);
     },
   },
 };
@@ -125,9 +140,13 @@ function fixed(value: string): Parameter {
   return { get: () => value };
 }
 
-function integerIn(value: string): number {
-  if (/^-?\d{1,15}$/.test(value)) return Number(value);
-  throw new CronosError("INVALID_ARGUMENT", "argument couldn't be parsed into an integer");
+function integerIn(value: string, min: number, max: number | bigint = INT64_MAX): number {
+  if (!/^-?\d{1,15}$/.test(value)) {
+    throw new CronosError("INVALID_ARGUMENT", "argument couldn't be parsed into an integer");
+  }
+  const integer = Number(value);
+  if (integer >= min && integer <= max) return integer;
+  throw new CronosError("INVALID_ARGUMENT", `argument must be between ${min} and ${max} inclusive`);
 }
 
 function yesOrNo(value: string): boolean {
@@ -156,7 +175,7 @@ function remembered(name: string, initial: string): Parameter {
   return {
     get: ({ clients }) => clients.settings.get(name) ?? initial,
     set: ({ clients }, value) => {
-      integerIn(value);
+      integerIn(value, 0);
       clients.settings.set(name, value);
     },
   };
@@ -177,9 +196,14 @@ function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter
 /** All or none: if one fails, the previous ones are restored. */
 function set(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { server } = client;
-  if (args.length % 2 !== 0) throw arityError("config|set");
+  if (args.length % 2 !== 0) throw syntaxError();
   const changes = pairs(args.map(String));
-  for (const [name, value] of changes) checkSettable(server, name, value);
+  const named = new Set<Parameter>();
+  for (const [name, value] of changes) {
+    const parameter = settable(server, name, value);
+    if (named.has(parameter)) throw setFailed(name, "duplicate parameter");
+    named.add(parameter);
+  }
   const undo: (() => void)[] = [];
   for (const [name, value] of changes) {
     const parameter = parameters[name];
@@ -204,7 +228,7 @@ function pairs(texts: readonly string[]): (readonly [string, string])[] {
 }
 
 /** What cannot be changed may still be set to what it is: programs do so without need. */
-function checkSettable(server: RespServer, name: string, value: string): void {
+function settable(server: RespServer, name: string, value: string): Parameter {
   if (name === "requirepass") {
     throw setFailed(name, "use ACL SETUSER default resetpass >password, or nopass for none");
   }
@@ -214,9 +238,10 @@ function checkSettable(server: RespServer, name: string, value: string): void {
       `ERR Unknown option or number of arguments for CONFIG SET - '${name}'`,
     );
   }
-  if (parameter.set === undefined && parameter.get(server) !== value) {
+  if (parameter.set === undefined && parameter.get(server).toLowerCase() !== value.toLowerCase()) {
     throw setFailed(name, "can't set immutable config");
   }
+  return parameter;
 }
 
 function setFailed(name: string, reason: string): ReplyError {
