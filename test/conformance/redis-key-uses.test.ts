@@ -6,6 +6,7 @@ import { keyUses } from "../../src/engine/auth/key-use.ts";
 import { withSecondWords } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
+import { respDatabase } from "../support/resp-database.ts";
 
 type Told = readonly [name: string, ...rest: readonly unknown[]];
 
@@ -45,5 +46,50 @@ test("keyUses() agrees with redis-server", async (t) => {
     const command = { name, writes: spec.flags.includes("write"), getsOld: name === "set" };
     const uses = keyUses(command, expected.map((_, at) => `${at}`));
     assert.deepEqual(uses.map(({ reads, writes }) => shown(reads, writes)), expected, name);
+  }
+});
+
+/** The key specifications of a command and its second words, without Redis' notes. */
+function specificationsIn(told: readonly Told[]): (readonly [string, unknown])[] {
+  return told.flatMap((each) => {
+    const specifications = (each[8] as readonly (readonly unknown[])[]).map((fields) => {
+      return fields.slice(fields.indexOf("flags"));
+    });
+    return [[each[0], specifications] as const, ...specificationsIn(each[9] as Told[])];
+  });
+}
+
+test("COMMAND describes keys as redis-server does", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const database = await respDatabase();
+  const redis = new Redis(port, "127.0.0.1");
+  const ours = new Redis(database.port, "127.0.0.1");
+  t.after(() => {
+    redis.disconnect();
+    ours.disconnect();
+    return database.close();
+  });
+  const theirs = new Map(specificationsIn((await redis.call("COMMAND")) as Told[]));
+  const all = specificationsIn((await ours.call("COMMAND")) as Told[]);
+  const compared = all.filter(([name]) => theirs.has(name));
+  assert.ok(compared.length > 150, `${compared.length} commands`);
+  for (const [name, specifications] of compared) {
+    assert.deepEqual(specifications, theirs.get(name), name);
+  }
+
+  const requests = [
+    "SET a 1",
+    "SET a 1 GET",
+    "MSET a 1 b 2",
+    "RENAMENX a b",
+    "BITOP AND a b c",
+    "BITFIELD a GET u8 0",
+    "BITFIELD a SET u8 0 1",
+    "OBJECT ENCODING a",
+  ];
+  for (const request of requests) {
+    const ask = (client: Redis) => client.call("COMMAND", "GETKEYSANDFLAGS", ...request.split(" "));
+    assert.deepEqual(await ask(ours), await ask(redis), request);
   }
 });

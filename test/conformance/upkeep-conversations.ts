@@ -69,6 +69,15 @@ export const upkeepConversations: readonly Conversation[] = [
     ],
   },
   {
+    name: "COMMAND says what a request does with its keys",
+    steps: [
+      ["COMMAND INFO get|key config|get|key", ["nil", "nil"]],
+      ["COMMAND GETKEYS OBJECT NOPE k", "-ERR Invalid command specified"],
+      ["COMMAND GETKEYS MEMORY USAGE", "-ERR Invalid number of arguments specified for command"],
+      ["COMMAND GETKEYSANDFLAGS PING a", "-ERR The command has no key arguments"],
+    ],
+  },
+  {
     name: "BITFIELD SET of a negative number where there is no sign",
     steps: [
       ["BITFIELD k OVERFLOW SAT SET u8 0 -200", [":0"]],

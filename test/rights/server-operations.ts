@@ -49,6 +49,7 @@ const connection: readonly Operation[] = [
       "COMMAND DOCS get",
       "COMMAND LIST",
       "COMMAND GETKEYS get a",
+      "COMMAND GETKEYSANDFLAGS get a",
       "COMMAND HELP",
     ],
   },

@@ -12,7 +12,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
   cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves
-  cluster|slot-stats command|getkeysandflags debug dump eval eval_ro evalsha evalsha_ro failover
+  cluster|slot-stats debug dump eval eval_ro evalsha evalsha_ro failover
   fcall fcall_ro function function|delete function|dump function|flush function|help
   function|kill function|list function|load function|restore function|stats geoadd geodist
   geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch

@@ -26,7 +26,8 @@ const names: Readonly<Record<string, string>> = {
   "connection slow": `
     client|id client|info client|getname client|setname client|reply client|getredir client|caching
     client|trackinginfo client|tracking client|help wait command command|count command|info
-    command|docs command|list command|getkeys command|help client|setinfo client|no-touch`,
+    command|docs command|list command|getkeys command|getkeysandflags command|help client|setinfo
+    client|no-touch`,
   "dangerous keyspace read slow": "keys",
   "dangerous keyspace slow write": "flushdb flushall",
   "dangerous slow": "info",

@@ -5,7 +5,7 @@ respScenario("COMMAND tells the table that runs the commands", async ({ server }
   await client.check(
     "COMMAND INFO ping nonsense",
     "*2\r\n*10\r\n$4\r\nping\r\n:-1\r\n*1\r\n+fast\r\n:0\r\n:0\r\n:0\r\n" +
-      "*2\r\n+@connection\r\n+@fast\r\n*0\r\n*0\r\n*0\r\n*-1\r\n",
+      "*2\r\n+@connection\r\n+@fast\r\n*0\r\n*0\r\n*0\r\n$-1\r\n",
   );
   await client.check("COMMAND GETKEYS spublish a b", "*1\r\n$1\r\na\r\n");
   await client.check("COMMAND GETKEYS ping a", "-ERR The command has no key arguments\r\n");

@@ -1,14 +1,16 @@
 /** COMMAND: describes the commands, from the table that also runs them. */
 import { globMatches } from "../../../base/glob.ts";
+import { optionsOf } from "../access.ts";
 import { isRefusedByMulti } from "../in-transaction.ts";
 import { categoriesOf, withSecondWords } from "../categories.ts";
 import { keysOf } from "../command-keys.ts";
 import type { CommandHandler, CommandSpec, KeyPositions } from "../command.ts";
 import type { RespClient, RespServer } from "../command.ts";
+import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, findSubcommand, helpShape } from "../subcommands.ts";
-import { replyMap, replyTexts, subcommandHandler, withSecondWord } from "../subcommands.ts";
+import { replyMap, replyTexts, subcommandHandler } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 
 const subcommands: readonly SubcommandSpec[] = [
@@ -30,7 +32,7 @@ const subcommands: readonly SubcommandSpec[] = [
       reply.array(args.length);
       for (const name of args) {
         const spec = named(server, name);
-        if (spec === undefined) reply.nullArray();
+        if (spec === undefined) reply.null();
         else describe(spec, reply);
       }
     },
@@ -38,6 +40,12 @@ const subcommands: readonly SubcommandSpec[] = [
   { name: "docs", arity: -2, summary: "Returns the documentation of commands", handler: docs },
   { name: "list", arity: -2, summary: "Lists the names of commands", handler: list },
   { name: "getkeys", arity: -4, summary: "Finds the keys in a command", handler: getKeys },
+  {
+    name: "getkeysandflags",
+    arity: -4,
+    summary: "Finds the keys in a command, and what it does with each",
+    handler: getKeysAndFlags,
+  },
 ];
 
 const subcommand = subcommandHandler("command", subcommands);
@@ -82,33 +90,51 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   reply.array(10);
   reply.text(spec.name.toLowerCase());
   reply.integer(spec.arity);
-  reply.set(flags.length);
-  for (const flag of flags) reply.simple(flag);
+  replyFlags(reply, flags);
   reply.integer(keys?.first ?? 0);
   reply.integer(keys?.last ?? 0);
   reply.integer(keys?.step ?? 0);
-  const categories = categoriesOf(spec);
-  reply.set(categories.length);
-  for (const category of categories) reply.simple(`@${category}`);
+  replyFlags(reply, categoriesOf(spec).map((category) => `@${category}`));
   reply.array(0); // Tips.
-  reply.array(keys === undefined ? 0 : 1);
-  if (keys !== undefined) describeKeys(spec, keys, reply);
+  const specifications = keys === undefined ? [] : keySpecifications(spec, keys);
+  reply.array(specifications.length);
+  for (const each of specifications) describeKeys(each, reply);
   const shapes = words === undefined ? [] : [...words, helpShape];
   reply.array(shapes.length);
   for (const shape of shapes) describe(asCommand(spec, shape), reply);
 }
 
-/** A key specification, as in Redis 7. */
-function describeKeys(
-  { flags }: CommandSpec,
-  { first, last, step }: KeyPositions,
-  reply: ReplyWriter,
-): void {
-  const access = flags.includes("write") ? ["RW", "update"] : ["RO", "access"];
+function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
+  reply.set(flags.length);
+  for (const flag of flags) reply.simple(flag);
+}
+
+/** Keys that a command uses alike, as in Redis 7. */
+interface KeySpecification extends KeyPositions {
+  readonly flags: readonly string[];
+}
+
+/** One for all keys, or two if the first is used in another way, as by COPY. */
+function keySpecifications(spec: CommandSpec, keys: KeyPositions): readonly KeySpecification[] {
+  const name = spec.name.toLowerCase();
+  // Shard channels are routed like keys.
+  if (spec.group === "pubsub") return [{ ...keys, flags: ["not_key"] }];
+  // Their options decide. These flags cover all of them.
+  if (name === "set" || name === "bitfield") {
+    return [{ ...keys, flags: ["RW", "access", "update", "variable_flags"] }];
+  }
+  const [flags = [], others = []] = keyFlags({ name, writes: spec.flags.includes("write") }, 2);
+  if (flags.join() === others.join()) return [{ ...keys, flags }];
+  return [
+    { ...keys, last: keys.first, flags },
+    { ...keys, first: keys.first + keys.step, flags: others },
+  ];
+}
+
+function describeKeys({ first, last, step, flags }: KeySpecification, reply: ReplyWriter): void {
   reply.map(3);
   reply.text("flags");
-  reply.set(access.length);
-  for (const word of access) reply.simple(word);
+  replyFlags(reply, flags);
   reply.text("begin_search");
   describeSearch(reply, "index", { index: first });
   reply.text("find_keys");
@@ -131,7 +157,8 @@ function describeSearch(
 
 /** The command of a name like GET, or OBJECT|ENCODING. */
 function named({ table }: RespServer, name: Buffer): CommandSpec | undefined {
-  const [first = "", second] = name.toString("latin1").split("|", 2);
+  const [first = "", second, third] = name.toString("latin1").split("|", 3);
+  if (third !== undefined) return undefined;
   const spec = table.find(Buffer.from(first, "latin1"));
   if (spec === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, Buffer.from(second, "latin1"));
@@ -182,16 +209,45 @@ function listFilter(kind: string, value: string): (spec: CommandSpec) => boolean
   }
 }
 
-function getKeys(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [name, ...rest] = args;
-  const spec = name === undefined ? undefined : client.server.table.find(name);
-  if (spec === undefined) throw new ReplyError("ERR Invalid command specified");
-  const { arity } = spec;
-  if (arity >= 0 ? args.length !== arity : args.length < -arity) {
-    throw new ReplyError("ERR Invalid number of arguments specified for command");
-  }
-  const keys = keysOf(withSecondWord(spec, rest), rest);
-  if (keys.length === 0) throw new ReplyError("ERR The command has no key arguments");
+function getKeys({ server }: RespClient, words: readonly Buffer[], reply: ReplyWriter): void {
+  const { keys } = keysIn(server, words);
   reply.array(keys.length);
   for (const key of keys) reply.bulk(key);
+}
+
+function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: ReplyWriter): void {
+  const { spec, keys } = keysIn(client.server, words);
+  const name = spec.name.toLowerCase();
+  const writes = spec.flags.includes("write");
+  const flags = keyFlags({ name, writes, ...optionsOf(name, words.slice(1)) }, keys.length);
+  reply.array(keys.length);
+  for (const [at, key] of keys.entries()) {
+    reply.array(2);
+    reply.bulk(key);
+    replyFlags(reply, flags[at] ?? []);
+  }
+}
+
+/** The command of a request, and its keys. Throws unless it is valid and has some. */
+function keysIn(
+  server: RespServer,
+  words: readonly Buffer[],
+): { readonly spec: CommandSpec; readonly keys: readonly Buffer[] } {
+  const spec = requested(server, words);
+  if (spec === undefined) throw new ReplyError("ERR Invalid command specified");
+  const { arity } = spec;
+  if (arity >= 0 ? words.length !== arity : words.length < -arity) {
+    throw new ReplyError("ERR Invalid number of arguments specified for command");
+  }
+  const keys = keysOf(spec, words.slice(1));
+  if (keys.length === 0) throw new ReplyError("ERR The command has no key arguments");
+  return { spec, keys };
+}
+
+function requested({ table }: RespServer, words: readonly Buffer[]): CommandSpec | undefined {
+  const [name, second] = words;
+  const spec = name === undefined ? undefined : table.find(name);
+  if (spec?.subcommands === undefined || second === undefined) return spec;
+  const shape = findSubcommand(spec, second);
+  return shape === undefined ? undefined : asCommand(spec, shape);
 }

@@ -1,0 +1,45 @@
+/**
+ * The flags of keys in replies of COMMAND, as in redis-server 7 (test/conformance compares them).
+ *
+ *   RO RW OW RM            the value is read, changed, overwritten or removed
+ *   access                 something of it is returned or copied
+ *   insert update delete   the kind of the write
+ *
+ * Whether a key is read or written comes from key-use.ts, so clients are told what rules check.
+ */
+import { keyUses } from "../../engine/auth/key-use.ts";
+import type { UsingCommand } from "../../engine/auth/key-use.ts";
+
+type Write = readonly [value: "RW" | "OW" | "RM", kind: "insert" | "update" | "delete"];
+
+const change: Write = ["RW", "update"];
+const takeFrom: Write = ["RW", "delete"];
+
+/** Commands that do not `change` the keys they write. */
+const writesByName: ReadonlyMap<string, Write> = new Map([
+  ...writing("set setex psetex mset copy rename bitop", ["OW", "update"]),
+  ...writing("setnx msetnx renamenx", ["OW", "insert"]),
+  ...writing("append hsetnx", ["RW", "insert"]),
+  ...writing("getdel hdel", takeFrom),
+  ...writing("del unlink", ["RM", "delete"]),
+]);
+
+/** The flags of each of the first `count` keys of a request. */
+export function keyFlags(command: UsingCommand, count: number): readonly (readonly string[])[] {
+  const places = Array.from({ length: count }, (_, at) => String(at));
+  return keyUses(command, places).map(({ reads, writes }, at) => {
+    const access = reads ? ["access"] : [];
+    if (!writes) return ["RO", ...access];
+    const [value, kind] = writeOf(command, at);
+    return [value, ...access, kind];
+  });
+}
+
+function writeOf({ name, getsOld = false }: UsingCommand, at: number): Write {
+  if (at === 0 && (name === "rename" || name === "renamenx")) return takeFrom;
+  return getsOld ? change : (writesByName.get(name) ?? change);
+}
+
+function writing(names: string, write: Write): (readonly [string, Write])[] {
+  return names.split(" ").map((name) => [name, write]);
+}
