@@ -3,6 +3,9 @@ import { map } from "./conversation.ts";
 import type { Conversation, Expected } from "./conversation.ts";
 
 const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;
+const tooMany = (command: string, word: string): Expected => {
+  return `-ERR unknown subcommand or wrong number of arguments for '${word}'. Try ${command} HELP.`;
+};
 const notSet = (name: string, reason: string): Expected => {
   return `-ERR CONFIG SET failed (possibly related to argument '${name}') - ${reason}`;
 };
@@ -75,6 +78,21 @@ export const upkeepConversations: readonly Conversation[] = [
       ["COMMAND GETKEYS OBJECT NOPE k", "-ERR Invalid command specified"],
       ["COMMAND GETKEYS MEMORY USAGE", "-ERR Invalid number of arguments specified for command"],
       ["COMMAND GETKEYSANDFLAGS PING a", "-ERR The command has no key arguments"],
+    ],
+  },
+  {
+    name: "mistakes in commands for operators",
+    steps: [
+      ["CLIENT KILL USER nobody", "-ERR No such user 'nobody'"],
+      ["ACL CAT read write", tooMany("ACL", "CAT")],
+      ["ACL LOG 1 2", tooMany("ACL", "LOG")],
+      ["ACL GENPASS 1 2", tooMany("ACL", "GENPASS")],
+      ["SLOWLOG GET 1 2", tooMany("SLOWLOG", "GET")],
+      ["PUBSUB CHANNELS a b", tooMany("PUBSUB", "CHANNELS")],
+      ["PUBSUB SHARDCHANNELS a b", tooMany("PUBSUB", "SHARDCHANNELS")],
+      ["MULTI", "+OK"],
+      ["SAVE", "-ERR Command not allowed inside a transaction"],
+      ["DISCARD", "+OK"],
     ],
   },
   {

@@ -140,6 +140,8 @@ const server: readonly Operation[] = [
       "ACL DELUSER new",
       "ACL LOG",
       "ACL DRYRUN team PING",
+      "ACL SAVE",
+      "ACL LOAD",
     ],
   },
   {

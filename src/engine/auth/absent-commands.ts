@@ -7,7 +7,7 @@
 /** In small letters, second words as `command|word`. */
 export const absentCommands: ReadonlySet<string> = new Set(
   `
-  acl|load acl|save bgrewriteaof blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin
+  bgrewriteaof blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin
   cluster|addslots cluster|addslotsrange cluster|bumpepoch
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas

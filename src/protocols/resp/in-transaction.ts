@@ -90,5 +90,8 @@ export function checkInTransaction(
   if (role !== "refused" && role !== "open") return;
   const name = (word === undefined ? spec.name : `${spec.name} ${word}`).toUpperCase();
   if (role === "refused") throw new ReplyError(`ERR ${name} is not allowed within a transaction`);
-  if (queue !== undefined) throw new ReplyError(`ERR ${name} inside MULTI is not allowed`);
+  if (queue === undefined) return;
+  // The only one of these commands that Redis has, too.
+  if (name === "SAVE") throw new ReplyError("ERR Command not allowed inside a transaction");
+  throw new ReplyError(`ERR ${name} inside MULTI is not allowed`);
 }

@@ -18,7 +18,7 @@ const names: Readonly<Record<string, string>> = {
     acl|users acl|list acl|getuser acl|setuser acl|deluser acl|log acl|dryrun cluster|reset
     config|get config|set config|resetstat config|rewrite slowlog|get slowlog|len slowlog|reset
     latency|latest latency|history latency|reset latency|graph latency|doctor latency|histogram
-    monitor save bgsave`,
+    monitor save bgsave acl|save acl|load`,
   "bitmap fast read": "getbit bitfield_ro",
   "bitmap read slow": "bitcount bitpos",
   "bitmap slow write": "setbit bitop bitfield",

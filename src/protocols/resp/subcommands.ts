@@ -73,6 +73,12 @@ function unknownSubcommand(command: string, name: string): ReplyError {
   );
 }
 
+/** The error of a second word with optional arguments, whose arity is only a minimum. */
+export function tooManyArguments(command: string, name: string): ReplyError {
+  const fault = `unknown subcommand or wrong number of arguments for '${name.toUpperCase()}'`;
+  return new ReplyError(`ERR ${fault}. Try ${command.toUpperCase()} HELP.`);
+}
+
 function help(command: string, all: readonly SubcommandShape[], reply: ReplyWriter): void {
   const lines = all.flatMap(({ name, summary }) => [name.toUpperCase(), `    ${summary}.`]);
   const own = ["HELP", "    Prints this help."];

@@ -218,3 +218,9 @@ scenario("acllog-max-len limits ACL LOG to the newest entries", async (admin) =>
   admin.ask("CONFIG SET acllog-max-len 10001");
   await admin.match(/^-ERR .* must be between 0 and 10000 inclusive\r\n$/);
 });
+
+scenario("ACL SAVE has nothing to do, and ACL LOAD no file", async (admin) => {
+  await admin.check("ACL SAVE", "+OK\r\n");
+  admin.ask("ACL LOAD");
+  await admin.match(/^-ERR .* not configured to use an ACL file\. Use ACL SETUSER.*\r\n$/);
+});

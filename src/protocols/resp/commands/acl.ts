@@ -18,7 +18,7 @@ import { eventDenial } from "../event-denial.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, checkSubcommand, findSubcommand } from "../subcommands.ts";
-import { replyTexts, subcommandHandler } from "../subcommands.ts";
+import { replyTexts, subcommandHandler, tooManyArguments } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 import { argumentAt, integerAt, isWord, keyAt } from "./arguments.ts";
 
@@ -77,6 +77,23 @@ const subcommands: readonly SubcommandSpec[] = [
   { name: "log", arity: -2, summary: "Returns the log of denied requests", handler: log },
   { name: "genpass", arity: -2, summary: "Generates a password", handler: genPass },
   { name: "dryrun", arity: -4, summary: "Checks if a user may run a command", handler: dryRun },
+  {
+    name: "save",
+    arity: 2,
+    summary: "A no-op: every change of a user is already on disk",
+    handler: (_client, _args, reply) => reply.ok(),
+  },
+  {
+    name: "load",
+    arity: 2,
+    summary: "Always an error: there is no file to read",
+    handler: () => {
+      throw new ReplyError(
+        "ERR This Redis instance is not configured to use an ACL file. Use ACL SETUSER: users " +
+          "are stored in the database",
+      );
+    },
+  },
 ];
 
 export const aclCommands: readonly CommandSpec[] = [
@@ -145,7 +162,7 @@ function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1) throw arityError("acl|cat");
+  if (args.length > 1) throw tooManyArguments("acl", "cat");
   const [name] = args;
   if (name === undefined) {
     replyTexts(reply, [...allCategories(server.allCommands)].toSorted());
@@ -165,7 +182,7 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 
 function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [argument] = args;
-  if (args.length > 1) throw arityError("acl|log");
+  if (args.length > 1) throw tooManyArguments("acl", "log");
   if (isWord(argument, "RESET")) {
     server.accessLog.clear();
     reply.ok();
@@ -196,7 +213,7 @@ function logFields(reply: ReplyWriter, { context, object, user, client }: Access
 }
 
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1) throw arityError("acl|genpass");
+  if (args.length > 1) throw tooManyArguments("acl", "genpass");
   const bits = args.length === 0 ? PASSWORD_BITS : integerAt(args, 0);
   if (!Number.isSafeInteger(bits)) throw notAnInteger();
   if (bits <= 0 || bits > PASSWORD_BITS_MAX) {

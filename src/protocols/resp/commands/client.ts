@@ -8,7 +8,7 @@ import { notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { subcommandHandler } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
-import { isWord } from "./arguments.ts";
+import { isWord, keyAt } from "./arguments.ts";
 import { checkedName } from "./connection.ts";
 import { trackingWords } from "./tracking.ts";
 
@@ -136,13 +136,20 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   let skipMe = true;
   for (let at = 0; at < texts.length; at += 2) {
     const value = texts[at + 1] ?? "";
-    if (texts[at]?.toLowerCase() === "skipme") skipMe = yesNo(value);
+    if (isWord(args[at], "USER")) checkUser(client, keyAt(args, at + 1));
+    if (isWord(args[at], "SKIPME")) skipMe = yesNo(value);
     else filters.push(clientFilter(texts[at] ?? "", value));
   }
   const victims = all.filter((each) => filters.every((filter) => filter(each)));
   const killed = victims.filter((each) => !(skipMe && each === client));
   for (const victim of killed) end(client, victim);
   reply.integer(killed.length);
+}
+
+/** A misspelt name must not look as if the user had no connections. */
+function checkUser({ server }: RespClient, name: string): void {
+  if (server.engine.users.find(name) !== undefined) return;
+  throw new ReplyError(`ERR No such user '${Buffer.from(name, "latin1").toString("utf8")}'`);
 }
 
 /** A client that kills itself still gets its reply. */

@@ -3,7 +3,7 @@ import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler, CommandSpec } from "../command.ts";
 import { publish } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler } from "../subcommands.ts";
+import { subcommandHandler, tooManyArguments } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 
 const subscriberFlags = ["pubsub", "noscript", "loading", "stale", "when-subscribed"] as const;
@@ -14,7 +14,7 @@ const pubsubSubcommands: readonly SubcommandSpec[] = [
     name: "channels",
     arity: -2,
     summary: "Lists channels with subscribers",
-    handler: listNames("channel"),
+    handler: listNames("channels", "channel"),
   },
   {
     name: "numpat",
@@ -34,7 +34,7 @@ const pubsubSubcommands: readonly SubcommandSpec[] = [
     name: "shardchannels",
     arity: -2,
     summary: "Lists shard channels with subscribers",
-    handler: listNames("shard"),
+    handler: listNames("shardchannels", "shard"),
   },
   {
     name: "shardnumsub",
@@ -177,8 +177,9 @@ function answer(
   reply.integer(count);
 }
 
-function listNames(kind: SubscriptionKind): CommandHandler {
-  return (client, [pattern], reply) => {
+function listNames(word: string, kind: SubscriptionKind): CommandHandler {
+  return (client, [pattern, more], reply) => {
+    if (more !== undefined) throw tooManyArguments("pubsub", word);
     const filter = pattern === undefined ? undefined : binary(pattern);
     const { access } = client.account;
     const all = client.server.engine.pubsub.names(kind, filter);

@@ -6,7 +6,7 @@ import { bytesOfKey } from "../../../models/keys/generic.ts";
 import type { CommandSpec, KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler } from "../subcommands.ts";
+import { subcommandHandler, tooManyArguments } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 import { family, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
 
@@ -132,7 +132,7 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 
 function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const text = String(args[0] ?? "10");
-  if (args.length > 1) throw syntaxError();
+  if (args.length > 1) throw tooManyArguments("slowlog", "get");
   if (!/^(?:-1|\d{1,18})$/.test(text)) {
     throw new ReplyError("ERR count should be greater than or equal to -1");
   }
