@@ -170,9 +170,11 @@ function withoutPassword(state: AccessState, hash: string): AccessState {
 function withCommand(rules: readonly string[], rule: string, names: RuleNames): readonly string[] {
   const target = rule.slice(1);
   if (target === "@all") return [rule];
+  // Redis' way to keep a user in database 0. Here there is no other.
+  if (rule === "+select|0") return withCommand(rules, "+select", names);
   const category = target.startsWith("@") ? target.slice(1) : undefined;
   const isKnown = category === undefined ? names.isCommand(target) : names.isCategory(category);
-  if (!isKnown) throw new RuleFault("Unknown command or category name in ACL");
+  if (!isKnown) throw unknownTarget(target, names);
   const others = rules.filter((each) => {
     const other = each.slice(1);
     if (other === target || other.startsWith(`${target}|`)) return false;
@@ -182,6 +184,13 @@ function withCommand(rules: readonly string[], rule: string, names: RuleNames): 
   // After "+@all", rules that allow more have no effect while nothing is denied; so with "-@all".
   const isAlike = /^.@all$/.test(first) && others.every((each) => each[0] === first[0]);
   return isAlike && rule[0] === first[0] ? [first] : [...others, rule];
+}
+
+function unknownTarget(target: string, names: RuleNames): RuleFault {
+  const [command, word, argument] = target.split("|", 3);
+  return argument !== undefined && names.isCommand(`${command}|${word}`)
+    ? new RuleFault("Allowing first-arg of a subcommand is not supported")
+    : new RuleFault("Unknown command or category name in ACL");
 }
 
 /** The rule after a %. */

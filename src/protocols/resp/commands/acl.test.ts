@@ -224,3 +224,15 @@ scenario("ACL SAVE has nothing to do, and ACL LOAD no file", async (admin) => {
   admin.ask("ACL LOAD");
   await admin.match(/^-ERR .* not configured to use an ACL file\. Use ACL SETUSER.*\r\n$/);
 });
+
+scenario("ACL SETUSER: the rule for database 0 allows SELECT", async (admin, connect) => {
+  await admin.check("ACL SETUSER bob on nopass +@all -select +SELECT|0", "+OK\r\n");
+  const bob = await connect();
+  await bob.check("AUTH bob x", "+OK\r\n");
+  await bob.check("SELECT 0", "+OK\r\n");
+  await bob.check("SELECT 1", "-ERR DB index is out of range\r\n");
+  admin.ask("ACL SETUSER bob +config|get|port");
+  await admin.match(/^-ERR .*: Allowing first-arg of a subcommand is not supported\r\n$/);
+  admin.ask("ACL SETUSER bob +get|a|b");
+  await admin.match(/^-ERR .*: Unknown command or category name in ACL\r\n$/);
+});
