@@ -61,6 +61,9 @@ test("remote write 2.0 is stored, and told what of it", async () => {
   assert.deepEqual([status, count], [400, "1"]);
   assert.match(String(error), /native histograms cannot be stored dropped=1/);
   assert.equal((await write([], "other"))[0], 415);
+  const [mislabelled, , reason] = await write([], "prometheus.WriteRequest");
+  assert.equal(mislabelled, 415);
+  assert.match(String(reason), /must have proto=io.prometheus.write.v2.Request for a body/);
   await server.close();
 });
 

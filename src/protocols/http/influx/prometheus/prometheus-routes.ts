@@ -6,7 +6,7 @@ import { influxError } from "../influx-route.ts";
 import { writeLines } from "../write-routes.ts";
 import { responseOf, selectsOf } from "./remote-read.ts";
 import type { WrittenSamples } from "./remote-write.ts";
-import { samplesOf } from "./remote-write.ts";
+import { isVersion2, samplesOf } from "./remote-write.ts";
 import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
@@ -29,7 +29,10 @@ const write: InfluxRoute = {
     }
     const version = versionOf(String(headers["content-type"] ?? ""));
     if (version === undefined) return influxError(415, unknownMessage);
-    const written = samplesOf(unpacked(body, WRITTEN_BYTES_MAX), version);
+    const message = unpacked(body, WRITTEN_BYTES_MAX);
+    // Read as version 1 it is empty: its samples would be acknowledged and lost.
+    if (version === 1 && isVersion2(message)) return influxError(415, unnamedVersion2);
+    const written = samplesOf(message, version);
     const lines = Buffer.from(written.lines);
     const target = { database, policy: query.get("rp") ?? "", precision: "n", lines };
     const outcome = await writeLines(target, request, backend);
@@ -39,6 +42,8 @@ const write: InfluxRoute = {
 
 const unknownMessage =
   "Content-Type must have no proto, prometheus.WriteRequest or io.prometheus.write.v2.Request";
+const unnamedVersion2 =
+  "Content-Type must have proto=io.prometheus.write.v2.Request for a body of remote write 2.0";
 
 /** Of the message: 1 unless the type says otherwise; undefined: it is none that is written. */
 function versionOf(type: string): 1 | 2 | undefined {

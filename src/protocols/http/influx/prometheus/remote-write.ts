@@ -55,6 +55,11 @@ export function samplesOf(request: Buffer, version: 1 | 2): WrittenSamples {
   return { lines: lines.join("\n"), samples, histograms };
 }
 
+/** Whether it has series of version 2. The versions have no field in common. */
+export function isVersion2(request: Buffer): boolean {
+  return fieldsOf(request, seriesTags[2]).next().done !== true;
+}
+
 function* fieldsOf(request: Buffer, wanted: number): Generator<Uint8Array> {
   const reader = new ProtobufReader(request);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
