@@ -37,3 +37,10 @@ test("encodeColumn() of rows that all have a value needs no flags", () => {
     assert.equal(decoded.present, undefined);
   }
 });
+
+test("encodeColumn() stores a long string once, also among many different ones", () => {
+  const values = Array.from({ length: 100 }, (_, i) => (i < 10 ? "x".repeat(10_000) : String(i)));
+  const writer = new SeriesWriter();
+  encodeColumn(writer, { type: 3, values, present: undefined }, { start: 0, end: 100 });
+  assert.ok(writer.written().length < 11_000);
+});

@@ -10,12 +10,18 @@ import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 
 const PLAIN = 0;
 const DICTIONARY = 1;
+/** Characters that plain strings may repeat: merged blocks are hardly larger than their parts. */
+const REPEATED_MAX = 64 * 1024;
 
 /** Writes the strings, at least one. */
 export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): void {
   const numbers = new Map<string, number>();
-  for (const text of texts) if (!numbers.has(text)) numbers.set(text, numbers.size);
-  if (numbers.size * 2 > texts.length) {
+  let repeated = 0;
+  for (const text of texts) {
+    if (numbers.has(text)) repeated += text.length;
+    else numbers.set(text, numbers.size);
+  }
+  if (numbers.size * 2 > texts.length && repeated <= REPEATED_MAX) {
     writer.u8(PLAIN);
     const bytes = texts.map((text) => Buffer.from(text, "utf8"));
     encodeIntegers(

@@ -206,9 +206,12 @@ export class Background {
       if (window.stats.seals < seals) continue;
       const merger = new Merger(window);
       while (!merger.isDone) {
-        await this.step((tx) => merger.step(tx));
+        // Before each step: a block merged from a part of a series would have the sequence of the
+        // rest, and neither would win.
         await this.sealFrozen();
+        await this.step((tx) => merger.step(tx));
       }
+      await this.sealFrozen();
     }
   }
 

@@ -20,6 +20,11 @@ import { OFFSET_END } from "../catalog/series-time.ts";
 import { readStats, writeStats } from "./window-stats.ts";
 import type { WindowStats } from "./window-stats.ts";
 
+/** A block with long strings has fewer points, so that it stays below this; one point may not. */
+export const BLOCK_BYTES_MAX = 1024 * 1024;
+/** After so many bytes of blocks an operation begins no more: in a cluster it may write 4 MB. */
+export const OPERATION_BYTES = 512 * 1024;
+
 /** A block and its row. */
 export interface StoredBlock {
   readonly key: Key;
@@ -148,6 +153,7 @@ export class BlockEdit {
   #points = 0;
   #blocks = 0;
   #bytes = 0;
+  #written = 0;
   #spans = 0;
   #from = Number.POSITIVE_INFINITY;
   #to = 0;
@@ -162,32 +168,55 @@ export class BlockEdit {
     this.#prefix = blockWindowPrefix(window);
   }
 
-  /** Writes what a head has of a series, without repeats, as blocks. */
-  seal(seriesId: number, source: PointSource): void {
-    const sealed = { source, columns: columnsOf(source) };
-    this.#noteNewest(seriesId, sealed);
-    this.#put(seriesId, sealed, { start: 0, end: source.count });
+  /** Bytes of the blocks that it wrote. */
+  get written(): number {
+    return this.#written;
+  }
+
+  /** Whether it wrote enough for one operation. */
+  get isFull(): boolean {
+    return this.#written >= OPERATION_BYTES;
+  }
+
+  /**
+   * Writes what a head has of a series, without repeats, as blocks: from row `start` on, at least
+   * one block, and until it is full. Returns the first row that is left.
+   */
+  seal(seriesId: number, sealed: NewestSource, start: number): number {
+    if (start === 0) this.#noteNewest(seriesId, sealed);
+    const end = sealed.source.count;
+    let next = start;
+    do next = this.#putBlock(seriesId, sealed, { start: next, end });
+    while (next < end && !this.isFull);
+    return next;
   }
 
   /** Writes rows `start` to `end` (not included) of a source without repeats as blocks. */
   put(seriesId: number, source: PointSource, rows: { start: number; end: number }): void {
     if (rows.start === rows.end) return;
-    this.#put(seriesId, { source, columns: columnsOf(source) }, rows);
+    const points = { source, columns: columnsOf(source) };
+    for (let { start } = rows; start < rows.end; ) {
+      start = this.#putBlock(seriesId, points, { start, end: rows.end });
+    }
   }
 
-  #put(
+  /** Writes the first rows as one block; returns the first that is left. */
+  #putBlock(
     seriesId: number,
     { source, columns }: NewestSource,
     rows: { readonly start: number; readonly end: number },
-  ): void {
+  ): number {
     const offsets = source.offsets();
-    for (let start = rows.start; start < rows.end; start += BLOCK_POINTS_MAX) {
-      const end = Math.min(start + BLOCK_POINTS_MAX, rows.end);
-      const bytes = encodeBlock({ offsets, columns, start, end });
-      const [first, last] = [offsets[start] as number, offsets[end - 1] as number];
-      const { sequence } = source;
-      this.#putBytes(bytes, { seriesId, sequence, first, last, points: end - start });
+    const { start } = rows;
+    let points = Math.min(BLOCK_POINTS_MAX, rows.end - start);
+    let bytes = encodeBlock({ offsets, columns, start, end: start + points });
+    while (bytes.length > BLOCK_BYTES_MAX && points > 1) {
+      points = Math.ceil(points / Math.ceil(bytes.length / BLOCK_BYTES_MAX));
+      bytes = encodeBlock({ offsets, columns, start, end: start + points });
     }
+    const [first, last] = [offsets[start] as number, offsets[start + points - 1] as number];
+    this.#putBytes(bytes, { seriesId, sequence: source.sequence, first, last, points });
+    return start + points;
   }
 
   /** To be called when points of a series are deleted. */
@@ -227,6 +256,7 @@ export class BlockEdit {
     const { seriesId, sequence, first, last } = block;
     const span = spanOf(last - first);
     this.#tx.put(blockKeyIn(this.#prefix, { seriesId, span, first, sequence }), bytes);
+    this.#written += bytes.length;
     this.#spans |= 1 << span;
     this.#from = Math.min(this.#from, first);
     this.#to = Math.max(this.#to, last);
@@ -272,7 +302,7 @@ export class BlockEdit {
   }
 }
 
-function columnsOf(source: PointSource): readonly (readonly [number, Column])[] {
+export function columnsOf(source: PointSource): readonly (readonly [number, Column])[] {
   const columns: (readonly [number, Column])[] = [];
   for (const id of source.fieldIds()) {
     const column = source.column(id);

@@ -82,7 +82,7 @@ export class Deleter {
       from = part.next ?? this.#delete.from;
       if (part.next !== undefined) break;
       series++;
-      if (budget.points <= 0) break;
+      if (budget.points <= 0 || edit.isFull) break;
     }
     edit.finish();
     tx.onApplied(() => {
@@ -107,7 +107,7 @@ export class Deleter {
     for (const cluster of clustersOf([...bySource.keys()])) {
       const first = (cluster[0] as PointSource).firstOffset;
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
-      if (at.budget.points <= 0) return { removed, next: Math.max(first, from) };
+      if (at.budget.points <= 0 || at.edit.isFull) return { removed, next: Math.max(first, from) };
       const rest = this.#restOf(cluster, seriesId);
       if (rest === undefined) continue;
       for (const source of cluster) {

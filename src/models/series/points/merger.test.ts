@@ -4,13 +4,16 @@ import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts"
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { SeriesModel } from "../../../../test/support/series-model.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { SeriesStorage } from "./storage.ts";
 
 const all = { from: -(2n ** 62n), to: 2n ** 62n };
 const SECOND = 1_000_000_000n;
 
 async function opened() {
-  const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 });
+  // As in a cluster.
+  const log = new MemoryLog(8_000_000);
+  const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const model = new SeriesModel();
   const write = async (points: readonly TestPoint[]): Promise<void> => {
@@ -91,6 +94,33 @@ test("Merger merges much that overlaps in parts, the newest values on top", asyn
   const [window] = storage.windows(1);
   assert.equal(window?.stats.points, 30_000);
   assert.ok((window?.stats.blocks ?? 0) <= 33, `${window?.stats.blocks} blocks`);
+  check(1);
+  await close();
+});
+
+test("Merger and deletes rewrite more long strings than one transaction takes", async () => {
+  const { storage, write, check, close } = await opened();
+  const ids = Array.from({ length: 40 }, (_, i) => i + 1);
+  for (const part of [0, 1]) {
+    const points = ids.flatMap((id) => series(id, 8, (i) => i * 2 + part));
+    await write(points.map((at) => ({ ...at, fields: { 1: String(at.time).padEnd(10_000) } })));
+  }
+  await storage.merge();
+  assert.equal(storage.windows(1)[0]?.stats.blocks, ids.length);
+  for (const id of [1, 40]) check(id);
+  assert.equal(await storage.deletePoints({ policyId: 1, seriesIds: ids, from: 0n, to: 0n }), 40);
+  await close();
+});
+
+test("Merger leaves blocks as they are that overlap and are too large together", async () => {
+  const { storage, write, check, close } = await opened();
+  for (let part = 0; part < 4; part++) {
+    const points = series(1, 15, (i) => i * 4 + part);
+    await write(points.map((at) => ({ ...at, fields: { 1: String(at.time).padEnd(60_000) } })));
+  }
+  await storage.merge();
+  const [window] = storage.windows(1);
+  assert.deepEqual([window?.stats.blocks, window?.stats.seals], [4, 0]);
   check(1);
   await close();
 });

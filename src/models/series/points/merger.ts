@@ -9,7 +9,7 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { BLOCK_POINTS_MAX } from "./block.ts";
-import { BlockEdit, readBlocks, storedBlock } from "./block-rows.ts";
+import { BLOCK_BYTES_MAX, BlockEdit, readBlocks, storedBlock } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound } from "./bounds.ts";
 import { joinSources } from "./concatenated-source.ts";
@@ -23,6 +23,11 @@ const POINTS_PER_OPERATION = 8192;
 const SERIES_PER_OPERATION = 256;
 /** Points of blocks that are merged at once, unless they begin at nearly the same time. */
 const PART_POINTS = 16_384;
+const PART_BYTES = 1024 * 1024;
+/** Larger parts might not fit into an operation: their blocks stay, and readers merge them. */
+const PART_BYTES_MAX = 2560 * 1024;
+/** Blocks that do not overlap are merged up to this size, so that the result is not cut again. */
+const GROUP_BYTES_MAX = BLOCK_BYTES_MAX / 2;
 /** A block of so many points is not worth merging. */
 const FULL_POINTS = (BLOCK_POINTS_MAX * 3) / 4;
 /** Up to so many points in a block, on average, all rows are read instead of sought by series. */
@@ -67,7 +72,7 @@ export class Merger {
       const read = this.#mergeSeries(tx, edit, next);
       points += read.points;
       if (!read.hasMore) next = this.#nextSeries(tx, next + 1);
-      if (points >= POINTS_PER_OPERATION) break;
+      if (points >= POINTS_PER_OPERATION || edit.isFull) break;
     }
     return next;
   }
@@ -82,7 +87,7 @@ export class Merger {
       const { seriesId: next } = readBlockKey(row[0]);
       if (next !== seriesId) {
         if (mergeRows(edit, seriesId, rows)) return seriesId;
-        if (read >= ROWS_PER_OPERATION) return next;
+        if (read >= ROWS_PER_OPERATION || edit.isFull) return next;
         rows = [];
         seriesId = next;
       }
@@ -112,7 +117,7 @@ export class Merger {
     for (const group of groupsOf(blocks)) {
       const isPart = rewrite(edit, seriesId, group);
       points += group.reduce((sum, { source }) => sum + source.count, 0);
-      if (isPart || points >= POINTS_PER_OPERATION) return { points, hasMore: true };
+      if (isPart || points >= POINTS_PER_OPERATION || edit.isFull) return { points, hasMore: true };
     }
     return { points: points + blocks.length, hasMore: false };
   }
@@ -136,13 +141,14 @@ export class Merger {
 function mergeRows(edit: BlockEdit, seriesId: number, rows: readonly Row[]): boolean {
   if (rows.length < 2) return false;
   const groups = groupsOf(rows.map(([key, bytes]) => storedBlock(key, bytes)));
-  return groups.some((group) => rewrite(edit, seriesId, group));
+  return groups.some((group) => rewrite(edit, seriesId, group) || edit.isFull);
 }
 
 /** Groups of blocks to merge, in the order of time. */
 export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   const groups: StoredBlock[][] = [];
   let group: StoredBlock[] = [];
+  let bytes = 0;
   let end = Number.NEGATIVE_INFINITY;
   for (const block of blocks.toSorted((a, b) => a.source.firstOffset - b.source.firstOffset)) {
     const { source } = block;
@@ -150,15 +156,17 @@ export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
     // A large block stands alone, and so does the one that follows a large one.
     const last = group.at(-1)?.source.count ?? 0;
     const isLarge = source.count >= FULL_POINTS || (group.length === 1 && last >= FULL_POINTS);
-    if (!isOverlapping && isLarge) {
+    if (!isOverlapping && (isLarge || bytes + source.byteLength > GROUP_BYTES_MAX)) {
       groups.push(group);
       group = [];
+      bytes = 0;
     }
     group.push(block);
+    bytes += source.byteLength;
     end = Math.max(end, source.lastOffset);
   }
   groups.push(group);
-  return groups.filter(({ length }) => length > 1);
+  return groups.filter((each) => each.length > 1 && takePart(each).bytes <= PART_BYTES_MAX);
 }
 
 /** Writes blocks anew, those of them that come first if they are many; true if some are left. */
@@ -177,17 +185,22 @@ function rewrite(edit: BlockEdit, seriesId: number, group: readonly StoredBlock[
 /** The first blocks of a group, which have all its points before `cut`. */
 function takePart(group: readonly StoredBlock[]): {
   readonly blocks: readonly StoredBlock[];
+  readonly bytes: number;
   readonly cut: number;
 } {
   const sources = group.map(({ source }) => source);
   let points = 0;
+  let bytes = 0;
   for (const [i, source] of sources.entries()) {
     const cut = source.firstOffset;
-    const isEnough = points >= PART_POINTS && rowsBefore(sources.slice(0, i), cut) >= FULL_POINTS;
-    if (isEnough) return { blocks: group.slice(0, i), cut };
+    const isMuch = points >= PART_POINTS || bytes >= PART_BYTES;
+    if (isMuch && rowsBefore(sources.slice(0, i), cut) >= FULL_POINTS) {
+      return { blocks: group.slice(0, i), bytes, cut };
+    }
     points += source.count;
+    bytes += source.byteLength;
   }
-  return { blocks: group, cut: Number.POSITIVE_INFINITY };
+  return { blocks: group, bytes, cut: Number.POSITIVE_INFINITY };
 }
 
 function rowsBefore(sources: readonly PointSource[], cut: number): number {

@@ -4,7 +4,7 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
-import { BlockEdit, readBlocks } from "./block-rows.ts";
+import { BlockEdit, columnsOf, readBlocks } from "./block-rows.ts";
 import { Head } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { NEWEST_POINTS_MIN, readNewest } from "./newest-point.ts";
@@ -31,7 +31,7 @@ function seal(
   assert.ok(source !== undefined);
   shard.run((tx) => {
     const edit = new BlockEdit(tx, at);
-    edit.seal(4, source);
+    edit.seal(4, { source, columns: columnsOf(source) }, 0);
     edit.finishSeal(true);
   });
 }

@@ -3,9 +3,12 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { MemoryLog } from "../../../log/memory/memory-log.ts";
+import { BLOCK_BYTES_MAX, OPERATION_BYTES, readBlocks } from "./block-rows.ts";
 import { Drops } from "./drop.ts";
 import { Heads } from "./heads.ts";
-import { blockPrefix, chunkPrefix, rangeOf, readBlockKey, sealPrefix } from "../catalog/rows.ts";
+import { allSpans, blockPrefix, chunkPrefix, rangeOf } from "../catalog/rows.ts";
+import { readBlockKey, sealPrefix } from "../catalog/rows.ts";
 import { readSealed, Sealer } from "./sealer.ts";
 import { readStats } from "./window-stats.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -69,5 +72,41 @@ test("Sealer leaves out what was dropped", async () => {
   const sealed = Array.from(shard.tip.range(start, end), ([key]) => readBlockKey(key));
   assert.equal(sealed.length, SERIES / 2 - 2);
   assert.ok(sealed.every(({ startHour, seriesId }) => startHour === 0 && seriesId > 2));
+  await shard.close();
+});
+
+test("Sealer continues within a series that is too large for one operation", async () => {
+  // As in a cluster.
+  const log = new MemoryLog(8_000_000);
+  const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
+  const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new Drops());
+  const times = Array.from({ length: 600 }, (_, i) => i);
+  // More than a transaction takes, in fewer points than a block may have.
+  for (const part of [times.slice(300), times.slice(0, 301)]) {
+    const points = part.flatMap((i): TestPoint[] => [
+      { seriesId: 1, time: BigInt(i), fields: { 1: String(i).padEnd(10_000) } },
+      { seriesId: 2, time: BigInt(i), fields: { 1: "" } },
+    ]);
+    await shard.execute((tx) => heads.write(tx, seriesBatch(points)));
+  }
+  heads.freeze();
+  const [head] = heads.all;
+  assert.ok(head !== undefined);
+  let sealer = new Sealer(head, shard.tip, new Drops());
+  const at = { policyId: 1, startHour: 0 };
+  for (let operations = 0, isLast = false; !isLast; operations++) {
+    // As after a restart.
+    if (operations % 2 === 0) sealer = new Sealer(head, shard.tip, new Drops());
+    const before = readStats(shard.tip, at).bytes;
+    isLast = await shard.execute((tx) => sealer.seal(tx));
+    assert.ok(readStats(shard.tip, at).bytes - before <= OPERATION_BYTES + BLOCK_BYTES_MAX);
+  }
+  const range = { from: 0, to: times.length, spans: allSpans };
+  const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
+  const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
+  assert.deepEqual(offsets.toSorted((a, b) => a - b), times);
+  const { points, seals } = readStats(shard.tip, at);
+  assert.deepEqual([points, seals], [2 * times.length, 1]);
   await shard.close();
 });

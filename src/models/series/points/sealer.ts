@@ -4,16 +4,18 @@
  *   op 1: blocks, place ── op 2: blocks, place ── … ── op n: blocks; no chunks, no place any more
  *
  * The place, policy, window and series of the last block, is a row, so that sealing continues there
- * after a restart. Until the end readers see the points twice, in blocks and in the head, which
- * shows the same as once: both have the head's sequence.
+ * after a restart, also within a series that is too large for one operation. Until the end readers
+ * see the points twice, in blocks and in the head, which shows the same as once: both have the
+ * head's sequence.
  */
 import { keyU48Max } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BlockEdit } from "./block-rows.ts";
+import { BlockEdit, columnsOf, OPERATION_BYTES } from "./block-rows.ts";
 import type { Head, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { MergedSource } from "./merged-source.ts";
+import type { NewestSource } from "./newest-point.ts";
 import { chunksOf, readChunkKey, sealedKey, sealKey } from "../catalog/rows.ts";
 import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/series-table.ts";
@@ -31,6 +33,14 @@ export interface Dropped {
   series(head: Head, seriesId: number): boolean;
 }
 
+/** A series of which only the first rows, in the order of time, are in blocks. */
+interface BegunSeries {
+  readonly seriesId: number;
+  readonly rows: number;
+  /** Its points, so that they are not read anew for each operation. */
+  readonly points?: NewestSource;
+}
+
 /** A head on its way into blocks. */
 export class Sealer {
   readonly head: Head;
@@ -40,6 +50,7 @@ export class Sealer {
   /** Series of the window, and how many of them are done. */
   #series: Uint32Array;
   #done = 0;
+  #begun: BegunSeries | undefined;
 
   /** Resumes sealing of this head where the rows say that it stopped. */
   constructor(head: Head, view: ReadView, dropped: Dropped) {
@@ -56,43 +67,69 @@ export class Sealer {
   /** One operation's work, done when it is applied; true if it is the last one. */
   seal(tx: Transaction): boolean {
     let { window, series, done } = { window: this.#window, series: this.#series, done: this.#done };
+    let begun = this.#begun;
     let cost = 0;
+    let written = 0;
     let edit: BlockEdit | undefined;
-    while (window < this.#windows.length && cost < SLICE_COST_MAX) {
+    const hasRoom = (): boolean => {
+      return cost < SLICE_COST_MAX && written + (edit?.written ?? 0) < OPERATION_BYTES;
+    };
+    while (window < this.#windows.length && hasRoom()) {
       const at = this.#windows[window] as HeadWindow;
       edit ??= new BlockEdit(tx, at);
       const end = this.#dropped.window(this.head, at) ? done : series.length;
-      for (; done < end && cost < SLICE_COST_MAX; done++) {
-        cost += SERIES_COST + this.#sealSeries(edit, at, series[done] as number);
+      while (done < end && hasRoom()) {
+        const seriesId = series[done] as number;
+        const from = begun?.seriesId === seriesId ? begun : { seriesId, rows: 0 };
+        const sealed = this.#sealSeries(edit, at, from);
+        cost += SERIES_COST + sealed.rows;
+        begun = sealed.begun;
+        if (begun === undefined) done++;
       }
       if (done < end) break;
       edit.finishSeal(true);
+      written += edit.written;
       edit = undefined;
+      begun = undefined;
       window++;
       series = this.#seriesOf(window);
       done = 0;
     }
     edit?.finishSeal(false);
-    if (window < this.#windows.length) this.#putPlace(tx, { window, series, done });
+    if (window < this.#windows.length) this.#putPlace(tx, { window, series, done, begun });
     else finishHead(tx, this.head);
     tx.onApplied(() => {
       this.#window = window;
       this.#series = series;
       this.#done = done;
+      this.#begun = begun;
     });
     return window >= this.#windows.length;
   }
 
-  /** Returns how many rows it had. */
-  #sealSeries(edit: BlockEdit, window: HeadWindow, seriesId: number): number {
-    if (this.#dropped.series(this.head, seriesId)) return 0;
+  /** `rows`: how many it read; `begun`: it is not complete. */
+  #sealSeries(
+    edit: BlockEdit,
+    window: HeadWindow,
+    from: BegunSeries,
+  ): { readonly rows: number; readonly begun?: BegunSeries } {
+    const { seriesId } = from;
+    if (this.#dropped.series(this.head, seriesId)) return { rows: 0 };
     const row = this.head.onlyRowOf(window, seriesId, this.head.durableRows);
-    if (row !== NO_ROW && edit.putPoint(seriesId, this.head, row)) return 1;
-    const source = HeadSource.of(this.head, window, { seriesId, end: this.head.durableRows });
-    if (source === undefined) return 0;
-    const single = source.hasRepeats ? new MergedSource([source]) : source;
-    edit.seal(seriesId, single);
-    return source.count;
+    if (row !== NO_ROW && edit.putPoint(seriesId, this.head, row)) return { rows: 1 };
+    const points = from.points ?? this.#pointsOf(window, seriesId);
+    if (points === undefined) return { rows: 0 };
+    const next = edit.seal(seriesId, points, from.rows);
+    const rows = next - from.rows;
+    if (next === points.source.count) return { rows };
+    return { rows, begun: { seriesId, rows: next, points } };
+  }
+
+  #pointsOf(window: HeadWindow, seriesId: number): NewestSource | undefined {
+    const all = HeadSource.of(this.head, window, { seriesId, end: this.head.durableRows });
+    if (all === undefined) return undefined;
+    const source = all.hasRepeats ? new MergedSource([all]) : all;
+    return { source, columns: columnsOf(source) };
   }
 
   #seriesOf(window: number): Uint32Array {
@@ -101,13 +138,22 @@ export class Sealer {
 
   #putPlace(
     tx: Transaction,
-    at: { readonly window: number; readonly series: Uint32Array; readonly done: number },
+    at: {
+      readonly window: number;
+      readonly series: Uint32Array;
+      readonly done: number;
+      readonly begun: BegunSeries | undefined;
+    },
   ): void {
     const { policyId, startHour } = this.#windows[at.window] as HeadWindow;
     const writer = new SeriesWriter();
     writer.integer(policyId);
     writer.integer(startHour);
     writer.integer(at.done === 0 ? -1 : (at.series[at.done - 1] as number));
+    if (at.begun !== undefined) {
+      writer.integer(at.begun.seriesId);
+      writer.integer(at.begun.rows);
+    }
     tx.put(sealKey(this.head.sequence), writer.written());
   }
 
@@ -124,6 +170,8 @@ export class Sealer {
     if (window?.policyId !== policyId || window.startHour !== startHour) return;
     const next = this.#series.findIndex((id) => id > seriesId);
     this.#done = next === -1 ? this.#series.length : next;
+    if (place.left === 0) return;
+    this.#begun = { seriesId: place.count(0, U32_MAX), rows: place.count(1, U32_MAX) };
   }
 }
 
