@@ -69,8 +69,7 @@ export function linesOf(
       const value = row[at] ?? null;
       if (at === 0 || value === null) continue;
       if (tagColumns.has(column)) {
-        // As in 1.x, a field that is given to top() in the place of a tag is not written.
-        const isTag = chunk.types[at] === "tag" || column === binColumn;
+        const isTag = becomesTag(chunk, at);
         if (isTag && value !== "") series += `,${escapeKey(column)}=${escapeKey(String(value))}`;
         continue;
       }
@@ -79,6 +78,24 @@ export function linesOf(
     if (fields.length > 0) lines.push(`${series} ${fields.join(",")} ${row[0]}`);
   }
   return lines;
+}
+
+/** The tags of the point that linesOf() makes of a row. */
+export function tagsOfRow(
+  chunk: SeriesChunk,
+  row: readonly Value[],
+  tagColumns: ReadonlySet<string>,
+): SeriesChunk["tags"] {
+  const own = chunk.columns.flatMap((column, at) => {
+    const isTag = tagColumns.has(column) && becomesTag(chunk, at);
+    return isTag ? [[column, String(row[at] ?? "")] as const] : [];
+  });
+  return [...chunk.tags, ...own];
+}
+
+/** As in 1.x, a field that is given to top() in the place of a tag is not written. */
+function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
+  return types[at] === "tag" || columns[at] === binColumn;
 }
 
 /** The measurement that rows of a chunk are written to. */
@@ -125,12 +142,13 @@ function fieldText(value: Exclude<Value, null>, isInteger: boolean): string {
   }
 }
 
+/** Nearly all names need no escapes, and to test is much faster than to replace nothing. */
 function escapeName(name: string): string {
-  return name.replaceAll(/[, ]/g, "\\$&");
+  return /[, ]/.test(name) ? name.replaceAll(/[, ]/g, "\\$&") : name;
 }
 
 function escapeKey(key: string): string {
-  return key.replaceAll(/[,= ]/g, "\\$&");
+  return /[,= ]/.test(key) ? key.replaceAll(/[,= ]/g, "\\$&") : key;
 }
 
 /** What SELECT … INTO answers. */

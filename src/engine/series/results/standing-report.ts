@@ -23,6 +23,8 @@ export type ShowDefined = (each: {
 
 /** Lags from here on are logged. */
 export const LAG_LOGGED_MS = 60_000;
+/** What keeps up is hardly ever without any lag: timers call late, and points keep coming. */
+const LAG_CAUGHT_UP_MS = 5000;
 
 /** Logs once that something falls behind, and once that it has caught up. */
 export class LagWarnings {
@@ -37,7 +39,7 @@ export class LagWarnings {
   }
 
   look(lagMs: number): void {
-    const isBehind = lagMs >= LAG_LOGGED_MS || (this.#isBehind && lagMs > 0);
+    const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : LAG_LOGGED_MS);
     if (isBehind === this.#isBehind) return;
     this.#isBehind = isBehind;
     const seconds = Math.round(lagMs / 1000);

@@ -248,3 +248,71 @@ test("RUN CONTINUOUS QUERY corrects results after a DELETE, except of empty grou
   assert.deepEqual(await rowsOf(db, "means"), ["0 a 1", "0 b 999"]);
   await db.engine.close();
 });
+
+test("CREATE CONTINUOUS QUERY warns of what cannot run, and of nothing else", async () => {
+  const db = await openSeriesEngine();
+  await db.write('cpu,host=a v=1,s="x" 1');
+  const cannot = "the query cannot run:";
+  const by = "GROUP BY time(1m)";
+  const cases = {
+    [`maen(v) INTO o FROM cpu ${by}`]: `${cannot} undefined function maen()`,
+    [`v INTO o FROM cpu ${by}`]: `${cannot} GROUP BY requires at least one aggregate function`,
+    [`max(v) INTO o FROM no.cpu ${by}`]: `${cannot} retention policy not found: no`,
+    [`max(v) INTO o FROM cpu ${by} HAVING mx > 1`]:
+      `${cannot} HAVING needs a selected column, mx is none`,
+    [`sum(s) INTO o FROM cpu ${by}`]:
+      `${cannot} unsupported sum iterator type: *query.stringInterruptIterator`,
+    [`max(v) INTO o FROM cpu ${by}, hots`]: "there is no field or tag hots",
+    [`max(*) INTO o FROM later ${by}, host HAVING max_v > 1`]: undefined,
+    [`max(sum) INTO o FROM (SELECT sum(v) FROM later ${by}, host) ${by}, host`]: undefined,
+  };
+  for (const [select, text] of Object.entries(cases)) {
+    const answer = await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN SELECT ${select} END`);
+    const warned = `"messages":${JSON.stringify([{ level: "warning", text }])}`;
+    assert.equal(answer, text === undefined ? "" : warned, select);
+    await db.ask("DROP CONTINUOUS QUERY q ON db");
+  }
+  await db.engine.close();
+});
+
+test("rows of top() and histogram() go when a late point takes their place", async () => {
+  const db = await openSeriesEngine();
+  const selects = {
+    tops: "top(v, 2)",
+    hosts: "bottom(v, host, 1)",
+    samples: "sample(v, 1)",
+    bins: "histogram(v, 10)",
+  };
+  for (const [name, select] of Object.entries(selects)) {
+    const query = `SELECT ${select} INTO ${name} FROM cpu GROUP BY time(10s)`;
+    await db.ask(`CREATE CONTINUOUS QUERY ${name} ON db BEGIN ${query} END`);
+  }
+  await db.write("cpu,host=a v=2 1", "cpu,host=a v=3 2", "cpu,host=b v=15 3");
+  await db.pass(20_000);
+  assert.deepEqual(await rowsOf(db, "tops"), ["2 3", "3 15"]);
+  assert.deepEqual(await rowsOf(db, "hosts"), ["1 2 a"]);
+  await db.write("cpu,host=a v=9 4", "cpu,host=b v=1 3");
+  await db.pass(10_000);
+  assert.deepEqual(await rowsOf(db, "tops"), ["2 3", "4 9"]);
+  assert.deepEqual(await rowsOf(db, "hosts"), ["3 1 b"]);
+  assert.equal((await rowsOf(db, "samples")).length, 1);
+  assert.deepEqual(await rowsOf(db, "bins"), ["0 0 4"]);
+  assert.deepEqual(db.warnings, []);
+  await db.engine.close();
+});
+
+test("difference() keeps its result when retention has removed the window before", async () => {
+  const db = await openSeriesEngine();
+  const rule = "DURATION 2h REPLICATION 1 SHARD DURATION 1h DEFAULT";
+  await db.ask(`CREATE RETENTION POLICY raw ON db ${rule}`);
+  const select = "SELECT difference(sum(v)) INTO db.autogen.d FROM cpu GROUP BY time(1h) FILL(0)";
+  await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
+  await db.write("cpu v=100 1", "cpu v=101 3601", "cpu v=103 7201");
+  for (let halves = 0; halves < 7; halves++) await db.pass(30 * minuteMs + 1000);
+  assert.deepEqual(await rowsOf(db, "cpu"), ["3601 101", "7201 103"]);
+  await db.write("cpu v=1 7000");
+  await db.pass(10_000);
+  const [, ...later] = await rowsOf(db, "db.autogen.d");
+  assert.deepEqual(later, ["3600 1", "7200 1"]);
+  await db.engine.close();
+});

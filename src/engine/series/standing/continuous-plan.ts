@@ -10,12 +10,14 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { isUniform, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import type { ContinuousPlan } from "./continuous-runner.ts";
+import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { comesBack } from "./copy-circles.ts";
 import { groupWriter } from "./group-writer.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
+import type { LateReads } from "./late-groups.ts";
 import { rejectionOf } from "./rejection.ts";
+import type { Rejection } from "./rejection.ts";
 import { fieldsRead } from "./statement-fields.ts";
 import { windowsBefore } from "./windows-before.ts";
 import { writeInto } from "../results/into.ts";
@@ -26,6 +28,22 @@ import type { Reads, StatementPlace } from "../results/statement-places.ts";
 const DAY_NS = 86_400_000_000_000n;
 /** At most. */
 const DAYS_OF_MONTH = 31n;
+
+/** A query as it is run. */
+export interface ContinuousPlan extends LateReads {
+  /** Where its first run begins if it is to compute what is past, ns. */
+  readonly firstPast: () => Promise<bigint | undefined>;
+  /**
+   * The span without groups that keep their result: those before `known` have one, and it must not
+   * be computed again from the rest of their points when retention removed some.
+   */
+  readonly wholePart: (span: TimeSpan, known: bigint) => TimeSpan | undefined;
+  /**
+   * Computes a span and writes the result durably; resolves with what could not be written. Groups
+   * that were computed before may have results that they no longer have.
+   */
+  readonly run: (span: TimeSpan, isAgain: boolean) => Promise<Rejection | undefined>;
+}
 
 /** Reads the statement of a row. Throws if it cannot be run as things are. */
 export function continuousPlan(text: string, parts: ContinuousParts): ContinuousPlan {
@@ -63,7 +81,8 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
     groupsAfter: interval.months > 0 ? before * DAYS_OF_MONTH * BigInt(interval.months) : before,
     wholePart: (span, known) => {
       const kept = keptFrom(select, place, { catalog: parts.catalog, now: parts.now() });
-      return wholePart(interval, span, kept < known ? kept : known);
+      const first = windowsOn(interval, kept, before);
+      return wholePart(interval, span, first < known ? first : known);
     },
     firstPast,
     run,
@@ -139,9 +158,18 @@ function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeS
 
 /** The start of the window that is so many before the one at `time`. */
 function windowsBack(interval: TimeInterval, time: bigint, count: bigint): bigint {
-  const { months, ns } = interval;
-  const length = months > 0 ? BigInt(months) * DAYS_OF_MONTH * DAY_NS : ns;
-  return windowOf(interval, time - count * length).start;
+  return windowOf(interval, time - count * longestNs(interval)).start;
+}
+
+function longestNs({ months, ns }: TimeInterval): bigint {
+  return months > 0 ? BigInt(months) * DAYS_OF_MONTH * DAY_NS : ns;
+}
+
+/** Where the first group begins that needs nothing before `time`, with `count` windows before. */
+function windowsOn(interval: TimeInterval, time: bigint, count: bigint): bigint {
+  if (count === 0n || time === TIME_MIN) return time;
+  const first = windowOf(interval, time - 1n).end;
+  return windowOf(interval, first + count * longestNs(interval)).start;
 }
 
 /** Rows of windows before the first one, which only its functions needed, are left out. */

@@ -8,7 +8,12 @@ import { CronosError } from "../../../base/errors.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { ContinuousRunner, LATE_DELAY_MS, RETRY_MS } from "./continuous-runner.ts";
+import {
+  ContinuousRunner,
+  LATE_DELAY_MS,
+  LATE_REST_MS_MAX,
+  RETRY_MS,
+} from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 
@@ -24,6 +29,8 @@ class Fixture {
   readonly warnings: string[] = [];
   failure: Error | undefined;
   firstPast: bigint | undefined;
+  /** Runs end when it resolves. */
+  slow: Promise<void> | undefined;
   readonly #runner: ContinuousRunner;
   readonly #storage: SeriesStorage;
 
@@ -45,6 +52,7 @@ class Fixture {
         firstPast: async () => this.firstPast,
         run: async ({ from, to }) => {
           if (this.failure !== undefined) throw this.failure;
+          await this.slow;
           this.runs.push(`${minuteOf(from)}-${minuteOf(to)}`);
         },
       }),
@@ -79,6 +87,10 @@ class Fixture {
       await turn();
       await this.#runner.idle();
     }
+  }
+
+  lagMs(name: string): number {
+    return this.#runner.stateOf({ databaseId: 1, name }).lagMs;
   }
 
   taken(): string[] {
@@ -175,4 +187,45 @@ test("ContinuousRunner computes what is past when a query is made, piece by piec
   assert.deepEqual(each.taken(), ["-12000--2000", "-2000-0"]);
   await each.pass(30_000);
   assert.deepEqual(each.taken(), ["0-1"]);
+});
+
+test("ContinuousRunner lets late points wait only shortly after a slow run, as lag", async () => {
+  const each = await Fixture.open();
+  await each.define("q", 60);
+  await each.pass(60 * minuteMs);
+  const runSlowly = async (): Promise<void> => {
+    let end = (): void => {};
+    each.slow = new Promise((resolve) => (end = resolve));
+    await each.write(1);
+    await turn();
+    await each.parts.clock.advance(LATE_DELAY_MS);
+    await turn();
+    await each.parts.clock.advance(5 * minuteMs);
+    end();
+    await each.pass(0);
+    each.taken();
+  };
+  await runSlowly();
+  await each.write(2);
+  await each.pass(0);
+  await each.pass(LATE_REST_MS_MAX - 1);
+  assert.deepEqual([each.taken(), each.lagMs("q")], [[], LATE_REST_MS_MAX - 1]);
+  await each.pass(1);
+  assert.deepEqual([each.taken(), each.lagMs("q")], [["0-60"], 0]);
+  await runSlowly();
+  await each.pass(minuteMs);
+  await each.write(3);
+  await each.pass(0);
+  await each.pass(LATE_DELAY_MS);
+  assert.deepEqual(each.taken(), ["0-60"]);
+});
+
+test("ContinuousRunner logs once that it cannot write its rows", async (t) => {
+  const each = await Fixture.open();
+  await each.define("q", 1);
+  const full = new CronosError("DISK_FULL", "no room");
+  t.mock.method(each.parts.shard, "execute", () => Promise.reject(full));
+  for (let runs = 0; runs < 3; runs++) await each.pass(minuteMs);
+  const behind = 'Continuous query "q" is 60 s behind';
+  assert.deepEqual(each.warnings, ["Continuous queries: no room", behind]);
 });

@@ -28,13 +28,13 @@ import {
   spanOfRun,
   spanSince,
 } from "./continuous-schedule.ts";
+import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { FeedReading, SeriesFeed } from "../results/series-feed.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import { LagWarnings } from "../results/standing-report.ts";
 import type { ShowDefined, StandingState } from "../results/standing-report.ts";
 import { LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
-import type { LateReads } from "./late-groups.ts";
 import type { Rejection } from "./rejection.ts";
 import { RejectedGroups } from "./rejected-groups.ts";
 
@@ -42,6 +42,7 @@ import { RejectedGroups } from "./rejected-groups.ts";
 export const LATE_DELAY_MS = 1000;
 /** And so many times as long as it took to compute the last ones: other runs have their turn. */
 const LATE_REST = 4;
+export const LATE_REST_MS_MAX = 30_000;
 /** After a failure that may pass, such as a full disk. */
 export const RETRY_MS = 10_000;
 /** What the target rejected is tried again so often, and when something was defined or altered. */
@@ -53,22 +54,6 @@ const SEEN_MS = 1000;
 const KEPT = "groups keep their results when retention has removed some of their points";
 const NS_PER_MS = 1_000_000n;
 const NS_PER_S = 1_000_000_000n;
-
-/** A query as it is run. */
-export interface ContinuousPlan extends LateReads {
-  /** Where its first run begins if it is to compute what is past, ns. */
-  readonly firstPast: () => Promise<bigint | undefined>;
-  /**
-   * The span without groups that keep their result: those before `known` have one, and it must not
-   * be computed again from the rest of their points when retention removed some.
-   */
-  readonly wholePart: (span: TimeSpan, known: bigint) => TimeSpan | undefined;
-  /**
-   * Computes a span and writes the result durably; resolves with what could not be written. Groups
-   * that were computed before may have results that they no longer have.
-   */
-  readonly run: (span: TimeSpan, isAgain: boolean) => Promise<Rejection | undefined>;
-}
 
 export interface ContinuousRunnerOptions {
   readonly shard: Shard;
@@ -101,8 +86,9 @@ interface QueryRuns {
   reached?: bigint | undefined;
   /** Unix ms; after a failure. */
   retryAt?: number | undefined;
-  /** Unix ms: since when its runs, or those for late points, have failed. */
+  /** Unix ms: since when its runs have failed. */
   failingSince?: number | undefined;
+  /** Unix ms: since when there are late points that are not in its results. */
   lateSince?: number | undefined;
   /** Unix ms: since when there are results that the target rejected. */
   rejectedSince?: number | undefined;
@@ -119,7 +105,10 @@ export class ContinuousRunner {
   #timer: Timer | undefined;
   #lateTimer: Timer | undefined;
   #rejectedTimer: Timer | undefined;
-  #lateDelayMs = LATE_DELAY_MS;
+  /** Of the monotonic clock: until when late points wait. */
+  #restEnd = 0;
+  /** What was last logged of background work, until a row is written again. */
+  #problem: string | undefined;
   #reader: FeedReading | undefined;
   #release: (() => void) | undefined;
   #seenTimer: Timer | undefined;
@@ -349,6 +338,7 @@ export class ContinuousRunner {
       const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
       definitions.put(tx, { ...query, content: { ...content, ...change, seen: this.#seen, late } });
     });
+    this.#problem = undefined;
   }
 
   /** Looks for late points in everything that is written. */
@@ -421,16 +411,19 @@ export class ContinuousRunner {
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
         const spans = lateSpans(batch, plan, before);
         this.#late.add(keyOf(query), spans);
-        if (spans.length > 0) this.#armLate();
+        if (spans.length === 0) continue;
+        this.#runsOf(query).lateSince ??= this.#options.clock.now();
+        this.#armLate();
       } catch {
         // It cannot be planned now: the error is reported when it runs.
       }
     }
   }
 
-  #armLate(delayMs = this.#lateDelayMs): void {
+  #armLate(leastMs = LATE_DELAY_MS): void {
     if (this.#isClosed) return;
-    this.#lateTimer ??= this.#options.clock.after(delayMs, () => {
+    const { clock } = this.#options;
+    this.#lateTimer ??= clock.after(Math.max(leastMs, this.#restEnd - clock.monotonic()), () => {
       this.#lateTimer = undefined;
       void this.#inBackground(() => this.#runLate());
     });
@@ -447,15 +440,18 @@ export class ContinuousRunner {
       if (content === undefined || refusal?.(query) !== undefined) continue;
       const spans = [...this.#late.take(keyOf(query))];
       if (spans.length === 0) continue;
+      const taken = clock.now();
       await this.#guarded(query, () => this.#runSpans(query, content, spans));
       hasFailed ||= spans.length > 0;
       const runs = this.#runsOf(query);
-      runs.lateSince = spans.length > 0 ? (runs.lateSince ?? clock.now()) : undefined;
+      if (spans.length > 0) runs.lateSince ??= taken;
+      else runs.lateSince = this.#late.of(keyOf(query)).length > 0 ? taken : undefined;
       this.#late.add(keyOf(query), spans);
       await this.#keep(query, { text: content.text });
     }
-    this.#lateDelayMs = Math.max(LATE_DELAY_MS, (clock.monotonic() - started) * LATE_REST);
-    if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : this.#lateDelayMs);
+    const ended = clock.monotonic();
+    this.#restEnd = ended + Math.min((ended - started) * LATE_REST, LATE_REST_MS_MAX);
+    if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : LATE_DELAY_MS);
   }
 
   /** Computes spans again, and takes each from the list when it is written. */
@@ -562,7 +558,9 @@ export class ContinuousRunner {
       await this.#enqueue(run);
     } catch (error) {
       const { kind, message } = toCronosError(error);
-      if (kind !== "closed") this.#options.warn(`Continuous queries: ${message}`);
+      if (kind === "closed" || message === this.#problem) return;
+      this.#problem = message;
+      this.#options.warn(`Continuous queries: ${message}`);
     }
   }
 }

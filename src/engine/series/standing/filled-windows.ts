@@ -8,10 +8,14 @@
  *
  * That row is the same for all windows until the group has points again, so it is computed once.
  * With fill(linear) it is empty, and the windows between are given when there are points again.
+ *
+ * HAVING is applied last: a group whose row it leaves out has points all the same.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
+import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
+import { havingTest } from "../../../influxql/select/run/row-filter.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** Groups of one stream. */
@@ -29,10 +33,12 @@ interface KnownGroup {
 
 export interface FilledOptions {
   readonly isLinear: boolean;
-  /** Runs the statement over a span. */
+  /** Runs the statement over a span, with all its rows: see allRowsOf(). */
   readonly select: (span: TimeSpan) => AsyncIterable<SeriesChunk>;
   /** Counts the points of each group, in parts of the span that are so long. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
+  /** Of a statement with HAVING. */
+  readonly plan?: () => SelectPlan;
 }
 
 export class FilledWindows {
@@ -56,7 +62,21 @@ export class FilledWindows {
   }
 
   /** Notes the groups of a window that is given again, since points came late. */
-  async *noted(
+  noted(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
+    return this.#meetingHaving(this.#noted(window, chunks));
+  }
+
+  /** The rows of a window; `chunks` are those of groups that have points in it. */
+  rowsOf(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
+    return this.#meetingHaving(this.#rowsOf(window, chunks));
+  }
+
+  #meetingHaving(chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
+    const { plan } = this.#options;
+    return plan === undefined ? chunks : meetingHaving(chunks, plan);
+  }
+
+  async *#noted(
     window: TimeSpan,
     chunks: AsyncIterable<SeriesChunk>,
   ): AsyncGenerator<SeriesChunk, undefined> {
@@ -67,8 +87,7 @@ export class FilledWindows {
     return undefined;
   }
 
-  /** The rows of a window; `chunks` are those of groups that have points in it. */
-  async *rowsOf(
+  async *#rowsOf(
     window: TimeSpan,
     chunks: AsyncIterable<SeriesChunk>,
   ): AsyncGenerator<SeriesChunk, undefined> {
@@ -159,19 +178,39 @@ export class FilledWindows {
   }
 }
 
+async function* meetingHaving(
+  chunks: AsyncIterable<SeriesChunk>,
+  makePlan: () => SelectPlan,
+): AsyncGenerator<SeriesChunk, undefined> {
+  let plan: SelectPlan | undefined;
+  let meets: ReturnType<typeof havingTest>;
+  for await (const chunk of chunks) {
+    // Not before there is a row: without data a wildcard has no columns.
+    plan ??= makePlan();
+    meets ??= havingTest(plan);
+    // The row of a silent group may be from a time when a wildcard had fewer.
+    const places = plan.columns.map((name) => chunk.columns.indexOf(name));
+    const rows = chunk.rows.filter((row) => meets?.(places.map((at) => row[at] ?? null)));
+    if (rows.length > 0) yield { ...chunk, rows };
+  }
+  return undefined;
+}
+
+/** The statement with a row for each group and window, in the order of time. */
+export function allRowsOf(statement: SelectStatement): SelectStatement {
+  return { ...statement, having: undefined, limit: 0, orderBy: [] };
+}
+
 /** Counts the points of each group of a statement, in parts of the time. */
 export function countOf(statement: SelectStatement, partNs: bigint): SelectStatement {
   const call = (name: string, arg: Expression): Expression => ({ kind: "call", name, args: [arg] });
   const tags = statement.dimensions.filter(({ kind }) => kind !== "call");
   return {
-    ...statement,
+    ...allRowsOf(statement),
     fields: [{ expression: call("count", { kind: "wildcard", type: undefined }), alias: "" }],
     dimensions: [call("time", { kind: "duration", ns: partNs, months: 0 }), ...tags],
-    having: undefined,
     fill: { mode: "none" },
-    limit: 0,
     offset: 0,
-    orderBy: [],
   };
 }
 

@@ -2,13 +2,15 @@
  * Writes groups of continuous queries. Of groups that have results already it also removes what
  * they have no more (stale-results.ts).
  */
-import type { SelectStatement } from "../../../influxql/ast.ts";
+import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
+import { factsOf } from "../../../influxql/functions/function-facts.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { isUniform, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
+import { anyExpression } from "../../../influxql/walk.ts";
 import { measurementsIn } from "../results/statement-places.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
-import { writeInto } from "../results/into.ts";
+import { tagColumnsOf, writeInto } from "../results/into.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { fieldsWritten } from "./statement-fields.ts";
@@ -32,7 +34,11 @@ export function groupWriter(
 ): (groups: TimeSpan, isAgain: boolean) => Promise<string | undefined> {
   // Where a pattern names them, they are learnt from the results.
   const columns = new Set(fieldsWritten(select));
-  const isStart = (time: bigint): boolean => windowOf(interval, time).start === time;
+  const tagColumns = tagColumnsOf(select);
+  const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));
+  const isOwnTime = (time: bigint): boolean => {
+    return keepsTimes || windowOf(interval, time).start === time;
+  };
   return async (groups, isAgain) => {
     const { into } = select;
     const all = isAgain && widened(select, (name) => isField(name, select, { place, parts }));
@@ -45,16 +51,23 @@ export function groupWriter(
     for (let { from } = groups; from < groups.to; ) {
       const most = isUniform(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
-      const results = new Results(into, columns);
+      const results = new Results(into, columns, tagColumns);
       const { message } = await writeInto(results.noted(rowsOf(part)), select, parts.write);
       refused ??= message;
-      await results.removeOthers(all, part, { place, isStart, parts });
+      await results.removeOthers(all, part, { place, isOwnTime, parts });
       if (results.count * 2 < VALUES_AT_ONCE) count *= 2n;
       else if (count > 1n) count /= 2n;
       from = part.to;
     }
     return refused;
   };
+}
+
+/** Such as top(): its rows have the times of their points. */
+function picksPoints(part: Expression): boolean {
+  if (part.kind !== "call") return false;
+  const { kind, returnsRows } = factsOf(part);
+  return kind === "selector" && returnsRows === true;
 }
 
 async function* withColumns(

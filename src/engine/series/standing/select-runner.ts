@@ -3,11 +3,13 @@
  * that is stored, or only some written batches.
  */
 import { executeSelect } from "../../../influxql/execute-select.ts";
-import { warnOfUnknownNames } from "../../../influxql/unknown-names.ts";
+import { planAlone } from "../../../influxql/plan-alone.ts";
+import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
 import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
 import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
+import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -70,13 +72,22 @@ export class SelectRunner {
     return undefined;
   }
 
-  /** Warnings about fields and tags that there are not, where there is data. */
-  unknownNames(statement: SelectStatement, place: StatementPlace): readonly string[] {
+  /** Warnings about a statement that is run later. */
+  mistakes(statement: SelectStatement, place: StatementPlace): readonly string[] {
+    return this.#withContext(place, (context) => warnOfMistakes(statement, context));
+  }
+
+  /** Its plan over everything, as it is now. */
+  plan(statement: SelectStatement, place: StatementPlace): SelectPlan {
+    return this.#withContext(place, (context) => planAlone(statement, context));
+  }
+
+  #withContext<T>(place: StatementPlace, use: (context: SelectContext) => T): T {
     const { shard, models } = this.#options;
     const [snapshot, points] = [shard.snapshot(), models.storage.view()];
     const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
     try {
-      return warnOfUnknownNames(statement, this.#context(data, place));
+      return use(this.#context(data, place));
     } finally {
       data.release();
     }

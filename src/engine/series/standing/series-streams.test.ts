@@ -158,3 +158,50 @@ test("fill() in a stream gives windows of hosts that were only heard of late", a
   await stream.return?.();
   await db.engine.close();
 });
+
+test("fill() in a stream tells of silent hosts, whatever else the statement says", async () => {
+  const db = await openSeriesEngine();
+  const by = "FROM m GROUP BY time(10s), host";
+  const all = ["0 a 1", "0 b 7", "10 a 2", "10 b 0", "20 a 9", "20 b 0"];
+  const cases = {
+    [`count(v) ${by} FILL(0) HAVING count = 0`]: ["10 b 0", "20 b 0"],
+    [`count(distinct(v)) ${by} FILL(0) HAVING count = 0`]: ["10 b 0", "20 b 0"],
+    [`max(v) ${by} FILL(null) HAVING max(v) > 5`]: ["0 b 7", "20 a 9"],
+    [`max(*) ${by} FILL(previous) HAVING max_v > 5`]: ["0 b 7", "10 b 7", "20 a 9", "20 b 7"],
+    [`max(v) ${by} FILL(0) LIMIT 1`]: all,
+    [`max(v) ${by} FILL(0) ORDER BY time DESC`]: all,
+    [`top(v, 1) ${by} FILL(0)`]: ["1 a 1", "1 b 7", "11 a 2", "21 a 9"],
+  };
+  const taken: Record<string, string[]> = {};
+  for (const select of Object.keys(cases)) {
+    const stream = db.engine.seriesWork.streams.open({ text: `SELECT ${select}`, database: "db" });
+    const rows: string[] = (taken[select] = []);
+    void (async () => {
+      for await (const item of stream) {
+        if (item.kind === "gap") continue;
+        for (const [time, value] of item.chunk.rows) {
+          const second = (BigInt(String(time)) - BigInt(db.at(0))) / 1_000_000_000n;
+          rows.push(`${second} ${item.chunk.tags[0]?.[1]} ${value}`);
+        }
+      }
+    })();
+  }
+  await db.write("m,host=a v=1 1", "m,host=b v=7 1", "m,host=a v=2 11", "m,host=a v=9 21");
+  await db.pass(31_000);
+  for (const rows of Object.values(taken)) rows.sort();
+  assert.deepEqual(taken, cases);
+  await db.engine.close();
+});
+
+test("the log tells of a stream whose client does not read", async () => {
+  const db = await openSeriesEngine();
+  const stream = db.engine.seriesWork.streams.open({ text: "SELECT v FROM m", database: "db" });
+  await db.write("m v=1 1");
+  await stream.next();
+  await db.pass(2 * minuteMs);
+  void stream.next();
+  await db.pass(minuteMs);
+  const title = 'Stream "SELECT v FROM m" on db';
+  assert.deepEqual(db.warnings, [`${title} is 60 s behind`, `${title} has caught up`]);
+  await db.engine.close();
+});

@@ -13,17 +13,18 @@ import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { countOf, FilledWindows } from "./filled-windows.ts";
+import { allRowsOf, countOf, FilledWindows } from "./filled-windows.ts";
 import { streamQuery } from "./query-stream.ts";
 import type { StreamItem, StreamSource, StreamToken, StreamWindow } from "./query-stream.ts";
 import { ResumeHold } from "./resume-hold.ts";
 import type { SelectRunner } from "./select-runner.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
 import { withinSpan } from "./statement-span.ts";
+import { LagWarnings } from "../results/standing-report.ts";
 import type { StandingReport } from "../results/standing-report.ts";
 import { keptFrom, policyIdsOf, statementReads } from "../results/statement-places.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
@@ -36,6 +37,8 @@ export const STREAMS_MAX = 10_000;
 const SHARED_WINDOWS_MAX = 64;
 /** Results with more rows are not kept. */
 const SHARED_ROWS_MAX = 1000;
+/** How often the lags of open streams are looked at. */
+const LAG_CHECK_MS = 15_000;
 
 export interface StreamRequest {
   readonly text: string;
@@ -52,6 +55,7 @@ export interface SeriesStreamsOptions {
   readonly catalog: Catalog;
   readonly feed: SeriesFeed;
   readonly runner: SelectRunner;
+  readonly warn: (message: string) => void;
 }
 
 /** What streams of one statement share. */
@@ -64,7 +68,7 @@ interface SharedStatement {
 }
 
 export interface OpenedStream extends AsyncIterableIterator<StreamItem> {
-  /** What is probably a mistake in a new stream: names that its measurements do not have. */
+  /** What is probably a mistake in a new stream, such as names that there are not. */
   readonly warnings: () => readonly string[];
 }
 
@@ -75,6 +79,9 @@ export class SeriesStreams {
   readonly #statements = new Map<string, SharedStatement>();
   readonly #open = new Map<AsyncIterableIterator<StreamItem>, OpenStream>();
   readonly #resume: ResumeHold;
+  /** By the title of a report. */
+  #lags = new Map<string, LagWarnings>();
+  #lagTimer: Timer | undefined;
   #isClosed = false;
 
   constructor(options: SeriesStreamsOptions) {
@@ -126,7 +133,25 @@ export class SeriesStreams {
     const stream: OpenedStream = Object.assign(iterator, { warnings });
     this.#open.set(stream, open);
     this.#resume.begin();
+    this.#watchLags();
     return stream;
+  }
+
+  /** Logs streams whose clients do not read. */
+  #watchLags(): void {
+    const { clock, warn } = this.#options;
+    this.#lagTimer ??= clock.after(LAG_CHECK_MS, () => {
+      this.#lagTimer = undefined;
+      const known = this.#lags;
+      this.#lags = new Map();
+      for (const { database, name, lagMs } of this.reports) {
+        const title = `Stream ${JSON.stringify(name)} on ${database}`;
+        const lag = known.get(title) ?? new LagWarnings(title, warn);
+        this.#lags.set(title, lag);
+        lag.look(lagMs);
+      }
+      if (this.#open.size > 0) this.#watchLags();
+    });
   }
 
   /** One for each statement, with the lag of its slowest client. */
@@ -158,6 +183,7 @@ export class SeriesStreams {
   /** Ends all streams. */
   close(): void {
     this.#isClosed = true;
+    this.#lagTimer?.cancel();
     for (const stream of this.#open.keys()) void stream.return?.();
   }
 
@@ -188,8 +214,9 @@ export class SeriesStreams {
       }
       return found;
     };
+    const windowed = query.isFilled ? allRowsOf(query.statement) : query.statement;
     const ofWindow = this.#sharedWindows(query, (window) =>
-      runner.stored(withinSpan(query.statement, { from: window.start, to: window.end }), place),
+      runner.stored(withinSpan(windowed, { from: window.start, to: window.end }), place),
     );
     const { early } = query;
     const policies = policyIdsOf(query.statement, place, catalog);
@@ -217,15 +244,16 @@ export class SeriesStreams {
       selectWindow: ofWindow,
       ...(query.isFilled && { fill: () => this.#filledWindows(query.statement, place) }),
     };
-    return { source, check, warnings: () => runner.unknownNames(query.statement, place) };
+    return { source, check, warnings: () => runner.mistakes(query.statement, place) };
   }
 
   #filledWindows(statement: SelectStatement, place: StatementPlace): FilledWindows {
     const { runner } = this.#options;
     return new FilledWindows({
       isLinear: statement.fill?.mode === "linear",
-      select: (span) => runner.stored(withinSpan(statement, span), place),
+      select: (span) => runner.stored(withinSpan(allRowsOf(statement), span), place),
       count: (span, partNs) => runner.stored(withinSpan(countOf(statement, partNs), span), place),
+      ...(statement.having && { plan: () => runner.plan(statement, place) }),
     });
   }
 

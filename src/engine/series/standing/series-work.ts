@@ -21,9 +21,9 @@ import { BindingRunner } from "./binding-runner.ts";
 import type { BindingPlan } from "./binding-runner.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
 import { continuousPlan } from "./continuous-plan.ts";
+import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
 import { ContinuousRunner } from "./continuous-runner.ts";
-import type { ContinuousPlan } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { copyPlan } from "./copy-plan.ts";
 import type { CopyParts } from "./copy-plan.ts";
@@ -82,7 +82,8 @@ export class SeriesWork {
     this.users = new WorkUsers(options);
     this.#feed = feed;
     this.#runner = runner;
-    this.streams = new SeriesStreams({ shard, clock, catalog: models.catalog, feed, runner });
+    const { catalog } = models;
+    this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, warn });
     this.#continuous = new ContinuousRunner({
       shard,
       clock,

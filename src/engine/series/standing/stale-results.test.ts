@@ -23,7 +23,7 @@ test("Results.removeOthers() removes what was not written again, not other colum
   const done: string[] = [];
   await results.removeOthers(all, { from: 0n, to: 100n }, {
     place: { database: "db", policy: "" },
-    isStart: (time) => time % 10n === 0n,
+    isOwnTime: (time) => time % 10n === 0n,
     parts: {
       select: ({ sources }) => {
         const [source] = sources;

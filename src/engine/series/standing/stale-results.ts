@@ -1,16 +1,18 @@
 /**
  * Removes results that a group has no more: a corrected point no longer meets the WHERE, and the
- * group computed again has fewer values than before.
+ * group computed again has fewer values than before; or a late point takes the place of another
+ * one in top().
  *
  *   rows ──▶ written, and noted here
  *   target ──▶ points of the same groups that were not written now ──▶ removed
  *
- * Only points that this query can have written are looked at: at starts of its windows, in its
+ * Only points that this query can have written are looked at: at times that it writes, in its
  * columns, of groups that have points in the sources. Other columns of a point stay.
  */
 import type { Measurement, SelectStatement, Target } from "../../../influxql/ast.ts";
+import { binColumn } from "../../../influxql/functions/histogram.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { linesOf, nameOf } from "../results/into.ts";
+import { linesOf, nameOf, tagsOfRow } from "../results/into.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -23,11 +25,13 @@ export class Results {
   /** "series time column" of every value that was written. */
   readonly #values = new Set<string>();
   readonly #columns: Set<string>;
+  readonly #tagColumns: ReadonlySet<string>;
 
   /** `columns` are those that the query is known to write; what is found is added. */
-  constructor(target: Target, columns: Set<string>) {
+  constructor(target: Target, columns: Set<string>, tagColumns = noTags) {
     this.#target = target;
     this.#columns = columns;
+    this.#tagColumns = tagColumns;
   }
 
   get count(): number {
@@ -36,9 +40,13 @@ export class Results {
 
   async *noted(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
-      const series = seriesKey(nameOf(chunk, this.#target), chunk.tags);
+      const name = nameOf(chunk, this.#target);
+      const tagColumns = this.#tagColumns;
+      const ofAll = tagColumns.size === 0 ? seriesKey(name, chunk.tags) : undefined;
       for (const column of chunk.columns.slice(1)) this.#columns.add(column);
-      for (const [time, ...values] of chunk.rows) {
+      for (const row of chunk.rows) {
+        const [time, ...values] = row;
+        const series = ofAll ?? seriesKey(name, tagsOfRow(chunk, row, tagColumns));
         for (const [at, value] of values.entries()) {
           if (value !== null) this.#values.add(`${series} ${time} ${chunk.columns[at + 1]}`);
         }
@@ -47,13 +55,13 @@ export class Results {
     }
   }
 
-  /** `all`: the groups that may have results; `isStart`: whether a window begins at a time. */
+  /** `all`: the groups that may have results; `isOwnTime`: whether it writes at a time. */
   async removeOthers(
     all: SelectStatement,
     span: TimeSpan,
-    { place, isStart, parts }: {
+    { place, isOwnTime, parts }: {
       readonly place: StatementPlace;
-      readonly isStart: (time: bigint) => boolean;
+      readonly isOwnTime: (time: bigint) => boolean;
       readonly parts: Pick<ContinuousParts, "select" | "write" | "remove">;
     },
   ): Promise<void> {
@@ -71,17 +79,20 @@ export class Results {
       const stored = withinSpan(everythingIn(this.#target, name), span);
       for await (const chunk of parts.select(stored, place)) {
         const series = seriesKey(name, chunk.tags);
-        if (!known.has(series)) continue;
+        const group = chunk.tags.filter(([key]) => key !== binColumn || !this.#tagColumns.has(key));
+        if (!known.has(seriesKey(name, group))) continue;
         for (const row of chunk.rows) {
           const time = row[0] as bigint;
-          if (!isStart(time)) continue;
+          if (!isOwnTime(time)) continue;
           const rest = row.map((value, at) => {
             const column = chunk.columns[at] ?? "";
             const isOurs = at > 0 && this.#columns.has(column);
             return isOurs && !this.#values.has(`${series} ${time} ${column}`) ? null : value;
           });
           if (rest.every((value, at) => value === row[at])) continue;
-          stale.set(time, [...(stale.get(time) ?? []), chunk.tags]);
+          const ofTime = stale.get(time) ?? [];
+          ofTime.push(chunk.tags);
+          stale.set(time, ofTime);
           const target = { ...this.#target, name, isSameName: false };
           kept.push(...linesOf({ ...chunk, rows: [rest] }, unsplit(target), noTags));
         }

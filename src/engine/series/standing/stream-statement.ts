@@ -1,5 +1,6 @@
 /** Parses a streaming query. Errors name what a stream cannot do, and what to use instead. */
 import type { Call, Expression, SelectStatement } from "../../../influxql/ast.ts";
+import { factsOf } from "../../../influxql/functions/function-facts.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
@@ -7,7 +8,7 @@ import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
+import { anyExpression, partsOf } from "../../../influxql/walk.ts";
 import type { StreamWindow } from "./query-stream.ts";
 
 export interface StreamStatement {
@@ -44,7 +45,8 @@ export function streamStatement(
   }
   for (const { expression } of compiled.fields) checkWindows(expression);
   // Without a word about it only groups with points have rows.
-  const isFilled = statement.fill !== undefined && statement.fill.mode !== "none";
+  const saysFill = statement.fill !== undefined && statement.fill.mode !== "none";
+  const isFilled = saysFill && !compiled.fields.some(({ expression }) => hasRows(expression));
   const ofTime = (time: bigint): StreamWindow => windowOf(interval, time);
   return { statement, windowOf: ofTime, isFilled, early: undefined };
 }
@@ -74,6 +76,12 @@ function checkWindows(expression: Expression): void {
     }
     return false;
   });
+}
+
+/** Such as top(): as in a SELECT, its windows are not filled. */
+function hasRows(part: Expression): boolean {
+  if (part.kind !== "call" || isMathFunction(part.name)) return partsOf(part).some(hasRows);
+  return factsOf(part).returnsRows === true;
 }
 
 function isAggregate({ name }: Call): boolean {

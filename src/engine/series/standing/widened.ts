@@ -8,12 +8,15 @@ import type {
   SelectStatement,
   Source,
 } from "../../../influxql/ast.ts";
+import { factsOf } from "../../../influxql/functions/function-facts.ts";
+import { binColumn } from "../../../influxql/functions/histogram.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
+import { tagColumnsOf } from "../results/into.ts";
 
 type IsField = (name: string) => boolean;
 
-/** undefined: it has no such conditions, so corrected points change its results but remove none. */
+/** undefined: late and corrected points change its results but remove none. */
 export function widened(select: SelectStatement, isField: IsField): SelectStatement | undefined {
   const all = without(select, isField);
   const drops = select.fields.some(({ expression }) => anyExpression(expression, dropsValues));
@@ -23,18 +26,22 @@ export function widened(select: SelectStatement, isField: IsField): SelectStatem
     name: "count",
     args: [{ kind: "wildcard", type: undefined }],
   };
+  const tags = [...tagColumnsOf(select)].flatMap((name): Expression[] => {
+    return name === binColumn ? [] : [{ kind: "reference", name, cast: undefined }];
+  });
   return {
     ...all.statement,
     fields: [{ expression: count, alias: "" }],
     into: undefined,
-    dimensions: select.dimensions.filter(({ kind }) => kind !== "call"),
+    dimensions: [...select.dimensions.filter(({ kind }) => kind !== "call"), ...tags],
     fill: undefined,
   };
 }
 
-/** Such as non_negative_difference(): some of its results are left out. */
+/** Such as non_negative_difference() and top(): which rows it has depends on the values. */
 function dropsValues(part: Expression): boolean {
-  return part.kind === "call" && part.name.startsWith("non_negative_");
+  if (part.kind !== "call" || part.name === "distinct") return false;
+  return part.name.startsWith("non_negative_") || factsOf(part).returnsRows === true;
 }
 
 interface Without {

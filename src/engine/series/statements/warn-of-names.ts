@@ -1,11 +1,11 @@
 /**
- * Warnings about continuous queries that name fields or tags that there are not: when one is
- * created, and when a field or tag is renamed that others use.
+ * Warnings about continuous queries that cannot run, or name fields or tags that there are not:
+ * when one is created, and when a field or tag is renamed that others use.
  */
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
 import { unknownName } from "../../../influxql/select/plan/warn-of-plan.ts";
-import { warnOfUnknownNames } from "../../../influxql/unknown-names.ts";
+import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { Defining } from "./define.ts";
 
@@ -23,7 +23,7 @@ export function warnOfNames(
 ): string[] {
   if (statement.kind === "create continuous query") {
     const place = { database: statement.database, policy: "" };
-    return [...warnOfUnknownNames(statement.select, { ...context, ...place })];
+    return [...warnOfMistakes(statement.select, { ...context, ...place })];
   }
   const from = renamedFrom(statement);
   if (from === undefined) return [];
@@ -31,7 +31,7 @@ export function warnOfNames(
     const [query] = parseQuery(content.text);
     if (query?.kind !== "create continuous query") return [];
     const { name, database, select } = query;
-    const missing = warnOfUnknownNames(select, { ...context, database, policy: "" });
+    const missing = warnOfMistakes(select, { ...context, database, policy: "" });
     const isIt = missing.some((text) => text.split(";")[0] === `${unknownName} ${from}`);
     return isIt ? [`continuous query "${name}" on ${database}: ${unknownName} ${from}`] : [];
   });

@@ -30,7 +30,9 @@ const timeConditions =
 
 function knows(input: Input, name: string): boolean {
   if (input.columns.fields.has(name) || input.columns.tags.has(name)) return true;
-  return input.kind === "measurement" && input.info.isKnownField?.(name) === true;
+  // A column of a subquery has no type while there is no data for it.
+  if (input.kind === "rows") return input.source.columnNames.includes(name);
+  return input.info.isKnownField?.(name) === true;
 }
 
 function warnOfNames(plan: SelectPlan, context: SelectContext): void {

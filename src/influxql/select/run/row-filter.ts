@@ -16,7 +16,7 @@ const ROW_BYTES = 50;
 const CELL_BYTES = 20;
 
 export class RowFilter {
-  readonly #having: Compiled<Row> | undefined;
+  readonly #having: ((row: Row) => boolean) | undefined;
   readonly #sort: readonly SortColumn[];
   readonly #limit: number;
   #skip: number;
@@ -30,8 +30,7 @@ export class RowFilter {
     this.#memory = new HeldPart(memory);
     this.#rowBytes = ROW_BYTES + plan.columns.length * CELL_BYTES;
     const { statement } = plan.compiled;
-    const { having } = statement;
-    this.#having = having === undefined ? undefined : compileExpression(having, columnOf(plan));
+    this.#having = havingTest(plan);
     this.#sort = sortColumns(plan);
     // As in 1.x, stored points without functions are one row when there is OFFSET and no LIMIT.
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
@@ -48,8 +47,7 @@ export class RowFilter {
   /** The rows of these that go out now. */
   take(rows: readonly Row[]): readonly Row[] {
     const having = this.#having;
-    const fitting =
-      having === undefined ? rows : rows.filter((row) => having.evaluate(row) === true);
+    const fitting = having === undefined ? rows : rows.filter(having);
     if (this.#sort.length > 0) {
       this.#memory.hold(fitting.length * this.#rowBytes);
       for (const row of fitting) this.#kept.push(row);
@@ -81,6 +79,14 @@ export class RowFilter {
     this.#given += cut.length;
     return cut;
   }
+}
+
+/** Whether a row with the columns of the plan meets its HAVING; undefined: it has none. */
+export function havingTest(plan: SelectPlan): ((row: Row) => boolean) | undefined {
+  const { having } = plan.compiled.statement;
+  if (having === undefined) return undefined;
+  const condition = compileExpression(having, columnOf(plan));
+  return (row) => condition.evaluate(row) === true;
 }
 
 /** Names of columns and calls that are columns. */
