@@ -339,6 +339,8 @@ export interface Documents {
   insert(session: Session, request: InsertRequest): Soon<InsertResult>;
   find(session: Session, request: FindRequest): Soon<DocumentCursor>;
   aggregate(session: Session, request: AggregateRequest): Soon<DocumentCursor>;
+  /** The cursor for a loop that reads all of it: others have turns between its batches. */
+  withTurns(session: Session, cursor: DocumentCursor): DocumentCursor;
   count(session: Session, request: FindRequest): Soon<number>;
   distinct(session: Session, request: FindRequest & { readonly path: string }): Soon<BsonArray>;
   update(session: Session, request: UpdateRequest): Soon<UpdateResult>;

@@ -16,7 +16,7 @@ import { aggregate, compileAggregate } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets, noBucket } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
-import type { BucketStats, Documents } from "./documents-api.ts";
+import type { BucketStats, DocumentCursor, Documents } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
@@ -34,6 +34,7 @@ import {
   findDocuments,
 } from "./read-documents.ts";
 import { afterwards } from "./soon.ts";
+import { TurnCursor } from "./turn-cursor.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
 import { aggregationOf, countIn, countRequest, eachOf, isRefusedView } from "./views.ts";
 import { WriteReceipts } from "./write-receipts.ts";
@@ -242,6 +243,10 @@ export class DocumentsService implements Documents {
     return aggregate(this.#parts, session, request);
   }
 
+  withTurns(session: Session, cursor: DocumentCursor): DocumentCursor {
+    return session.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
+  }
+
   count(...[session, request]: Parameters<Documents["count"]>): ReturnType<Documents["count"]> {
     try {
       return countDocuments(this.#parts, session, request);
@@ -261,7 +266,8 @@ export class DocumentsService implements Documents {
       const { path, ...found } = request;
       const { collation } = compileAggregate(this.#parts, session, aggregationOf(found)).context;
       const values = new DistinctValues(path, collation);
-      return afterwards(this.aggregate(session, aggregationOf(found)), (cursor) => {
+      return afterwards(this.aggregate(session, aggregationOf(found)), (all) => {
+        const cursor = this.withTurns(session, all);
         return afterwards(eachOf(cursor, (document) => values.add(document)), () => values.all);
       });
     }

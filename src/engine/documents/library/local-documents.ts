@@ -48,7 +48,7 @@ export class LocalDocuments implements DocumentSource {
     checkNamespace(this.#parts);
     let cursor: DocumentCursor | undefined;
     try {
-      cursor = await openCursor(this.#parts, call);
+      cursor = this.#parts.documents.withTurns(session, await openCursor(this.#parts, call));
       while (!cursor.isExhausted) {
         const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
         await session.settled();

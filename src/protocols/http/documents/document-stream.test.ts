@@ -60,3 +60,15 @@ test("a failure on the way is the last line, or breaks JSON off", async () => {
   await assert.rejects(early, /It took too long/);
   await close();
 });
+
+test("others have turns while a client reads as fast as documents come", async () => {
+  const { documents, close } = await httpDocuments();
+  const cursor = new SomeDocuments(50_000);
+  const { body } = await streamDocuments(documents.open(), cursor, { isNdjson: true, style: {} });
+  assert.ok(body instanceof Readable);
+  body.resume();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.ok(cursor.read < 50_000);
+  body.destroy();
+  await close();
+});

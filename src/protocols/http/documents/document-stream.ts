@@ -30,9 +30,10 @@ export interface DocumentForm {
  */
 export async function streamDocuments(
   place: CallersDocuments,
-  cursor: DocumentCursor,
+  found: DocumentCursor,
   form: DocumentForm,
 ): Promise<RouteAnswer> {
+  const cursor = place.documents.withTurns(place.session, found);
   const next = async (): Promise<readonly Buffer[]> => {
     return place.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
   };

@@ -23,9 +23,10 @@ async function fileDigest(call: Call): Promise<Answer> {
   const bucket = chunksOf(call);
   const filter = documentOf({ files_id: id });
   const sort = documentOf({ files_id: 1, n: 1 });
-  const cursor = await client.server.documents.find(session, { bucket, filter, sort });
+  const { documents } = client.server;
+  const cursor = await documents.find(session, { bucket, filter, sort });
   try {
-    return await digestOf(cursor);
+    return await digestOf(documents.withTurns(session, cursor));
   } finally {
     cursor.close();
   }

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { encoded } from "../../../test/support/documents-fixture.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { DocumentsInUse } from "./library/documents-in-use.ts";
+import { LocalDocuments } from "./library/local-documents.ts";
+import { SLICE_MS } from "./step-reader.ts";
+import { TurnCursor } from "./turn-cursor.ts";
+
+/** Time passes only when the test says so. */
+class WorkClock extends RealClock {
+  workedMs = 0;
+
+  override monotonic(): number {
+    return this.workedMs;
+  }
+}
+
+test("TurnCursor gives others a turn after each slice, and no sooner", async () => {
+  const clock = new WorkClock();
+  const next = () => [encoded({})];
+  const cursor = new TurnCursor({ isExhausted: false, next, close: () => {} }, clock);
+  const waits: boolean[] = [];
+  for (let batches = 0; batches < 6; batches++) {
+    const batch = cursor.next(1, 1);
+    waits.push(batch instanceof Promise);
+    assert.equal((await batch).length, 1);
+    clock.workedMs += 0.6 * SLICE_MS;
+  }
+  assert.deepEqual(waits, [false, false, true, false, true, false]);
+});
+
+test("a loop over the documents of the library gives others turns", async () => {
+  const clock = new WorkClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  await insert(...numbered(2_500, () => ({})));
+  await session.settled();
+  const source = new LocalDocuments({ documents, session, use: new DocumentsInUse() });
+  const args = encoded({ filter: {}, options: {} });
+  const happened: (number | string)[] = [];
+  for await (const batch of source.read({ bucket: "b", operation: "find", args })) {
+    happened.push(batch.documents.length);
+    clock.soon(() => happened.push("other"));
+    clock.workedMs += 2 * SLICE_MS;
+  }
+  assert.deepEqual(happened.slice(0, 5), [1_000, "other", 1_000, "other", 500]);
+  await engine.close();
+});
