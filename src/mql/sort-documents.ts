@@ -3,7 +3,6 @@
  * are read, so that others have a turn in between. If only the first ones are wanted, a heap has
  * the best so far, with the worst of them on top.
  */
-import { must } from "../base/assert.ts";
 import { Heap } from "../base/heap.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
@@ -11,6 +10,7 @@ import { bytesOfDocument } from "./pipeline/held-bytes.ts";
 import type { SharedMemory } from "./query-context.ts";
 import { SharedPart } from "./shared-part.ts";
 import type { SortKey, SortOrder } from "./sort-order.ts";
+import { SortedRuns } from "./sorted-runs.ts";
 import type { Steps } from "./steps.ts";
 
 export interface SortLimits {
@@ -21,9 +21,6 @@ export interface SortLimits {
   /** A cursor that nobody reads keeps what it has sorted: it counts here until it is closed. */
   readonly memory?: SharedMemory | undefined;
 }
-
-/** Documents that are sorted in one go. */
-const RUN_DOCUMENTS = 2048;
 
 /** After so many documents others have a turn. */
 const TURN_DOCUMENTS = 256;
@@ -84,37 +81,19 @@ interface Held<T> {
   sorted(): Steps<T>;
 }
 
-/** Sorted from the end, so that the first item can be taken off. */
-type Run<T> = Item<T>[];
-
 class All<T> implements Held<T> {
-  readonly #compare: CompareItems;
-  readonly #runs: Heap<Run<T>>;
-  #open: Run<T> = [];
+  readonly #runs: SortedRuns<Item<T>>;
 
   constructor(compare: CompareItems) {
-    this.#compare = compare;
-    this.#runs = new Heap((a, b) => compare(must(a.at(-1)), must(b.at(-1))) < 0);
+    this.#runs = new SortedRuns<Item<T>>(compare);
   }
 
   add(item: Item<T>): undefined {
-    this.#open.push(item);
-    if (this.#open.length === RUN_DOCUMENTS) this.#closeRun();
-  }
-
-  #closeRun(): void {
-    this.#runs.push(this.#open.sort((a, b) => this.#compare(b, a)));
-    this.#open = [];
+    this.#runs.add(item);
   }
 
   *sorted(): Steps<T> {
-    if (this.#open.length > 0) this.#closeRun();
-    const runs = this.#runs;
-    for (let run = runs.peek(); run !== undefined; run = runs.peek()) {
-      yield must(run.pop()).document;
-      if (run.length > 0) runs.replace(run);
-      else runs.pop();
-    }
+    for (const { document } of this.#runs.sorted()) yield document;
   }
 }
 

@@ -28,6 +28,13 @@ test("a document is inserted, found, changed and deleted", async () => {
   assert.equal(await items.countDocuments(), 0);
 });
 
+test("distinct() returns thousands of values in their order", async () => {
+  const items = freshDatabase(client).collection<Item>("items");
+  const numbers = Array.from({ length: 3000 }, (_, at) => at);
+  await items.insertMany(numbers.map((at) => ({ _id: at, a: (at * 7) % 3000 })));
+  assert.deepEqual(await items.distinct("a"), numbers);
+});
+
 test("a cursor is read in batches, with the documents in the order of the sort", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertMany(Array.from({ length: 1000 }, (_, at) => ({ _id: at, a: at % 7 })));

@@ -8,6 +8,7 @@ import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Steps } from "../../steps.ts";
 import { granularityNamed } from "../granularity.ts";
 import type { Granularity } from "../granularity.ts";
@@ -112,9 +113,10 @@ function* bucketed(
     if (entries.length % TURN_DOCUMENTS === 0) yield undefined;
   }
   const compareText = rule.context.collation?.compareText;
-  entries.sort((a, b) => compareValues(a.value, b.value, compareText));
+  const byValue = (a: Entry, b: Entry) => compareValues(a.value, b.value, compareText);
+  const sorted = yield* sortedInSteps(entries, byValue);
   yield undefined;
-  yield* new Buckets(entries, rule, held).all();
+  yield* new Buckets(sorted, rule, held).all();
 }
 
 function checkNumber(value: BsonValue): void {

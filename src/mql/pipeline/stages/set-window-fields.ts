@@ -9,6 +9,7 @@ import type { Partition } from "../../expression/window-function.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { SortKey, SortOrder } from "../../sort-order.ts";
+import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Steps } from "../../steps.ts";
 import { fieldPath } from "../field-path.ts";
 import { topOf } from "../filter-fields.ts";
@@ -117,11 +118,11 @@ function* withWindows(
     held.add(ENTRY_BYTES + bytesOfDocument(document));
   }
   const compareText = context.collation?.compareText;
-  const sorted = [...groups.values()].sort((a, b) => compareValues(a.value, b.value, compareText));
-  for (const { entries } of sorted) {
+  const byValue = (a: Group, b: Group) => compareValues(a.value, b.value, compareText);
+  const byKey = order && ((a: Entry, b: Entry) => order.compare(a.key, b.key));
+  for (const { entries } of yield* sortedInSteps([...groups.values()], byValue)) {
     yield undefined;
-    if (order !== undefined) entries.sort((a, b) => order.compare(a.key, b.key));
-    yield* withValues(entries, stage);
+    yield* withValues(byKey === undefined ? entries : yield* sortedInSteps(entries, byKey), stage);
     // Its documents are with others now.
     entries.length = 0;
   }
@@ -140,9 +141,12 @@ function partitionOf(document: MqlDocument, { partitionBy, context }: WindowStag
 function* withValues(entries: readonly Entry[], stage: WindowStage): Steps<MqlDocument> {
   const { order, sortValue, outputs, context } = stage;
   const variables = variablesOf(context);
-  const documents = entries.map(({ document }) => document);
-  const sortValues =
-    sortValue === undefined ? [] : documents.map((each) => sortValue.evaluate(each, variables));
+  const documents: MqlDocument[] = [];
+  const sortValues: (BsonValue | undefined)[] = [];
+  for (const { document } of entries) {
+    if (sortValue !== undefined) sortValues.push(sortValue.evaluate(document, variables));
+    if (documents.push(document) % TURN_DOCUMENTS === 0) yield undefined;
+  }
   const isTied = (index: number) => {
     const [before, own] = [entries[index - 1], entries[index]];
     if (order === undefined || before === undefined || own === undefined) return false;

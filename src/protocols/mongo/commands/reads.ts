@@ -1,12 +1,15 @@
 /** find, count and distinct. */
 import { compareValues } from "../../../bson/compare.ts";
-import type { BsonValue } from "../../../bson/types.ts";
+import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { inSlices } from "../../../engine/in-slices.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import { ofBucket } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, MongoCommand } from "../command.ts";
@@ -94,12 +97,24 @@ const distinct: MongoCommand = {
   run({ args, session, client, snapshotTime }) {
     const path = args.text("key") ?? args.missing("key");
     const request = { ...countRequest(args), path };
-    const values = client.server.documents.distinct(session, request);
-    return afterwards(values, (found) => documentOf({
-      values: found.toSorted(compareValues),
-      atClusterTime: snapshotTime,
-    }));
+    const { documents, clock } = client.server;
+    const sorted = afterwards(documents.distinct(session, request), (found) => {
+      return sortedValues(found, clock);
+    });
+    return afterwards(sorted, (values) => documentOf({ values, atClusterTime: snapshotTime }));
   },
 };
+
+/** At once if they are few. */
+function sortedValues(values: BsonArray, clock: Clock): Soon<BsonArray> {
+  const sorting = sortedInSteps(values, compareValues);
+  const first = sorting.next();
+  if (first.done === true) return first.value;
+  let sorted: BsonArray = [];
+  function* rest(): Iterable<undefined> {
+    sorted = yield* sorting;
+  }
+  return inSlices(rest(), () => {}, clock).then(() => sorted);
+}
 
 export const readCommands: readonly MongoCommand[] = [find, count, distinct];
