@@ -21,7 +21,7 @@ function sorted(spec: string, documents: readonly string[], collation?: string):
     // Documents that a pipeline has changed are sorted as those in BSON.
     return at % 2 === 0 ? encodeDocument(document) : document;
   });
-  const results = resultsOf(sortDocuments(input, order, { bytesMax: 1e6 }));
+  const results = resultsOf(sortDocuments(input, order, {}));
   return Array.from(results, (document) => fieldOf(document, "_id"));
 }
 

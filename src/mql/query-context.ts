@@ -5,6 +5,8 @@ import type { SearchIndexes } from "./filter/search-indexes.ts";
 
 /** Memory that all queries share. */
 export interface SharedMemory {
+  /** How much of it one sort or stage may hold; absent: MongoDB's 100 MB. */
+  readonly stageBytesMax?: number | undefined;
   /** Throws when all of them together would hold too much. */
   hold(bytes: number): void;
   release(bytes: number): void;

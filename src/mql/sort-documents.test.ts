@@ -23,7 +23,7 @@ const ids = numbers.map((_, id) => id);
 const wanted = ids.sort((a, b) => (numbers[a] as number) - (numbers[b] as number) || a - b);
 
 test("sortDocuments() keeps the order of equal documents", () => {
-  const results = resultsOf(sortDocuments(documents, order, { bytesMax: 1e8 }));
+  const results = resultsOf(sortDocuments(documents, order, {}));
   assert.deepEqual(
     Array.from(results, (each) => fieldOf(each, "id")),
     wanted,
@@ -32,7 +32,8 @@ test("sortDocuments() keeps the order of equal documents", () => {
 
 test("with a count, sortDocuments() holds the first documents only", () => {
   for (const count of [0, 1, 2, 10, 3_000]) {
-    const results = resultsOf(sortDocuments(documents, order, { count, bytesMax: 500 * count }));
+    const memory = { stageBytesMax: 500 * count, hold: () => {}, release: () => {} };
+    const results = resultsOf(sortDocuments(documents, order, { count, memory }));
     assert.deepEqual(
       Array.from(results, (each) => fieldOf(each, "id")),
       wanted.slice(0, count),
@@ -41,14 +42,15 @@ test("with a count, sortDocuments() holds the first documents only", () => {
 });
 
 test("sortDocuments() gives others a turn, and passes theirs on", () => {
-  const steps = [...sortDocuments([undefined, ...documents], order, { bytesMax: 1e8 })];
+  const steps = [...sortDocuments([undefined, ...documents], order, {})];
   assert.equal(steps[0], undefined);
   assert.ok(steps.filter((step) => step === undefined).length > 30);
 });
 
 test("sortDocuments() throws above its limit of bytes", () => {
+  const memory = { stageBytesMax: 10_000, hold: () => {}, release: () => {} };
   assert.throws(
-    () => [...sortDocuments(documents, order, { bytesMax: 10_000 })],
+    () => [...sortDocuments(documents, order, { memory })],
     (error) => mongoCodeOf(error) === 292,
   );
 });

@@ -6,7 +6,7 @@
 import { Heap } from "../base/heap.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
-import { bytesOfDocument } from "./pipeline/held-bytes.ts";
+import { bytesOfDocument, stageBytesMax } from "./pipeline/held-bytes.ts";
 import type { SharedMemory } from "./query-context.ts";
 import { SharedPart } from "./shared-part.ts";
 import type { SortKey, SortOrder } from "./sort-order.ts";
@@ -16,8 +16,6 @@ import type { Steps } from "./steps.ts";
 export interface SortLimits {
   /** Only the first so many are wanted: then no more are kept. */
   readonly count?: number | undefined;
-  /** Throws QueryExceededMemoryLimitNoDiskUseAllowed above it. */
-  readonly bytesMax: number;
   /** A cursor that nobody reads keeps what it has sorted: it counts here until it is closed. */
   readonly memory?: SharedMemory | undefined;
 }
@@ -37,12 +35,16 @@ interface Item<T> {
 
 type CompareItems = (a: Item<unknown>, b: Item<unknown>) => number;
 
-/** All documents in this order; equal ones stay in theirs. */
+/**
+ * All documents in this order; equal ones stay in theirs. Throws
+ * QueryExceededMemoryLimitNoDiskUseAllowed if they are more than a stage may hold.
+ */
 export function* sortDocuments<T extends MqlDocument>(
   documents: Steps<T>,
   order: SortOrder,
-  { count, bytesMax, memory }: SortLimits,
+  { count, memory }: SortLimits,
 ): Steps<T> {
+  const bytesMax = stageBytesMax(memory);
   const part = new SharedPart(memory);
   const compare: CompareItems = (a, b) => order.compare(a.key, b.key) || a.place - b.place;
   const held = count === undefined ? new All<T>(compare) : new First<T>(compare, count);
@@ -70,7 +72,9 @@ export function* sortDocuments<T extends MqlDocument>(
 }
 
 function tooLarge(bytesMax: number): Error {
-  const text = `Sort exceeded memory limit of ${bytesMax} bytes, and there is no sorting on disk`;
+  const text =
+    `Sort exceeded memory limit of ${bytesMax} bytes, and there is no sorting on disk: ` +
+    "create an index for it, or raise --query-max-memory";
   return mqlError("QueryExceededMemoryLimitNoDiskUseAllowed", text, { kind: "TOO_LARGE" });
 }
 

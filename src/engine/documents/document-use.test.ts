@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf } from "../../../test/support/documents-fixture.ts";
+import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../metrics.ts";
@@ -51,5 +51,36 @@ test("documents are counted by what is done with them", async () => {
   assert.equal(counts.get("indexKeysExamined"), 4 + 1);
   // What has begun again is counted again.
   assert.ok((counts.get("documentsExamined") ?? 0) >= 4 + 1 + 9);
+  await engine.close();
+});
+
+test("a stage may hold half of the memory of all queries, and at least 100 MB", () => {
+  const memory = { hold: () => {}, release: () => {} };
+  const shares = [10, 512, 4096, 0].map((megabytes) => {
+    const settings = { queryMemoryBytes: megabytes * 2 ** 20 };
+    const use = new DocumentUse({ clock: new SimulatedClock(), memory, settings });
+    return Number(use.memoryOfCursor()?.stageBytesMax) / 2 ** 20;
+  });
+  assert.deepEqual(shares, [100, 256, 2048, Number.POSITIVE_INFINITY]);
+});
+
+test("the stages of a database hold more than MongoDB's 100 MB, up to their share", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  await insert({ text: "x".repeat(1_000_000) });
+  // All copies have the same text, which counts each time but is there once.
+  const copies = async (count: number, stage: Record<string, unknown>): Promise<number> => {
+    const pipeline = [
+      { $project: { text: "$text", at: { $range: [0, count] } } },
+      { $unwind: "$at" },
+      stage,
+      { $count: "n" },
+    ].map((each) => documentOf(each));
+    return (await allOf(await documents.aggregate(session, { bucket: "b", pipeline }))).length;
+  };
+  const group = { $group: { _id: "$at", text: { $first: "$text" } } };
+  for (const stage of [{ $sort: { at: -1 } }, group]) {
+    assert.equal(await copies(110, stage), 1);
+    await assert.rejects(copies(280, stage), / 268435456 bytes.* or raise --query-max-memory$/);
+  }
   await engine.close();
 });

@@ -4,11 +4,13 @@
  * has not read for longest is ended, if it holds some.
  */
 import { mqlError } from "../../mql/mql-error.ts";
+import { STAGE_BYTES_MAX } from "../../mql/pipeline/held-bytes.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { ReadCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../metrics.ts";
 import type { EngineMetrics } from "../metrics.ts";
+import type { EngineSettings } from "../settings.ts";
 
 /** A client that reads in time is not ended for others. */
 export const UNREAD_MS = 5_000;
@@ -26,6 +28,7 @@ export interface UnreadCursor {
 export interface DocumentUseParts {
   readonly clock: Clock;
   readonly memory?: SharedMemory | undefined;
+  readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;
 }
 
@@ -37,12 +40,14 @@ export class DocumentUse {
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
   readonly #memory: SharedMemory | undefined;
+  readonly #stageBytesMax: number;
   /** Since when, monotonic ms; who waits for longest is the first. */
   readonly #unread = new Map<UnreadCursor, number>();
 
-  constructor({ clock, memory, metrics = noMetrics }: DocumentUseParts) {
+  constructor({ clock, memory, settings, metrics = noMetrics }: DocumentUseParts) {
     this.#clock = clock;
     this.#memory = memory;
+    this.#stageBytesMax = settings ? shareOfStage(settings.queryMemoryBytes) : STAGE_BYTES_MAX;
     this.metrics = metrics;
     memory?.onFull?.(() => this.#endUnread());
   }
@@ -53,7 +58,7 @@ export class DocumentUse {
 
   /** Memory for one cursor, which knows how much of it is its own. */
   memoryOfCursor(): CursorMemory | undefined {
-    return this.#memory && new CursorMemory(this.#memory);
+    return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax);
   }
 
   /** A client has so many documents more, and may ask for others if the cursor is given. */
@@ -91,12 +96,23 @@ export class DocumentUse {
   }
 }
 
+/**
+ * Where MongoDB goes on with the disk, a stage goes on up to half of the memory of all queries: the
+ * other half is left to the others.
+ */
+function shareOfStage(queryMemoryBytes: number): number {
+  if (queryMemoryBytes === 0) return Number.POSITIVE_INFINITY;
+  return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
+}
+
 class CursorMemory implements SharedMemory {
   heldBytes = 0;
+  readonly stageBytesMax: number;
   readonly #whole: SharedMemory;
 
-  constructor(whole: SharedMemory) {
+  constructor(whole: SharedMemory, stageBytesMax: number) {
     this.#whole = whole;
+    this.stageBytesMax = stageBytesMax;
   }
 
   hold(bytes: number): void {

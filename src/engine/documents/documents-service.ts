@@ -12,6 +12,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics, EngineStats } from "../metrics.ts";
 import type { Session } from "../sessions/session.ts";
+import type { EngineSettings } from "../settings.ts";
 import { aggregate, compileAggregate } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets, noBucket } from "./buckets.ts";
@@ -47,6 +48,7 @@ export interface DocumentsServiceParts {
   readonly warn: (message: string) => void;
   /** What results count against that wait to be read. */
   readonly memory?: SharedMemory | undefined;
+  readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;
   /** Undefined: it does not exist any more. */
   readonly namespaceName: (id: number) => string | undefined;

@@ -26,9 +26,6 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { BucketRequest } from "./documents-api.ts";
 
-/** What a sort without an index may hold, as in MongoDB. */
-const SORT_BYTES_MAX = 100 * 1024 * 1024;
-
 export interface QueryParts {
   readonly clock: Clock;
   readonly random: Random;
@@ -148,7 +145,7 @@ export class Selection {
     if (order !== undefined && !plan.isSorted) {
       const count = limit && limit + skip;
       const { memory } = this.#context;
-      documents = sortDocuments(documents, order, { count, bytesMax: SORT_BYTES_MAX, memory });
+      documents = sortDocuments(documents, order, { count, memory });
     }
     return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
   }

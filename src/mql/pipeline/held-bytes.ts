@@ -1,4 +1,4 @@
-/** How much memory a stage holds: MongoDB's limit, without its way out to the disk. */
+/** How much memory a stage holds. Nothing goes to the disk. */
 import type { BsonValue } from "../../bson/types.ts";
 import { Binary, isArray, isDocument } from "../../bson/types.ts";
 import { hasValues } from "../mql-document.ts";
@@ -8,8 +8,13 @@ import type { QueryContext, SharedMemory } from "../query-context.ts";
 import { SharedPart } from "../shared-part.ts";
 import type { Steps } from "../steps.ts";
 
-/** What each stage may hold. */
+/** What a stage of MongoDB holds before it uses the disk. */
 export const STAGE_BYTES_MAX = 100 * 1024 * 1024;
+
+/** What one sort or stage may hold. */
+export function stageBytesMax(memory: SharedMemory | undefined): number {
+  return memory?.stageBytesMax ?? STAGE_BYTES_MAX;
+}
 
 /** What a value costs besides its text or bytes: a pointer, a header, a place in a map. */
 const VALUE_BYTES = 32;
@@ -19,21 +24,24 @@ const DOCUMENT_BYTES = 96;
 export class HeldBytes {
   readonly #stage: string;
   readonly #part: SharedPart;
+  readonly #bytesMax: number;
   #bytes = 0;
 
   /** To be ended with end(). */
   constructor(stage: string, memory: SharedMemory | undefined) {
     this.#stage = stage;
     this.#part = new SharedPart(memory);
+    this.#bytesMax = stageBytesMax(memory);
   }
 
   /** Throws when it becomes too much. A negative number is given back. */
   add(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes > STAGE_BYTES_MAX) {
+    if (this.#bytes > this.#bytesMax) {
       throw mqlError(
         "QueryExceededMemoryLimitNoDiskUseAllowed",
-        `Exceeded memory limit for ${this.#stage}: it may hold ${STAGE_BYTES_MAX} bytes`,
+        `Exceeded memory limit for ${this.#stage}: it may hold ${this.#bytesMax} bytes; ` +
+          "query less at a time, or raise --query-max-memory",
         { kind: "TOO_LARGE" },
       );
     }

@@ -12,7 +12,6 @@ import { sortDocuments } from "../sort-documents.ts";
 import type { SortOrder } from "../sort-order.ts";
 import type { Steps } from "../steps.ts";
 import { fieldsOfFilter, topOf } from "./filter-fields.ts";
-import { STAGE_BYTES_MAX } from "./held-bytes.ts";
 import { indexable } from "./indexable-filter.ts";
 import type { CollectionName, Pipeline, PipelineSources } from "./pipeline.ts";
 import { joinFields, noFields } from "./stage.ts";
@@ -79,7 +78,7 @@ export class InnerPipeline {
     if (this.#order !== undefined) {
       const count = limit === undefined ? undefined : limit + (skip ?? 0);
       const { memory } = this.#context;
-      result = sortDocuments(result, this.#order, { count, bytesMax: STAGE_BYTES_MAX, memory });
+      result = sortDocuments(result, this.#order, { count, memory });
     }
     if (skip !== undefined) result = skipped(result, skip);
     return limit === undefined ? result : limited(result, limit);

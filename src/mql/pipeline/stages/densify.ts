@@ -15,7 +15,7 @@ import { timeAdder } from "../add-time.ts";
 import { fieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey } from "../group-key.ts";
-import { bytesOfValue, holding, STAGE_BYTES_MAX } from "../held-bytes.ts";
+import { bytesOfValue, holding } from "../held-bytes.ts";
 import type { HeldBytes } from "../held-bytes.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
@@ -40,8 +40,7 @@ export function compileDensify(argument: BsonValue, context: StageContext): Stag
   return {
     fields: undefined,
     run: (documents) => {
-      const limits = { bytesMax: STAGE_BYTES_MAX, memory: context.memory };
-      const sorted = sortDocuments(documents, rule.order, limits);
+      const sorted = sortDocuments(documents, rule.order, { memory: context.memory });
       return holding("$densify", context, (held) => new Densifier(rule, held).run(sorted));
     },
   };

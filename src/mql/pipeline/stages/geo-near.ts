@@ -22,7 +22,6 @@ import type { SortOrder } from "../../sort-order.ts";
 import type { Steps } from "../../steps.ts";
 import { fieldPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { STAGE_BYTES_MAX } from "../held-bytes.ts";
 import type { PipelineStart } from "../pipeline.ts";
 import { firstPlaces, placesAt } from "../place-fields.ts";
 import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
@@ -185,7 +184,7 @@ function* inOrder(
     keyOf: (document) => [found.get(document)?.distance],
     compare: ([a], [b]) => (a as number) - (b as number),
   };
-  const limits = { bytesMax: STAGE_BYTES_MAX, memory: near.memory };
+  const limits = { memory: near.memory };
   for (const document of sortDocuments(withPlaces(documents, near, found), order, limits)) {
     const own = document === undefined ? undefined : found.get(document);
     if (document === undefined || own === undefined) {

@@ -5,7 +5,6 @@ import { compileSort } from "../../compile-sort.ts";
 import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { topOf } from "../filter-fields.ts";
-import { STAGE_BYTES_MAX } from "../held-bytes.ts";
 import type { Stage, StageCompiler, StageContext } from "../stage.ts";
 import { limitArgument, skipArgument } from "./limit.ts";
 
@@ -16,7 +15,7 @@ export function compileSortStage(
 ): Stage {
   const order = compileSort(sortArgument(argument), context);
   const { memory } = context;
-  const limits = { count: wantedCount(following), bytesMax: STAGE_BYTES_MAX, memory };
+  const limits = { count: wantedCount(following), memory };
   return {
     fields: new Set(order.fields.map(({ path }) => topOf(path))),
     passes: () => true,
