@@ -27,6 +27,9 @@ const cases: readonly (readonly [pattern: string, options: string, yes: string[]
     ["[]a]b", "", ["]b", "ab"], ["b"]],
     ["[^]a]b", "", ["xb"], ["]b"]],
     ["a\\Z", "", ["a", "a\n"], ["ab"]],
+    ["caf\\é\\–[\\😀]", "i", ["CAFÉ–😀"], ["cafe–😀"]],
+    [String.raw`^\Q5$ [x] (?=\s\1\E.$`, "x", [String.raw`5$ [x] (?=\s\1!`], ["5"]],
+    [String.raw`[\Q]^\E]\Qa.`, "i", ["]A.", "^a."], ["]ab"]],
     ["a(?#comment)b", "", ["ab"], ["a"]],
     ["\\p{L}+é", "u", ["aé"], ["1"]],
   ];

@@ -91,8 +91,11 @@ const escapes: ReadonlyMap<string, readonly [string, string]> = new Map([
   ["e", [String.raw`\x1b`, String.raw`\x1b`]],
 ]);
 
-/** A part of a pattern: an escape, a beginning of a group, a class such as [:alpha:], or a sign. */
-const parts = /\\[\s\S]?|\(\?(?:#[^)]*\)|[=!>|&R(])|\[:\^?\w+:\]|[\s\S]/gu;
+/**
+ * A part of a pattern: a quotation, an escape, a beginning of a group, a class such as [:alpha:],
+ * or a sign.
+ */
+const parts = /\\Q[\s\S]*?(?:\\E|$)|\\[\s\S]?|\(\?(?:#[^)]*\)|[=!>|&R(])|\[:\^?\w+:\]|[\s\S]/gu;
 
 function translate(pattern: string, { isExtended, isMultiline }: Dialect): string {
   let result = "";
@@ -102,11 +105,13 @@ function translate(pattern: string, { isExtended, isMultiline }: Dialect): strin
   for (const { 0: part, index } of pattern.matchAll(parts)) {
     if (isComment) {
       isComment = part !== "\n";
+    } else if (part.startsWith("\\Q")) {
+      result += Array.from(part.slice(2).replace(/\\E$/, ""), literally).join("");
     } else if (part.startsWith("\\")) {
       const escape = escapes.get(part.slice(1));
       if (/^\\[1-9]$/.test(part) && !isClass)
         throw invalid("references to groups are not supported");
-      result += escape === undefined ? part : escape[isClass ? 1 : 0];
+      result += escape === undefined ? withoutIdleEscape(part) : escape[isClass ? 1 : 0];
     } else if (isClass) {
       // A "]" right at the beginning is a sign of the class.
       const isFirst = /^\[\^?$/.test(pattern.slice(classStart, index));
@@ -129,6 +134,15 @@ function translate(pattern: string, { isExtended, isMultiline }: Dialect): strin
     }
   }
   return result;
+}
+
+/** Functions that quote a text may escape characters beyond ASCII, which RE2 refuses. */
+function withoutIdleEscape(part: string): string {
+  return part.charCodeAt(1) >= 0x80 ? literally(part.slice(1)) : part;
+}
+
+function literally(character: string): string {
+  return `\\x{${character.codePointAt(0)?.toString(16)}}`;
 }
 
 /** A pattern that is a text, perhaps bound to the beginning or the end. */

@@ -35,6 +35,11 @@ test("distinct() returns thousands of values in their order", async () => {
   assert.deepEqual(await items.distinct("a"), numbers);
 });
 
+test("aggregate() says that a stage is no object in the words that drivers expect", async () => {
+  const asked = freshDatabase(client).command({ aggregate: "c", pipeline: [42], cursor: {} });
+  await assert.rejects(asked, /Each element of the 'pipeline' array must be an object/);
+});
+
 test("a cursor is read in batches, with the documents in the order of the sort", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertMany(Array.from({ length: 1000 }, (_, at) => ({ _id: at, a: at % 7 })));

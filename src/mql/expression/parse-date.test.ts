@@ -6,6 +6,7 @@ import { timeZoneOf } from "./time-zone.ts";
 test("parseDate() reads what people and programs write", () => {
   const cases = [
     ["2017-07-04", "2017-07-04T00:00:00.000Z"],
+    ["2024-02-29T23:59:59Z", "2024-02-29T23:59:59.000Z"],
     ["2017-07-04T11:56:02Z", "2017-07-04T11:56:02.000Z"],
     ["2017-07-04T11:56:02.81Z", "2017-07-04T11:56:02.810Z"],
     ["2017-07-04T11:56.02", "2017-07-04T11:56:02.000Z"],
@@ -64,6 +65,11 @@ test("parseDate() says what is wrong", () => {
       {},
       /Error parsing date string '2017, 12:50:53'; 0: Unexpected character '2'/,
     ],
+    ["2023-02-29", {}, /The parsed date was invalid/],
+    ["Feb 30, 2024", {}, /The parsed date was invalid/],
+    ["31.04.2024", { format: "%d.%m.%Y" }, /The parsed date was invalid/],
+    ["2024-01-01T24:30:00Z", {}, /The parsed time was invalid/],
+    ["2024-01-01T23:59:60Z", {}, /The parsed time was invalid/],
     ["60.Monday1770/06:59", {}, /Error parsing date string/],
     ["2017-07-12T22:23:55 Europe/Amsterdam", {}, /Error parsing date string/],
     ["2017-07-12T22:23:55Z", { zone: berlin }, /together with a timezone argument/],

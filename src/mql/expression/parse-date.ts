@@ -3,7 +3,7 @@
  * "July 4th, 2017 11am". Or by a format, as of $dateToString.
  */
 import { mqlError } from "../mql-error.ts";
-import { MINUTE_MS } from "./calendar.ts";
+import { daysInMonth, MINUTE_MS } from "./calendar.ts";
 import { checkFormat, monthNames } from "./date-format.ts";
 import { localOfFields } from "./date-fields.ts";
 import type { DateFields } from "./date-fields.ts";
@@ -33,11 +33,21 @@ export function parseDate(text: string, { format, zone }: ParseDateOptions = {})
   }
   const parsed = format === undefined ? parseFree(text) : parseByFormat(text, format);
   const { fields, offset } = parsed;
+  checkExists(text, fields);
   const local = localOfFields(fields);
   if (offset === undefined) return timeOfLocal(zone ?? utc, local);
   if (zone === undefined) return local - offset;
   const message = "you cannot pass in a date/time string with GMT offset together with a timezone";
   throw mqlError("ConversionFailure", `${message} argument`);
+}
+
+/** February 30 must not become a day of March. */
+function checkExists(text: string, fields: DateFields): void {
+  const { year = 1970, month = 1, day = 1, hour = 0, second = 0 } = fields;
+  if (day > daysInMonth(year, month)) {
+    throw failure(text, text.length, "The parsed date was invalid");
+  }
+  if (hour > 23 || second > 59) throw failure(text, text.length, "The parsed time was invalid");
 }
 
 function failure(text: string, at: number, state: string): Error {

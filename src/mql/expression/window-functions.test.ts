@@ -31,6 +31,11 @@ test("$shift, $locf, $linearFill and $expMovingAvg", () => {
       points,
       result: '[3, 4, 5, "-", "-"]',
     },
+    {
+      spec: '{"$shift": {"output": "$y", "by": 1, "default": "-"}}',
+      points,
+      result: '[null, null, 8, null, "-"]',
+    },
     { spec: '{"$locf": "$y"}', points, result: "[0, 0, 0, 8, 8]" },
     { spec: '{"$linearFill": "$y"}', points, result: "[0, 2.0, 6.0, 8, null]" },
     {

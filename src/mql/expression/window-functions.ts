@@ -103,7 +103,7 @@ function compileShift(argument: BsonValue, context: QueryContext, name: string):
       return documents.map((_, index) => {
         const other = documents[index + shift];
         const value = other === undefined ? undefined : output.evaluate(other, variables);
-        return value ?? fallback.evaluate(new Map()) ?? null;
+        return value === undefined ? (fallback.evaluate(new Map()) ?? null) : value;
       });
     },
   };

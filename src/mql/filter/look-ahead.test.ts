@@ -33,3 +33,12 @@ test("looking ahead elsewhere is refused", () => {
     assert.throws(() => regexTest(new BsonRegex(pattern, "")), /is not supported/, pattern);
   }
 });
+
+test("what is quoted does not end a look ahead", () => {
+  const isFound = regexTest(new BsonRegex(String.raw`^(?=.*\Q)b\E)a`, ""));
+  const found = texts.filter((text) => {
+    const { bytes, type, at } = encodeValue(text);
+    return isFound(bytes, type, at);
+  });
+  assert.deepEqual(found, ["a)b1"]);
+});

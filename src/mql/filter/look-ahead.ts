@@ -45,7 +45,8 @@ function endOfPart(pattern: string, start: number, wanted = ")"): number {
   let isClass = false;
   for (let at = start; at < pattern.length; at++) {
     const sign = pattern[at];
-    if (sign === "\\") at++;
+    if (pattern.startsWith("\\Q", at)) at = endOfQuotation(pattern, at);
+    else if (sign === "\\") at++;
     else if (isClass) isClass = sign !== "]";
     else if (sign === wanted && depth === 0) return at;
     else if (sign === "[") isClass = true;
@@ -53,4 +54,10 @@ function endOfPart(pattern: string, start: number, wanted = ")"): number {
     else if (sign === ")") depth--;
   }
   return pattern.length;
+}
+
+/** Where the last sign of \Q…\E is. */
+function endOfQuotation(pattern: string, start: number): number {
+  const end = pattern.indexOf("\\E", start + 2);
+  return end < 0 ? pattern.length : end + 1;
 }

@@ -64,6 +64,8 @@ test("$split, $trim and $replaceOne take texts apart", () => {
     ['{"$replaceOne": {"input": "abab", "find": "b", "replacement": "x"}}', "{}", '"axab"'],
     ['{"$replaceAll": {"input": "abab", "find": "b", "replacement": ""}}', "{}", '"aa"'],
     ['{"$replaceAll": {"input": "abab", "find": "c", "replacement": "x"}}', "{}", '"abab"'],
+    ['{"$replaceAll": {"input": "a😀", "find": "", "replacement": "-"}}', "{}", '"-a-😀-"'],
+    ['{"$replaceAll": {"input": "", "find": "", "replacement": "-"}}', "{}", '"-"'],
     [
       '{"$replaceAll": {"input": 1, "find": "c", "replacement": "x"}}',
       "{}",

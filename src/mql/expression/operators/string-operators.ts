@@ -37,7 +37,8 @@ export const stringOperators: Operators = {
     return at < 0 ? text : text.slice(0, at) + by + text.slice(at + find.length);
   }),
   $replaceAll: replacing((text, find, by) => {
-    const parts = text.split(find);
+    // An empty text is found before each character and at the end; split() would halve some.
+    const parts = find === "" ? ["", ...text, ""] : text.split(find);
     checkText(text.length + (parts.length - 1) * (by.length - find.length), "$replaceAll");
     return parts.join(by);
   }),

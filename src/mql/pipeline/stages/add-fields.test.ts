@@ -14,6 +14,7 @@ test("$addFields and $set add and change fields, and leave the others", () => {
     [`[{"$set":{"a":"$b","b":"$a"}}]`, `[{"a":1,"b":2}]`, `[{"a":2,"b":1}]`],
     [`[{"$set":{"a":{"$literal":{"x":1}}}}]`, `[{"a":{"y":1}}]`, `[{"a":{"x":1}}]`],
     [`[{"$set":{"a":{}}}]`, `[{"a":{"y":1}}]`, `[{"a":{}}]`],
+    [`[{"$set":{}},{"$addFields":{}}]`, `[{"a":1}]`, `[{"a":1}]`],
     [`[{"$set":{"x":"$$NOW"}}]`, `[{}]`, `[{"x":{"$date":"2024-02-29T00:00:00Z"}}]`],
   ]);
 });
@@ -26,11 +27,6 @@ test("$addFields refuses what contradicts itself", () => {
       "[]",
       "40176 Invalid $set :: caused by :: specification contains two conflicting paths. Cannot " +
         "specify both 'a.b' and 'a'",
-    ],
-    [
-      `[{"$set":{}}]`,
-      "[]",
-      "40177 Invalid $set :: caused by :: specification must have at least one field",
     ],
     [
       `[{"$set":{"a.":1}}]`,

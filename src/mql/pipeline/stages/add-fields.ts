@@ -35,7 +35,6 @@ function additionStage(stage: string, argument: BsonValue, context: StageContext
 }
 
 function additions(argument: BsonDocument, context: StageContext): ProjectionNode {
-  if (argument.size === 0) throw mqlError(40177, "specification must have at least one field");
   const root = newNode();
   for (const [path, value] of argument) addValue({ root, context, prefix: [] }, path, value);
   return root;

@@ -22,8 +22,9 @@ export const aggregateArguments = [
 export function aggregateRequest(args: CommandArguments): AggregateRequest {
   const pipeline = args.value("pipeline");
   if (pipeline === undefined) return args.missing("pipeline");
-  if (!isArray(pipeline) || !pipeline.every(isDocument)) {
-    throw mqlError("TypeMismatch", "A pipeline must be an array of objects");
+  if (!isArray(pipeline)) throw mqlError("TypeMismatch", "A pipeline must be an array of objects");
+  if (!pipeline.every(isDocument)) {
+    throw mqlError("TypeMismatch", "Each element of the 'pipeline' array must be an object");
   }
   const isAboutDatabase = typeof args.value(args.name) !== "string";
   const bucket = isAboutDatabase ? "" : collectionIn(args);
