@@ -93,6 +93,7 @@ export class MongoConnection implements ClientConnection {
 
   readonly #onData = (chunk: Buffer): void => {
     if (this.#isClosing) return;
+    this.#server.traffic.network.bytesIn += chunk.length;
     this.#reader.push(chunk);
     this.#work();
     const { expectedBytes } = this.#reader;
@@ -254,6 +255,7 @@ export class MongoConnection implements ClientConnection {
   }
 
   #add(message: Message, { settled, instead }: Reply, bytes: Buffer): void {
+    this.#server.traffic.network.bytesOut += bytes.length;
     if (settled === undefined) this.#output.add(bytes);
     else this.#output.addWhen(settled, bytes, (error) => answerMessage(message, instead(error)));
   }

@@ -105,6 +105,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
   if (command.takes !== undefined) args.checkArguments(command.takes);
   client.lastCommand = command.name;
   client.commands++;
+  client.server.traffic.countCommand(command.name);
   return command;
 }
 

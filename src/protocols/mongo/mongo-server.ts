@@ -16,6 +16,7 @@ import { Cursors } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
 import { ClientSessions } from "./sessions/client-sessions.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
+import { Traffic } from "./traffic.ts";
 import { InputRoom } from "./wire/input-room.ts";
 
 /** Connections at a time; further ones are closed. */
@@ -70,6 +71,7 @@ export class MongoServer {
   readonly snapshots: Snapshots;
   readonly failPoints: FailPoints | undefined;
   readonly inputRoom = new InputRoom();
+  readonly traffic = new Traffic();
   readonly startedAt: number;
   #capped: CappedCollections | undefined;
   /** The listener ends: what waits is answered now. */

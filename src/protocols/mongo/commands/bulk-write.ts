@@ -153,6 +153,7 @@ function bulkWrite(call: Call): Soon<Answer> {
   const targets = targetsOf(call);
   const statements = args.documents("ops").map((bytes) => statementOf(bytes, targets));
   checkCount(statements.length);
+  for (const { kind } of statements) client.server.traffic.operations[kind]++;
   const { documents } = client.server;
   const repeated: number[] = [];
   const counts: Counts = { nInserted: 0, nMatched: 0, nModified: 0, nUpserted: 0, nDeleted: 0 };

@@ -7,6 +7,7 @@ import { ofServer } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { rolesOf } from "../login/roles.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
+import { countsDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX, setName } from "./hello.ts";
 import { serverVersion, versionNumbers } from "./server-version.ts";
 
@@ -32,6 +33,7 @@ function serverStatus({ client }: Call): BsonDocument {
   const { clients, clock, cursors, sessions, startedAt } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
   const current = clients.countOf("mongo");
+  const isLeading = server.leader === undefined;
   return documentOf({
     host: server.publicAddress ?? client.connection.reachedAt,
     version: serverVersion,
@@ -48,7 +50,9 @@ function serverStatus({ client }: Call): BsonDocument {
     metrics: documentOf({
       cursor: documentOf({ open: documentOf({ total: BigInt(cursors.size) }) }),
     }),
-    repl: documentOf({ setName, isWritablePrimary: server.leader === undefined }),
+    network: countsDocument(server.traffic.network),
+    opcounters: countsDocument(server.traffic.operations),
+    repl: documentOf({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: documentOf({ name: "cronosdb", persistent: true }),
     transactions: documentOf({ currentOpen: BigInt(sessions.openTransactions) }),
   });

@@ -32,6 +32,7 @@ const insert: MongoCommand = {
     const bucket = collectionIn(args);
     const documents = args.documents("documents");
     checkCount(documents.length);
+    client.server.traffic.operations.insert += documents.length;
     const result = client.server.documents.insert(session, {
       bucket,
       documents,
@@ -123,6 +124,7 @@ const update: MongoCommand = {
     const bucket = collectionIn(args);
     const statements = args.documents("updates");
     checkCount(statements.length);
+    client.server.traffic.operations.update += statements.length;
     const requests = statements.map((bytes) => updateRequest(args, bytes));
     const { documents } = client.server;
     const upserted: BsonDocument[] = [];
@@ -180,6 +182,7 @@ const remove: MongoCommand = {
     const bucket = collectionIn(args);
     const statements = args.documents("deletes");
     checkCount(statements.length);
+    client.server.traffic.operations.delete += statements.length;
     const requests = statements.map((bytes) => deleteRequest(args, bytes));
     const { documents } = client.server;
     const repeated: number[] = [];
