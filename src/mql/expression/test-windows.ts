@@ -39,7 +39,7 @@ export function evaluated({ spec, points, window }: WindowCase): string {
         return [Math.max(0, index - before), Math.min(pairs.length, index + behind + 1)];
       },
     });
-    return results.map((value) => value ?? null);
+    return Array.from(results, (value) => value ?? null);
   });
 }
 

@@ -31,6 +31,6 @@ export interface WindowFunction {
   readonly fields: ReadonlySet<string> | undefined;
   /** Throws if it cannot be used so; to be called once for each use. */
   checkUse(use: WindowUse): void;
-  /** One value for each document; undefined is missing. */
-  evaluate(partition: Partition): readonly Value[];
+  /** One value for each document, made when it is read if that can be; undefined is missing. */
+  evaluate(partition: Partition): Iterable<Value>;
 }

@@ -54,12 +54,12 @@ function ranking(rankOf: (index: number, partition: Partition, last: number) => 
         const text = "must be specified with a top level sortBy expression with exactly one";
         throw mqlError(5371602, `${name} ${text} element`);
       },
-      evaluate(partition) {
+      *evaluate(partition) {
         let last = 0;
-        return partition.documents.map((_document, index) => {
+        for (const index of partition.documents.keys()) {
           last = rankOf(index, partition, last);
-          return last;
-        });
+          yield last;
+        }
       },
     };
   };
@@ -99,12 +99,12 @@ function compileShift(argument: BsonValue, context: QueryContext, name: string):
   return {
     fields: output.fields,
     checkUse: (use) => checkSorted(name, use),
-    evaluate({ documents, variables }) {
-      return documents.map((_, index) => {
+    *evaluate({ documents, variables }) {
+      for (const index of documents.keys()) {
         const other = documents[index + shift];
         const value = other === undefined ? undefined : output.evaluate(other, variables);
-        return value === undefined ? (fallback.evaluate(new Map()) ?? null) : value;
-      });
+        yield value === undefined ? (fallback.evaluate(new Map()) ?? null) : value;
+      }
     },
   };
 }
@@ -120,13 +120,13 @@ function compileMovingAverage(
   return {
     fields: input.fields,
     checkUse: (use) => checkSorted(name, use),
-    evaluate({ documents, variables }) {
+    *evaluate({ documents, variables }) {
       let average: BsonNumber | undefined;
-      return documents.map((document) => {
+      for (const document of documents) {
         const value = input.evaluate(document, variables);
         if (isNumeric(value)) average = movingAverage(average, value, weight);
-        return average ?? null;
-      });
+        yield average ?? null;
+      }
     },
   };
 }
@@ -159,13 +159,13 @@ function compileLastValue(
   return {
     fields: input.fields,
     checkUse: (use) => checkSorted(name, use),
-    evaluate({ documents, variables }) {
+    *evaluate({ documents, variables }) {
       let last: Value = null;
-      return documents.map((document) => {
+      for (const document of documents) {
         const value = input.evaluate(document, variables);
         if (!isNullish(value)) last = value;
-        return last;
-      });
+        yield last;
+      }
     },
   };
 }

@@ -92,10 +92,13 @@ function checkArguments(operator: string, spec: BsonDocument): void {
 }
 
 function wholeValues(own: WindowFunction, partition: Partition): WindowValues {
-  const values = own.evaluate(partition);
-  let work = values.length;
+  const values = own.evaluate(partition)[Symbol.iterator]();
+  let work = 0;
   return {
-    valueAt: (index) => values[index],
+    valueAt() {
+      work++;
+      return values.next().value as BsonValue | undefined;
+    },
     takeWork() {
       const done = work;
       work = 0;
