@@ -128,3 +128,25 @@ test("a stream can begin at the time of a write, and has that", async () => {
     await stream.close();
   });
 });
+
+test("a stream with stages loses no event when they are more than an answer holds", async () => {
+  const items = freshDatabase(client).collection<Item>("items");
+  const stages = [{ $set: { text: "x".repeat(1_000_000) } }];
+  const stream = await opened(items.watch(stages));
+  const ids = Array.from({ length: 20 }, (_, at) => at);
+  await items.insertMany(ids.map((_id) => ({ _id })));
+  await items.drop();
+  const seen: unknown[] = [];
+  let resumeAfter: unknown;
+  for await (const event of stream) {
+    if (event.operationType !== "insert") break;
+    seen.push(event.documentKey._id);
+    // Behind the first answer it is the token that came with it.
+    if (stream.bufferedCount() === 0) resumeAfter ??= stream.resumeToken;
+  }
+  assert.deepEqual(seen, ids);
+  const resumed = items.watch([], { resumeAfter });
+  const next = await resumed.next();
+  await resumed.close();
+  assert.equal(next.operationType === "insert" && next.documentKey._id, 16);
+});

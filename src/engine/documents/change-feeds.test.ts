@@ -87,3 +87,13 @@ test("tokens that are not of this database, or too old, are refused", async () =
   assert.throws(watch("00000000000000"), isCode(286));
   await engine.close();
 });
+
+test("watch() reads large changes a few at a time", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  const feed = documents.watch(session, { bucket: "b" });
+  await insert(...[1, 2, 3].map((_id) => ({ _id, text: "x".repeat(600_000) })));
+  const next = async () => (await feed.next(100, 60_000)).map(({ id }) => id);
+  assert.deepEqual([await next(), await next()], [[1, 2], [3]]);
+  feed.close();
+  await engine.close();
+});

@@ -13,6 +13,8 @@ import type { ChangeFeed, DocumentChange, WatchRequest } from "./documents-api.t
 
 /** Rows that are read before others have a turn. */
 const STEP_CHANGES = 500;
+/** With so many bytes of documents a read has enough. */
+const STEP_BYTES = 1024 * 1024;
 /** A feed that is open makes its scope be kept for longer every so often. */
 const RENEW_MS = 60 * 60 * 1000;
 
@@ -176,7 +178,7 @@ export class BucketFeed implements ChangeFeed {
     }
     const view = this.#parts.shard.current;
     if (this.#next < oldestNumber(view)) throw historyLost();
-    let steps = 0;
+    let [steps, bytes] = [0, 0];
     for (const change of changesFrom(view, this.#next)) {
       this.#next = change.number + 1;
       this.#token = tokenOf(change.number);
@@ -184,7 +186,8 @@ export class BucketFeed implements ChangeFeed {
         found.push(documentChange(change));
         if (this.#endsWith(change)) break;
       }
-      if (found.length >= count || ++steps === STEP_CHANGES) break;
+      bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0);
+      if (found.length >= count || ++steps === STEP_CHANGES || bytes >= STEP_BYTES) break;
     }
     return found;
   }

@@ -1,7 +1,6 @@
 /** $changeStream: opens a feed of changes as its argument says. */
 import { isDocument, Timestamp } from "../../../bson/types.ts";
-import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeDocument } from "../../../bson/write.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
@@ -66,19 +65,19 @@ export function openChangeStream(
 /** The events after the other stages of the pipeline. */
 async function transformed(
   call: Call,
-  events: BsonArray,
+  events: readonly BsonDocument[],
   request: AggregateRequest,
-): Promise<readonly Buffer[]> {
-  const found = events as readonly BsonDocument[];
-  if (request.pipeline.length === 1) return found.map(encodeDocument);
-  const source = await furtherStages(call, found, request);
-  try {
-    const { documents } = await source.next(Number.POSITIVE_INFINITY);
-    checkTokens(documents, found);
-    return documents;
-  } finally {
-    source.close();
-  }
+): Promise<BatchSource> {
+  const source = await furtherStages(call, events, request);
+  if (request.pipeline.length === 1) return source;
+  return {
+    async next(count) {
+      const batch = await source.next(count);
+      checkTokens(batch.documents, events);
+      return batch;
+    },
+    close: () => source.close(),
+  };
 }
 
 /** Without its token an event is no place to go on from. */

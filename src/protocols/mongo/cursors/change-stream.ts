@@ -33,8 +33,8 @@ export interface ChangeStreamOptions {
   readonly feed: ChangeFeed;
   readonly clock: Clock;
   readonly shown: ShownDocuments;
-  /** Does the other stages. */
-  readonly transform: (events: BsonArray) => Promise<readonly Buffer[]>;
+  /** Does the other stages, whose results may be more than a batch. */
+  readonly transform: (events: readonly BsonDocument[]) => Promise<BatchSource>;
 }
 
 export class ChangeStream implements BatchSource {
@@ -42,6 +42,9 @@ export class ChangeStream implements BatchSource {
   #isInvalid = false;
   /** Changes that the last batch had no room for. */
   #waiting: readonly Buffer[] = [];
+  /** Has those behind them that were read from the feed; undefined: there are none. */
+  #transformed: BatchSource | undefined;
+  #isClosed = false;
 
   constructor(options: ChangeStreamOptions) {
     this.#options = options;
@@ -56,34 +59,57 @@ export class ChangeStream implements BatchSource {
       return [];
     });
     let documents = this.#waiting;
-    while (documents.length === 0 && !this.#isInvalid) {
+    while (documents.length === 0) {
+      if (this.#transformed !== undefined) {
+        documents = await this.#take(this.#transformed);
+        continue;
+      }
+      if (this.#isInvalid) break;
       const left = Math.max(0, until - clock.monotonic());
       const found = feed.next(Math.min(count, CHANGES_MAX), left);
       const changes = await Promise.race([found, cancelled]);
-      if (changes.length > 0) documents = await this.#events(changes);
+      if (changes.length > 0) await this.#transform(changes);
       else if (isOver || clock.monotonic() >= until) break;
     }
     const taken = documents.slice(0, count);
     this.#waiting = documents.slice(count);
-    const isLast = this.#isInvalid && this.#waiting.length === 0;
+    const isLast = this.#isInvalid && !this.#hasMore;
     return { documents: taken, isLast, resumeToken: this.#tokenBehind(taken) };
   }
 
   close(): void {
+    this.#isClosed = true;
+    this.#transformed?.close();
     this.#options.feed.close();
   }
 
-  async #events(changes: readonly DocumentChange[]): Promise<readonly Buffer[]> {
+  /** Whether the feed is ahead of the client. */
+  get #hasMore(): boolean {
+    return this.#waiting.length > 0 || this.#transformed !== undefined;
+  }
+
+  /** As many events as an answer has room for. */
+  async #take(source: BatchSource): Promise<readonly Buffer[]> {
+    const { documents, isLast } = await source.next(Number.POSITIVE_INFINITY);
+    if (isLast) {
+      source.close();
+      this.#transformed = undefined;
+    }
+    return documents;
+  }
+
+  async #transform(changes: readonly DocumentChange[]): Promise<void> {
     const end = changes.findIndex(({ kind }) => kind === "invalidate");
     this.#isInvalid = end >= 0;
     const shown = end < 0 ? changes : changes.slice(0, end + 1);
     const events = shown.map((change) => eventOf(change, this.#options.shown));
-    return this.#options.transform(events);
+    this.#transformed = await this.#options.transform(events);
+    if (this.#isClosed) this.#transformed.close();
   }
 
   /** Where the client can go on after this batch. */
   #tokenBehind(taken: readonly Buffer[]): BsonDocument {
-    const last = this.#waiting.length === 0 ? undefined : taken.at(-1);
+    const last = this.#hasMore ? taken.at(-1) : undefined;
     const id = last && readDocument(last).get("_id");
     return isDocument(id) ? id : tokenDocument(this.#options.feed.token);
   }
