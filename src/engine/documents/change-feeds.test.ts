@@ -97,3 +97,19 @@ test("watch() reads large changes a few at a time", async () => {
   feed.close();
   await engine.close();
 });
+
+test("a large document can be changed while it is watched", async () => {
+  const { engine, documents, session, insert, update } = await documentsDatabase();
+  await insert({ _id: 1, text: "x".repeat(12_000_000) });
+  const feed = documents.watch(session, { bucket: "b" });
+  const kept: unknown[] = [];
+  for (const $set of [{ a: 1 }, { text: "y".repeat(12_000_000) }, { text: "" }]) {
+    await update({ _id: 1 }, { $set });
+    const [change] = await feed.next(1, 60_000);
+    const fields = [...(change?.description?.updatedFields.keys() ?? [])];
+    kept.push([...fields, change?.before !== undefined, change?.document !== undefined]);
+  }
+  assert.deepEqual(kept, [["a", false, true], ["text", false, false], ["text", true, true]]);
+  feed.close();
+  await engine.close();
+});

@@ -21,6 +21,9 @@ export const KEPT_MAX = 1_000_000;
 /** Of a change beside its documents. */
 const CHANGE_BYTES = 200;
 
+/** Of a new document and its change together: an operation writes 32 MB, also to indexes. */
+const WRITTEN_BYTES_MAX = 31 * 1024 * 1024;
+
 export type StoredKind =
   | "insert"
   | "update"
@@ -105,8 +108,9 @@ export class ChangeLog {
   }
 
   /** Writes changes when the transaction commits, so that their numbers are in its order. */
-  add(tx: Transaction, added: readonly StoredChange[]): void {
-    if (added.length === 0) return;
+  add(tx: Transaction, changed: readonly StoredChange[]): void {
+    if (changed.length === 0) return;
+    const added = changed.map(withinRoom);
     let bytes = 0;
     for (const { before, after } of added) {
       bytes += CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0);
@@ -164,6 +168,22 @@ export class ChangeLog {
     tx.useReserve(RESERVE_BYTES);
     tx.onApplied(() => (this.#watched = watched));
   }
+}
+
+/**
+ * Watching must not keep a large document from being changed. Where there is no room, the change is
+ * kept without the old document, and an update, if need be, without the new one.
+ */
+function withinRoom(change: StoredChange): StoredChange {
+  const { before, after, description } = change;
+  if (before === undefined || after === undefined) return change;
+  // What is described is a part of the new document.
+  if (before.length + 3 * after.length <= WRITTEN_BYTES_MAX) return change;
+  const described = description ? encodeDocument(description.updatedFields).length : 0;
+  const needed = 2 * after.length + described;
+  if (before.length + needed <= WRITTEN_BYTES_MAX) return change;
+  const keepsNew = needed <= WRITTEN_BYTES_MAX || description === undefined;
+  return { ...change, before: undefined, after: keepsNew ? after : undefined };
 }
 
 const PRUNED_MAX = 10_000;
