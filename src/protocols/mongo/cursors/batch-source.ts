@@ -5,6 +5,8 @@ import { afterwards } from "../../../engine/documents/soon.ts";
 
 /** Bytes of documents in an answer. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** The same where the client leaves it to us: an answer is written in one go, while others wait. */
+const OPEN_BATCH_BYTES = 2 * 1024 * 1024;
 
 export interface Batch {
   readonly documents: readonly Buffer[];
@@ -32,6 +34,8 @@ export class FoundDocuments implements BatchSource {
   readonly #cursor: DocumentCursor;
   /** How many it can still have; with a limit it is known when all are there. */
   #left: number;
+  /** The first batch may be the only one that is asked for. */
+  #isFirst = true;
 
   constructor(cursor: DocumentCursor, limit = 0) {
     this.#cursor = cursor;
@@ -39,7 +43,10 @@ export class FoundDocuments implements BatchSource {
   }
 
   next(count: number): Soon<Batch> {
-    return afterwards(this.#cursor.next(count, BATCH_BYTES_MAX), (documents) => {
+    const isOpen = count === Number.POSITIVE_INFINITY && !this.#isFirst;
+    const bytesMax = isOpen ? OPEN_BATCH_BYTES : BATCH_BYTES_MAX;
+    this.#isFirst = false;
+    return afterwards(this.#cursor.next(count, bytesMax), (documents) => {
       this.#left -= documents.length;
       // As in MongoDB, a full batch does not tell whether it is the last.
       const isLast = this.#left <= 0 || (documents.length < count && this.#cursor.isExhausted);

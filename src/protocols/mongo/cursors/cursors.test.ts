@@ -6,7 +6,7 @@ import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import type { BatchSource } from "./batch-source.ts";
-import { ListedDocuments } from "./batch-source.ts";
+import { FoundDocuments, ListedDocuments } from "./batch-source.ts";
 import { CURSOR_IDLE_MS, Cursors } from "./cursors.ts";
 
 const accountOf = (name: string): Account => {
@@ -64,4 +64,15 @@ test("ListedDocuments gives as many as are wanted", () => {
   const listed = new ListedDocuments(documents);
   assert.deepEqual(listed.next(2), { documents: documents.slice(0, 2), isLast: false });
   assert.deepEqual(listed.next(2), { documents: documents.slice(2), isLast: true });
+});
+
+test("FoundDocuments makes later batches small unless the client names a size", async () => {
+  const megabytes: number[] = [];
+  const next = (_count: number, bytesMax: number): readonly Buffer[] => {
+    megabytes.push(bytesMax / 2 ** 20);
+    return [Buffer.alloc(5)];
+  };
+  const found = new FoundDocuments({ isExhausted: false, next, close: () => {} });
+  for (const count of [Infinity, Infinity, 1000]) await found.next(count);
+  assert.deepEqual(megabytes, [16, 2, 16]);
 });
