@@ -16,7 +16,7 @@ import { afterwards } from "../../engine/documents/soon.ts";
 import { checkAccess } from "./access.ts";
 import type { MongoClient } from "./client.ts";
 import type { Call, CommandLookup, MongoCommand } from "./command.ts";
-import type { Failure } from "./fail-points.ts";
+import type { Failure, RepeatableWrite } from "./fail-points.ts";
 import { encodeAnswer, withField } from "./request/answer.ts";
 import type { Answer } from "./request/answer.ts";
 import { CommandArguments } from "./request/arguments.ts";
@@ -120,14 +120,16 @@ function begin(asked: Asked, command: MongoCommand): Soon<Done> {
     throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   const isRetryable = command.isRetryable === true && placeOf(args).isRetryable === true;
-  const writes = isRetryable ? statementsIn(args) : 0;
-  const failure = failPoints.failureOf(args.name, client.metadata?.app, writes);
+  const write = isRetryable ? repeatableWrite(asked) : undefined;
+  const failure = failPoints.failureOf(args.name, client.metadata?.app, write);
   return failure === undefined ? start(asked, command) : runFailing(asked, command, failure);
 }
 
-function statementsIn(args: CommandArguments): number {
-  const name = { insert: "documents", update: "updates", delete: "deletes" }[args.name];
-  return name === undefined ? 1 : args.documents(name).length;
+function repeatableWrite({ client, args }: Asked): RepeatableWrite {
+  const name = `${sessionIdOf(client, args)} ${transactionNumber(args)}`;
+  // MongoDB stores the documents of an insert together.
+  const list = { update: "updates", delete: "deletes" }[args.name];
+  return { name, statements: list === undefined ? 1 : args.documents(list).length };
 }
 
 function start(asked: Asked, command: MongoCommand): Soon<Done> {

@@ -34,12 +34,20 @@ test("FailPoints: a cursor that fails has the label with which change streams go
 test("FailPoints: repeatable writes are done, or not, before the connection ends", () => {
   const points = new FailPoints(new SimulatedClock());
   const name = "onPrimaryTransactionalWrite";
-  points.configure(name, bson({ times: 3 }), undefined);
-  assert.equal(points.failureOf("insert", undefined, 0), undefined);
-  assert.equal(points.failureOf("insert", undefined, 2)?.closesAfterwards, true);
-  assert.equal(points.failureOf("insert", undefined, 1)?.closesAfterwards, true);
-  assert.equal(points.failureOf("insert", undefined, 1), undefined);
-  points.configure(name, bson({ times: 1 }), bson({ failBeforeCommitExceptionCode: 1 }));
-  assert.equal(points.failureOf("update", undefined, 5)?.closesConnection, true);
-  assert.equal(points.failureOf("update", undefined, 5), undefined);
+  /** What becomes of writes that each have a name and a number of statements. */
+  const fates = (...writes: readonly (readonly [string, number])[]): string => {
+    return writes.map(([own, statements]) => {
+      const failure = points.failureOf("update", undefined, { name: own, statements });
+      if (failure === undefined) return "answered";
+      return failure.closesAfterwards === true ? "done" : "lost";
+    }).join(" ");
+  };
+  points.configure(name, bson({ times: 4 }), undefined);
+  assert.equal(points.failureOf("update", undefined), undefined);
+  assert.equal(fates(["a", 2], ["a", 2], ["a", 2]), "done done answered");
+  assert.equal(fates(["b", 1], ["b", 1], ["c", 1], ["d", 1]), "done answered done answered");
+  points.configure(name, bson({ skip: 2 }), undefined);
+  assert.equal(fates(["a", 1], ["b", 2], ["b", 2]), "answered done answered");
+  points.configure(name, bson({ times: 2 }), bson({ failBeforeCommitExceptionCode: 1 }));
+  assert.equal(fates(["a", 5], ["a", 5], ["a", 5]), "lost lost answered");
 });

@@ -35,7 +35,16 @@ export interface Failure {
   readonly labels?: BsonArray | undefined;
 }
 
+/** A command whose statements may be sent again. */
+export interface RepeatableWrite {
+  /** The same when it comes again. */
+  readonly name: string;
+  readonly statements: number;
+}
+
 interface Point {
+  /** Of the last write: its statements that are done, which cannot fail again. */
+  passed?: RepeatableWrite;
   /** How often it fails still. */
   times: number;
   /** How often it does not before that. */
@@ -75,13 +84,15 @@ export class FailPoints {
     });
   }
 
-  /**
-   * Whether this command fails now, and how. `writes` is how many statements it has that may be
-   * sent again.
-   */
-  failureOf(command: string, appName: string | undefined, writes = 0): Failure | undefined {
-    const ofWrites = writes === 0 ? undefined : this.#points.get(writePoint);
-    if (ofWrites !== undefined && ofWrites.times > 0) return failureOfWrites(ofWrites, writes);
+  /** Whether this command fails now, and how. */
+  failureOf(
+    command: string,
+    appName: string | undefined,
+    write?: RepeatableWrite,
+  ): Failure | undefined {
+    const ofWrites = this.#points.get(writePoint);
+    const cut = write && ofWrites && failureOfWrite(ofWrites, write);
+    if (cut !== undefined) return cut;
     for (const point of this.#points.values()) {
       const failure = this.#failure(point, command, appName);
       if (failure !== undefined) return failure;
@@ -120,9 +131,16 @@ export class FailPoints {
   }
 }
 
-function failureOfWrites(point: Point, writes: number): Failure {
+/** As in MongoDB, the point is passed once for each statement that is not done yet. */
+function failureOfWrite(point: Point, { name, statements }: RepeatableWrite): Failure | undefined {
+  const known = point.passed?.name === name ? point.passed.statements : 0;
+  const skipped = Math.min(point.skip, statements - known);
+  point.skip -= skipped;
+  point.passed = { name, statements: known + skipped };
+  if (known + skipped === statements || point.times <= 0) return undefined;
+  point.times--;
   const isDone = point.data.count("failBeforeCommitExceptionCode") === undefined;
-  point.times -= isDone ? writes : 1;
+  if (isDone) point.passed = { name, statements: known + skipped + 1 };
   return {
     delay: undefined,
     closesConnection: !isDone,
