@@ -29,3 +29,16 @@ test("a cursor that was ended for others says so when it is read", async () => {
   assert.equal((await engine.stats()).snapshotAgeMsMax, 0);
   await engine.close();
 });
+
+test("a cursor that has failed fails again, and does not seem to be at its end", async () => {
+  const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
+  await insert({ a: 1 }, { a: 0 }, { a: 1 });
+  await session.settled();
+  const cursor = cursorOf({ filter: documentOf({ $expr: { $divide: [1, "$a"] } }) });
+  assert.equal((await cursor.next(1, 1_000)).length, 1);
+  for (let attempts = 0; attempts < 2; attempts++) {
+    await assert.rejects(async () => cursor.next(5, 1_000), /divide by zero/);
+    assert.equal(cursor.isExhausted, false);
+  }
+  await engine.close();
+});

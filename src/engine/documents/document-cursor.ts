@@ -1,4 +1,5 @@
 /** The documents of a query, in batches. */
+import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, Soon } from "./documents-api.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
 import type { StepReader } from "./step-reader.ts";
@@ -17,7 +18,7 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
   /** It was read, but did not fit into the batch. */
   #ahead: Buffer | undefined;
   readonly #options: StepCursorOptions;
-  /** Why it was ended for others. */
+  /** Why it has failed or was ended for others: what is missing must not look like its end. */
   #reason: Error | undefined;
 
   constructor(reader: StepReader<Buffer>, options: StepCursorOptions = {}) {
@@ -71,8 +72,18 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
       return batch;
     };
     if (batch.length === count || batch.length === this.#left) return end();
-    const reading = this.#reader.read({ take, clear });
-    return reading === undefined ? end() : reading.then(end);
+    let reading: Soon<void>;
+    try {
+      reading = this.#reader.read({ take, clear });
+    } catch (error) {
+      return this.#fail(error);
+    }
+    return reading === undefined ? end() : reading.then(end, (error) => this.#fail(error));
+  }
+
+  #fail(error: unknown): never {
+    this.endWith(toCronosError(error));
+    throw error;
   }
 
   close(): void {

@@ -1,10 +1,11 @@
 /** getMore and killCursors. */
+import { isCronosError } from "../../../base/errors.ts";
 import { typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { Soon } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, MongoCommand } from "../command.ts";
-import type { Batch } from "../cursors/batch-source.ts";
+import type { Batch, Wait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
 import { cursorAnswer, documentOf } from "../request/answer.ts";
@@ -24,24 +25,29 @@ function getMore(call: Call): Soon<Answer> {
   const collection = args.text("collection") ?? args.missing("collection");
   const cursor = cursors.use(id, client.account);
   const { ns, source, waitMs } = cursor;
+  let wait: Wait | undefined;
   try {
     const asked = `${args.database}.${collection}`;
     if (asked !== ns) {
       const text = `Requested getMore on namespace '${asked}', but cursor belongs to a different`;
       throw mqlError("Unauthorized", `${text} namespace ${ns}`);
     }
-    const most = batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize;
-    const wait = waitMs === undefined ? undefined : client.wait(maxTimeIn(args) ?? waitMs);
-    const batch = source.next(most, wait);
-    if (!(batch instanceof Promise)) return finish(call, cursor, batch);
-    return batch.then(
-      (found) => finish(call, cursor, found),
-      (error: unknown) => fail(call, cursor, error),
-    );
+    wait = waitMs === undefined ? undefined : client.wait(maxTimeIn(args) ?? waitMs);
   } catch (error) {
     cursors.release(cursor);
     throw error;
   }
+  let batch: Soon<Batch>;
+  try {
+    batch = source.next(batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize, wait);
+  } catch (error) {
+    return fail(call, cursor, error);
+  }
+  if (!(batch instanceof Promise)) return finish(call, cursor, batch);
+  return batch.then(
+    (found) => finish(call, cursor, found),
+    (error: unknown) => fail(call, cursor, error),
+  );
 }
 
 function finish({ client }: Call, cursor: OpenCursor, batch: Batch): Answer {
@@ -58,7 +64,10 @@ function finish({ client }: Call, cursor: OpenCursor, batch: Batch): Answer {
 function fail({ client }: Call, { id, source }: OpenCursor, error: unknown): never {
   client.cancelWait = undefined;
   client.server.cursors.end(id);
-  throw source instanceof ChangeStream ? ofChangeStream(error) : error;
+  if (source instanceof ChangeStream) throw ofChangeStream(error);
+  // Drivers would ask again after this kind, and then only learn that the cursor is gone.
+  if (!isCronosError(error, "OVERLOADED")) throw error;
+  throw mqlError("CursorKilled", error.message, { kind: "OVERLOADED" });
 }
 
 function killCursors({ args, client }: Call): Answer {

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
+import { CronosError } from "../../../base/errors.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import { FoundDocuments } from "../cursors/batch-source.ts";
+
+test("getMore ends a cursor that fails at once, and drivers do not ask again", async (t) => {
+  const fixture = await mongoFixture();
+  t.after(() => fixture.close());
+  const socket = fixture.connect();
+  await socket.ask({ insert: "c", documents: [1, 2, 3].map((_id) => bson({ _id })) });
+  const found = await socket.ask({ find: "c", batchSize: 1 });
+  assert.ok(found !== undefined);
+  const id = (found["cursor"] as BsonDocument).get("id") as bigint;
+  const next = t.mock.method(FoundDocuments.prototype, "next", () => {
+    throw new CronosError("OVERLOADED", "Reading was ended");
+  });
+  const failed = await socket.ask({ getMore: id, collection: "c" });
+  next.mock.restore();
+  const told = ["codeName", "errmsg", "errorLabels"].map((name) => failed?.[name]);
+  assert.deepEqual(told, ["CursorKilled", "Reading was ended", undefined]);
+  const again = await socket.ask({ getMore: id, collection: "c" });
+  assert.equal(again?.["codeName"], "CursorNotFound");
+  socket.close();
+});
