@@ -59,3 +59,22 @@ test("SessionKeys: works in the namespace it was moved to", async () => {
   assert.equal(keys.space, first);
   assert.equal(countKeys(shard.tip, keys.space), 0);
 });
+
+test("KeysShared: expired keys are removed only after a pause", async () => {
+  const { shard, clock, pass, events, service } = await fixture();
+  const keys = new SessionKeys(service, globalNamespace);
+  keys.move(globalNamespace, clock.now());
+  shard.run((tx) => {
+    setString(tx, keys, { key: "k", value });
+    expireKey(tx, keys, { key: "k", expiresAt: keys.now + 50, condition: {} });
+  });
+  let resume = (): void => {};
+  events.pause = { over: new Promise((resolve) => void (resume = resolve)) };
+  await pass(100);
+  assert.deepEqual([countKeys(shard.tip, keys.space), events.expiredKeys], [1, 0]);
+  events.pause = undefined;
+  resume();
+  await pass(0);
+  assert.deepEqual([countKeys(shard.tip, keys.space), events.expiredKeys], [0, 1]);
+  service.close();
+});

@@ -50,6 +50,7 @@ export class KeysShared implements KeyWatcher {
       clock,
       execute: (operation) => shard.execute(operation),
       contextOf: (namespaceId, now) => this.#contextOf(namespaceId, now),
+      pause: () => events.pause?.over,
       onError: (error) => warn(`Expired keys could not be removed: ${String(error)}`),
     });
     this.#runner.load(shard.tip);
@@ -78,8 +79,11 @@ export class KeysShared implements KeyWatcher {
     this.#runner.expiresAt(time);
   }
 
+  expired(): void {
+    this.#events.expiredKeys++;
+  }
+
   changed({ namespaceId, event, key, by }: KeyChange): void {
-    if (event === "expired") this.#events.expiredKeys++;
     const namespace = this.#spaces.get(namespaceId)?.namespace;
     const { tracking } = this.#events;
     if (tracking.isOn && event !== "new") {

@@ -55,6 +55,8 @@ export class KeyspaceEvents {
   expiredKeys = 0;
   /** Reads of keys in the same time. */
   readonly reads: KeyReads = { hits: 0, misses: 0 };
+  /** Of a server's clients: expired keys are not removed until it is over. */
+  pause: { readonly over: Promise<void> | undefined } | undefined;
 
   constructor(pubsub: PubSub) {
     this.#pubsub = pubsub;

@@ -22,6 +22,8 @@ export interface ExpiryRunnerOptions {
   /** Runs an operation; resolves when it is durable. */
   readonly execute: <T>(operation: (tx: Transaction) => T) => Promise<T>;
   readonly contextOf: (namespaceId: number, now: number) => KeyContext;
+  /** Resolves when the pause of all writes ends; undefined: there is none. */
+  readonly pause?: () => Promise<void> | undefined;
   /** An operation failed, and not because nothing can be written now. It is tried again. */
   readonly onError: (error: unknown) => void;
 }
@@ -68,10 +70,10 @@ export class ExpiryRunner {
   }
 
   async #run(): Promise<void> {
-    const { clock, onError } = this.#options;
+    const { clock, pause, onError } = this.#options;
     this.#running = true;
     try {
-      while (!this.#closed && this.#next <= clock.now()) await this.#removeBatch();
+      while (!this.#closed && this.#next <= clock.now()) await (pause?.() ?? this.#removeBatch());
     } catch (error) {
       const isForNow = isCronosError(error) && (error.kind === "retry" || error.kind === "closed");
       if (!isForNow) onError(error);

@@ -43,9 +43,11 @@ export interface KeyReads {
 export interface KeyWatcher {
   /** Counted here by the operations that read keys. */
   readonly reads: KeyReads;
-  /** Whether changed() is to be called at all; it always is for keys that expired. */
+  /** Whether changed() is to be called at all. */
   readonly enabled: boolean;
   changed(change: KeyChange): void;
+  /** An expired key was removed. For figures, so it does not wait for the disk. */
+  expired?(): void;
   /** The earliest known expiry of a key, Unix ms. */
   readonly nextExpiry: number;
   /** A key expires before that. */
@@ -69,7 +71,8 @@ export function changed(
   { event, key }: { readonly event: string; readonly key: Key },
 ): void {
   const { watcher } = keys;
-  if (!watcher.enabled && event !== "expired") return;
+  if (event === "expired") tx.onApplied(() => watcher.expired?.());
+  if (!watcher.enabled) return;
   const change = { namespaceId: keys.space.namespaceId, event, key, by: keys };
   tx.onDurable(() => watcher.changed(change));
 }

@@ -12,10 +12,10 @@ test("clientLine() has Redis' fields, and names without spaces", () => {
   assert.equal(
     clientLine(client, true),
     "id=1 addr=127.0.0.1:1 laddr=127.0.0.1:2 fd=1 name= age=2 idle=0 flags=b db=0 sub=0 psub=0 " +
-      "ssub=0 multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 " +
+      "ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 " +
       "omem=0 tot-mem=0 events=r " +
-      "cmd=GET:/query user=bob redir=-1 resp=0 lib-name= lib-ver= namespace= tx-age=-1 tx=none " +
-      "protocol=http topics=a%20b,c groups=g",
+      "cmd=GET:/query user=bob redir=-1 resp=0 lib-name= lib-ver= watch=0 namespace= tx-age=-1 " +
+      "tx=none protocol=http topics=a%20b,c groups=g",
   );
   assert.match(clientLine(client, false), / flags=N /);
   const names = (line: string) => line.split(" ").map((field) => field.replace(/=.*/, ""));

@@ -1,7 +1,7 @@
 /** One line about a client, as CLIENT LIST and CLIENT INFO show it. */
 import type { Client } from "../clients.ts";
 
-/** In the order of Redis, with default values; then our own fields. */
+/** With default values: those of Redis 7.0 in its order, of later versions, then our own. */
 const usual: Readonly<Record<string, string | number>> = {
   fd: 0,
   name: "",
@@ -11,7 +11,6 @@ const usual: Readonly<Record<string, string | number>> = {
   psub: 0,
   ssub: 0,
   multi: -1,
-  watch: 0,
   qbuf: 0,
   "qbuf-free": 0,
   "argv-mem": 0,
@@ -29,6 +28,7 @@ const usual: Readonly<Record<string, string | number>> = {
   resp: 0,
   "lib-name": "",
   "lib-ver": "",
+  watch: 0,
   namespace: "",
 };
 

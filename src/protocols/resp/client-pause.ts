@@ -4,6 +4,7 @@
  *   running ── start() ──> paused ── end(), or its time is over ──> running
  *
  * CLIENT itself never waits, so that the pause can be ended.
+ * The removal of expired keys does.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 
@@ -65,6 +66,11 @@ export class ClientPause {
 
   get isOn(): boolean {
     return this.#pause !== undefined;
+  }
+
+  /** Resolves when the pause ends; undefined: there is none. */
+  get over(): Promise<void> | undefined {
+    return this.#over;
   }
 
   /** What the command must wait for now; EXEC, for the sake of the commands in its `queue`. */

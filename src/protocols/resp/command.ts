@@ -249,7 +249,7 @@ export interface ClientConnection {
   destroy(): void;
   /** Whether the running command waits for other clients. */
   isBlocked(isHeld: boolean): boolean;
-  /** Bytes of requests that wait, and of replies that are not sent. */
+  /** Bytes of requests that wait or are being done, and of replies that are not sent. */
   readonly waitingBytes: { readonly input: number; readonly output: number };
 }
 

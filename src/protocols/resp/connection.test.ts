@@ -154,6 +154,22 @@ respScenario("a client that takes no replies is not worked for any more", async 
   assert.equal(server.clients.counts.commands, 101);
 });
 
+respScenario("a client without a password that takes no replies is disconnected", async (
+  { server, connect },
+  admin,
+) => {
+  await admin.check("PING", "+PONG\r\n");
+  server.engine.users.requirePassword("secret");
+  const stranger = await connect();
+  await stranger.check("PING", "-NOAUTH Authentication required.\r\n");
+  stranger.pause();
+  while (server.clients.size > 1) {
+    stranger.send("HELLO\r\n".repeat(2_000));
+    await admin.check("PING", "+PONG\r\n");
+  }
+  stranger.close();
+});
+
 respScenario("a client that takes no messages is disconnected", async (
   { server, connect },
   client,

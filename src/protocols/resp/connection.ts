@@ -147,7 +147,9 @@ export class Connection implements ClientConnection {
   readonly #onEnd = (): void => this.#ended();
 
   get waitingBytes(): { readonly input: number; readonly output: number } {
-    return { input: this.#parser.waitingBytes, output: this.#output.bytes };
+    // As in Redis, requests count until the commands that arrived together are done.
+    const input = this.#executing ? this.#parser.bufferedBytes : this.#parser.waitingBytes;
+    return { input, output: this.#output.bytes };
   }
 
   isBlocked(isHeld: boolean): boolean {
@@ -218,6 +220,8 @@ export class Connection implements ClientConnection {
     // The socket may have sent the pending replies at once: then no "drain" event will follow.
     do this.#workUntilStalled();
     while (this.#stalled && this.#mayGoOn());
+    // As in Redis: who has no password may not make the server keep replies.
+    if (this.#stalled && !this.client.authenticated) this.destroy();
     if (this.#socket.isPaused() && this.#mayGoOn()) this.#socket.resume();
     if (this.#closing) this.#endIfDone();
   }

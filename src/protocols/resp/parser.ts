@@ -94,6 +94,11 @@ export class RequestParser {
     return this.#end - this.#at;
   }
 
+  /** Bytes in the buffer: those that wait, and before them those that were read last. */
+  get bufferedBytes(): number {
+    return this.#end;
+  }
+
   /** Takes out what arrived behind the last command. */
   takeRest(): Buffer {
     const rest = this.#buffer.subarray(this.#at, this.#end);

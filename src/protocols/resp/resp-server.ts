@@ -69,6 +69,7 @@ export class ListeningServer implements RespServer {
     this.clock = options.clock;
     this.documentForm = options.documentForm;
     this.clients = options.clients ?? new Clients(options.clock, options.engine.users);
+    options.engine.keyspaceEvents.pause = this.clients.pause;
     this.onAnswered = options.onAnswered;
     this.leader = options.leader;
     this.cluster = options.cluster;

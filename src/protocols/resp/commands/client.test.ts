@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { test } from "node:test";
+import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { respScenario } from "../../../../test/support/resp-fixture.ts";
 
 respScenario("CLIENT SETNAME, GETNAME and SETINFO are shown by LIST and INFO", async (
@@ -116,4 +118,27 @@ respScenario("CLIENT PAUSE does not hold errors", async (
   await other.check("CLIENT PAUSE 100000", "+OK\r\n");
   await other.check("CONFIG FOO", "-ERR unknown subcommand 'FOO'. Try CONFIG HELP.\r\n");
   await other.check("CLIENT UNPAUSE", "+OK\r\n");
+});
+
+respScenario("CLIENT INFO has the fields of Redis 7.0 first, in its order", async (_, client) => {
+  client.ask(["CLIENT", "INFO"]);
+  const text = await client.match(/\n\r\n$/);
+  assert.match(text, / multi=-1 qbuf=26 qbuf-free=0 .* redir=-1 resp=2 lib-name=/);
+});
+
+test("CLIENT PAUSE: keys that expire are gone for readers, and removed after it", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await database.connect();
+  client.ask("MULTI", "SET k v PX 1", "CLIENT PAUSE 100000 WRITE", "EXEC");
+  await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n");
+  do client.ask("EXISTS k");
+  while ((await client.line()).startsWith(":1"));
+  await client.check("DBSIZE", ":1\r\n");
+  const { keyspaceEvents } = database.engine;
+  assert.equal(keyspaceEvents.expiredKeys, 0);
+  await client.check("CLIENT UNPAUSE", "+OK\r\n");
+  do client.ask("DBSIZE");
+  while ((await client.line()).startsWith(":1"));
+  assert.equal(keyspaceEvents.expiredKeys, 1);
 });

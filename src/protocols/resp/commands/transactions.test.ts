@@ -280,7 +280,7 @@ scenario("WATCH of a hash notices a changed field; an idle one costs no transact
   await a.check("WATCH h k k", ok);
   assert.equal((await engine.stats()).transactionsOpen, 0);
   a.ask("CLIENT INFO");
-  assert.match(await a.match(/\n\r\n$/), / multi=-1 watch=2 .* tx-age=-1/);
+  assert.match(await a.match(/\n\r\n$/), / multi=-1 .* watch=2 .* tx-age=-1/);
   await b.check("HSET h f 2", ":0\r\n");
   a.ask("MULTI", "PING", "EXEC");
   await a.expect(`${ok}${queued}*-1\r\n`);
