@@ -124,3 +124,22 @@ test("protect() warns when the settings hide a password of the user default", as
     await shard.close();
   }
 });
+
+test("protect(): the password cannot be emptied where other machines can connect", async () => {
+  const anywhere = { ...password, "http-addr": "0.0.0.0:8080" };
+  const { start } = await setUp();
+  const refused = (await start(anywhere)).users.setDefaultPassword("");
+  await assert.rejects(refused, /other machines could reach 0.0.0.0:8080 without a password/);
+  for (const flags of [password, { ...anywhere, insecure: "true" }]) {
+    const { users } = await start(flags);
+    await users.setDefaultPassword("");
+    assert.equal(users.default.access.state.noPassword, true);
+  }
+});
+
+test("protect(): a password that was set lasts, unless the settings have one", async () => {
+  const { start } = await setUp();
+  await (await start(password)).users.setDefaultPassword("new");
+  assert.equal(await (await start(password)).users.hasOnly("default", "pw"), true);
+  assert.equal(await (await start()).users.hasOnly("default", "new"), true);
+});

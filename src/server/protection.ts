@@ -13,6 +13,7 @@ import { everything } from "../engine/auth/access.ts";
 import { isOfSeriesAlone } from "../engine/auth/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
 import { defaultUser } from "../engine/auth/users.ts";
+import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
 type Warn = (text: string) => void;
@@ -35,6 +36,7 @@ const changeUsers: AccessRequest = {
 export async function protect(users: Users, config: ServerConfig, warn: Warn): Promise<void> {
   const { respPassword, isInsecure } = config;
   if (respPassword === undefined && !isInsecure) refuseToOpen(users);
+  if (!isInsecure) users.publicAddress = publicAddressOf(config);
   await notePassword(users, config).catch((error: unknown) => {
     const reason = toCronosError(error).message;
     warn(`Cannot store for later starts whether a password is needed: ${reason}`);
@@ -64,6 +66,11 @@ export function protectFollower(users: Users, { respPassword, isInsecure }: Serv
     return;
   }
   users.requirePassword(Buffer.from(respPassword).toString("latin1"));
+}
+
+function publicAddressOf({ resp, http, grpc, mongo, admin }: ServerConfig): string | undefined {
+  const found = [resp, http, grpc, mongo, admin].find((each) => each && !isLoopback(each.host));
+  return found && formatListenAddress(found);
 }
 
 function refuseToOpen(users: Users): void {

@@ -69,6 +69,8 @@ interface KnownAccount extends Account {
 export class Users {
   /** What was denied, whatever the protocol. */
   readonly denials = new AccessLog();
+  /** Where other machines reach a server that was not allowed to run without a password. */
+  publicAddress: string | undefined;
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #passwords: Passwords;
@@ -227,6 +229,25 @@ export class Users {
     });
     // Clients without a password lose the rights of the default user.
     this.#tell({ account: this.default, isDeleted: false, before: state });
+  }
+
+  /**
+   * Stores this as the default user's only password; with "" it needs none. Resolves once it is
+   * durable. Rejects with INVALID_ARGUMENT if that would let other machines in.
+   */
+  async setDefaultPassword(password: string): Promise<void> {
+    const noPassword = password === "";
+    if (noPassword && this.publicAddress !== undefined) {
+      throw new CronosError(
+        "INVALID_ARGUMENT",
+        `other machines could reach ${this.publicAddress} without a password: give one, or ` +
+          "start the server with --insecure",
+      );
+    }
+    const given = noPassword ? [] : [named(password)];
+    const passwords = given.map(({ sha256 }) => sha256);
+    const change = (before = everything): AccessState => ({ ...before, noPassword, passwords });
+    return this.#update(defaultUser, change, given);
   }
 
   /**

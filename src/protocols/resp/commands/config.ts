@@ -3,20 +3,28 @@
  * startup.
  */
 import { isError } from "../../../base/any-realm.ts";
-import { CronosError } from "../../../base/errors.ts";
+import { must } from "../../../base/assert.ts";
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
+import { checkAccess } from "../access.ts";
 import type { CommandSpec, RespClient, RespServer } from "../command.ts";
 import { requestLimits } from "../parser.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { subcommandHandler } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
+import { keyAt } from "./arguments.ts";
 
 /** Percentiles of a command's latency in INFO. */
 const PERCENTILES_MAX = 64;
 /** The upper bound that Redis names for settings without one of their own. */
 const INT64_MAX = 2n ** 63n - 1n;
+/**
+ * Shown in the place of a password, of which only a hash is known. An empty text would remove the
+ * password when a program sets what it has read.
+ */
+const hiddenPassword = "(redacted)";
 
 interface Parameter {
   readonly get: (server: RespServer) => string;
@@ -26,6 +34,11 @@ interface Parameter {
 
 const packedEntries = remembered("hash-max-listpack-entries", "128");
 const packedValue = remembered("hash-max-listpack-value", "64");
+/** Changed behind all others, because that must wait for the disk and cannot be undone. */
+const requirePass: Parameter = {
+  get: ({ engine }) => (engine.users.default.access.state.noPassword ? "" : hiddenPassword),
+  set: () => {},
+};
 
 const parameters: Readonly<Record<string, Parameter>> = {
   "acllog-max-len": {
@@ -74,6 +87,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   },
   port: { get: ({ port }) => String(port) },
   "proto-max-bulk-len": fixed(String(requestLimits.bulkBytes)),
+  requirepass: requirePass,
   save: fixed(""),
   "slowlog-log-slower-than": {
     get: ({ clients }) => String(Math.round(clients.slowLog.slowerThanMs * 1_000)),
@@ -194,7 +208,11 @@ function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter
 }
 
 /** All or none: if one fails, the previous ones are restored. */
-function set(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function set(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const { server } = client;
   if (args.length % 2 !== 0) throw syntaxError();
   const changes = pairs(args.map(String));
@@ -204,7 +222,26 @@ function set(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): v
     if (named.has(parameter)) throw setFailed(name, "duplicate parameter");
     named.add(parameter);
   }
+  const at = changes.findIndex(([name]) => name === "requirepass");
+  const password = at < 0 ? undefined : newPassword(client, keyAt(args, 2 * at + 1));
+  const restore = apply(server, changes);
+  if (password === undefined) return reply.ok();
+  return server.engine.users.setDefaultPassword(password).then(
+    () => reply.ok(),
+    (error: unknown) => {
+      restore();
+      const isInvalid = isCronosError(error) && error.code === "INVALID_ARGUMENT";
+      throw isInvalid ? setFailed("requirepass", error.message) : error;
+    },
+  );
+}
+
+/** Returns a function that restores what there was. */
+function apply(server: RespServer, changes: readonly (readonly [string, string])[]): () => void {
   const undo: (() => void)[] = [];
+  const restore = (): void => {
+    for (const each of undo.toReversed()) each();
+  };
   for (const [name, value] of changes) {
     const parameter = parameters[name];
     const before = parameter?.get(server) ?? "";
@@ -212,11 +249,27 @@ function set(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): v
       parameter?.set?.(server, value);
       undo.push(() => parameter?.set?.(server, before));
     } catch (error) {
-      for (const each of undo.toReversed()) each();
+      restore();
       throw setFailed(name, isError(error) ? error.message : String(error));
     }
   }
-  reply.ok();
+  return restore;
+}
+
+/** The value of requirepass, if it changes anything. Throws unless the client may set it now. */
+function newPassword(client: RespClient, value: string): string | undefined {
+  const { server, session } = client;
+  if (value === requirePass.get(server)) return undefined;
+  // Otherwise the right to change settings would be one to become the administrator.
+  const acl = must(server.allCommands.find(Buffer.from("acl")));
+  checkAccess(client, acl, [Buffer.from("setuser")]);
+  if (value === hiddenPassword) {
+    throw setFailed("requirepass", `${hiddenPassword} is what CONFIG GET shows, not a password`);
+  }
+  if (session.isAtomic || session.transaction !== undefined) {
+    throw setFailed("requirepass", "it cannot be changed within a transaction");
+  }
+  return value;
 }
 
 function pairs(texts: readonly string[]): (readonly [string, string])[] {
@@ -229,9 +282,6 @@ function pairs(texts: readonly string[]): (readonly [string, string])[] {
 
 /** What cannot be changed may still be set to what it is: programs do so without need. */
 function settable(server: RespServer, name: string, value: string): Parameter {
-  if (name === "requirepass") {
-    throw setFailed(name, "use ACL SETUSER default resetpass >password, or nopass for none");
-  }
   const parameter = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
   if (parameter === undefined) {
     throw new ReplyError(
