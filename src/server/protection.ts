@@ -85,7 +85,7 @@ function refuseToOpen(users: Users): void {
 /** Users of RESP who have passwords, though every client may do everything without one. */
 function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: Warn): void {
   const { access } = users.default;
-  if (!isOpen(users.default) || !access.isUnrestricted) return;
+  if (!isOpen(users.default) || !access.isAdministrator) return;
   const others = users.all.filter(({ name, access: { state } }) => {
     return name !== defaultUser && !(requiresAuth && isOfSeriesAlone(state));
   });

@@ -67,6 +67,7 @@ const connection: readonly Operation[] = [
       "MEMORY HELP",
       "MEMORY DOCTOR",
       "MEMORY PURGE",
+      "MEMORY STATS",
       "SLOWLOG HELP",
       "LATENCY HELP",
       "PUBSUB HELP",

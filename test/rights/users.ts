@@ -24,7 +24,8 @@ export interface TestUser {
 /** The password of all users that have one. */
 export const password = "long-enough";
 
-const ordinary = "on +@all -@admin -@dangerous";
+const all = "+@all -@admin -@dangerous";
+const ordinary = `on ${all}`;
 
 export const users: readonly TestUser[] = [
   // A user whose rules allow everything is also an administrator of time series.
@@ -33,6 +34,9 @@ export const users: readonly TestUser[] = [
   named("dashboard", "on +@read +@connection +@transaction -@dangerous ~* &*", "READ"),
   named("reader-of-pub", `${ordinary} %R~pub:*`),
   named("writer-of-pub", `${ordinary} %W~pub:*`),
+  // Its own rules have all keys and channels, but no command to use them with.
+  named("selectors", `on ~* &* (${all} ~pub:* &pub:*) (+@read -@dangerous %R~team:*)`),
+  named("selector-in-team", `on resetnamespaces ns:team (${all} ~* &*)`),
   named("series-administrator", undefined, "administrator"),
   named("off", "off +@all ~* &* allnamespaces"),
   { label: "key-of-sensor", credentials: { kind: "key", name: "sensor" }, series: "points" },
@@ -73,19 +77,24 @@ function mayUseSeries({ series }: TestUser, need: NonNullable<Need["series"]>): 
   return need === "account" || series === "administrator" || series === need;
 }
 
-/** Whether the rules of ACL SETUSER allow it. */
+/** Whether the rules of ACL SETUSER allow it: the user's own, or one of its selectors. */
 function obeysRules(text: string, need: Need, { namespace, prefix }: Place): boolean {
-  const rules = text.split(" ");
+  const sets = text.split(" (").map((set) => set.replace(")", "").split(" "));
+  const [rules = []] = sets;
+  // Users without a rule for namespaces work in "global".
+  const own = rules.includes("ns:team") ? "team" : "global";
+  const isOwn = need.namespace === "itself" && namespace === own;
+  if (need.namespace !== undefined && !isOwn && !rules.includes("allnamespaces")) return false;
+  return sets.some((set) => obeysSet(set, need, prefix));
+}
+
+function obeysSet(rules: readonly string[], need: Need, prefix: string): boolean {
   const decides = (rule: string): boolean => {
     const [, category = ""] = /^[+-]@(.+)/.exec(rule) ?? [];
     return category === "all" || need.categories?.includes(category) === true;
   };
   if (rules.findLast(decides)?.startsWith("+") !== true) return false;
   const has = (...any: readonly string[]): boolean => any.some((rule) => rules.includes(rule));
-  // Users without a rule for namespaces work in "global".
-  const own = has("ns:team") ? "team" : "global";
-  const isOwn = need.namespace === "itself" && namespace === own;
-  if (need.namespace !== undefined && !isOwn && !has("allnamespaces")) return false;
   if (need.channel !== undefined && !has("&*", `&${prefix}*`)) return false;
   if (need.key === undefined || has("~*", `~${prefix}*`)) return true;
   const reads = has(`%R~${prefix}*`) && need.key.startsWith("read");

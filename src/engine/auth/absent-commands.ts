@@ -1,7 +1,8 @@
 /**
  * Commands and categories of Redis that CronosDB does not have. Rules may name them, because rules
  * written for Redis do, but they neither allow nor deny anything here. A command that CronosDB gets
- * leaves this list, and stored rules then apply to it: a test compares the list with the commands.
+ * moves from this list to `laterCommands`, and stored rules then apply to it: a test compares the
+ * list with the commands.
  */
 
 /** In small letters, second words as `command|word`. */
@@ -19,7 +20,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
   hpexpiretime hpttl hsetex httl lindex linsert
   llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim memory|malloc-stats
-  memory|stats migrate module module|help module|list module|load module|loadex module|unload
+  migrate module module|help module|list module|load module|loadex module|unload
   pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
   restore-asking rpop rpoplpush rpush rpushx sadd scard script script|debug script|exists
   script|flush script|help script|kill script|load sdiff sdiffstore shutdown sinter sintercard
@@ -34,6 +35,14 @@ export const absentCommands: ReadonlySet<string> = new Set(
   `.trim().split(/\s+/),
 );
 
+/** Commands that a released version had in that list. */
+const laterCommands: ReadonlySet<string> = new Set([
+  "acl|load",
+  "acl|save",
+  "command|getkeysandflags",
+  "memory|stats",
+]);
+
 /** Without the @. None of the commands is in them. */
 export const absentCategories: ReadonlySet<string> = new Set(
   "set sortedset list hyperloglog geo stream scripting".split(" "),
@@ -46,4 +55,12 @@ export function isAbsent(rule: string): boolean {
   // Redis has rules for first arguments, too: "+debug|object".
   const [command = ""] = target.split("|");
   return absentCommands.has(target) || absentCommands.has(command);
+}
+
+/**
+ * Whether a rule has no effect, or had none in a released version. A user who is denied nothing
+ * else was an administrator there, and an upgrade must not end that.
+ */
+export function wasAbsent(rule: string): boolean {
+  return isAbsent(rule) || laterCommands.has(rule.slice(1));
 }

@@ -2,8 +2,8 @@
 import type { KeyRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
 
-/** A request to check. Text is binary: a character is a byte. */
-export interface AccessRequest {
+/** A command as rules know it. */
+export interface RequestedCommand {
   /** In small letters; with a second word it is "config|get". */
   readonly command: string;
   /** Without the @. */
@@ -17,6 +17,21 @@ export interface AccessRequest {
   readonly amountsTo?: readonly (readonly string[])[];
   /** A rule for the command as a whole says nothing about this second word. */
   readonly needsOwnRule?: boolean;
+}
+
+/**
+ * A request to check. One set of rules must allow all of it: the user's own, or a selector. Text is
+ * binary: a character is a byte.
+ */
+export interface AccessRequest extends RequestedCommand {
+  /** For rules such as "+select|0". Absent: the first key of `uses`. */
+  readonly firstArgument?: string | undefined;
+  /** The command that this is a form of, which must be allowed, too. */
+  readonly formOf?: RequestedCommand;
+  /** Others that it does the work of: rules that deny one of them by name deny it. */
+  readonly includes?: readonly RequestedCommand[];
+  /** It names no topic and changes all. */
+  readonly changesAllTopics?: boolean;
   readonly keys: readonly string[];
   /** Whether the keys and ranges are read, and whether they are changed. */
   readonly reads: boolean;

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Access, newUser } from "./access.ts";
 import type { AccessRequest } from "./access-request.ts";
-import { applyRule } from "./rules.ts";
+import { exclusiveRequest } from "./exclusive-request.ts";
+import { applyRule, joinSelectors } from "./rules.ts";
 
 const names = {
   isCommand: (name: string) => ["get", "set", "config", "config|get"].includes(name),
@@ -10,7 +11,8 @@ const names = {
 };
 
 function stateOf(rules: string) {
-  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUser);
+  const joined = joinSelectors(rules.split(" "));
+  return joined.reduce((state, rule) => applyRule(state, rule, names), newUser);
 }
 
 const get: AccessRequest = {
@@ -79,4 +81,48 @@ test("Access is unrestricted only with everything", () => {
   assert.equal(stored("+@all +get"), true);
   assert.equal(stored("+@all -debug -@scripting"), true);
   assert.equal(stored("+get +@read"), false);
+});
+
+test("Access.denial: one set of rules must allow all of a request", () => {
+  const cases: readonly (readonly [string, Partial<AccessRequest>, string | undefined])[] = [
+    ["(+get ~a)", {}, undefined],
+    ["+@all -get ~* (+get ~a)", {}, undefined],
+    ["+get (~a)", {}, "key a"],
+    ["~a (+get)", {}, "key a"],
+    ["(+set ~a)", {}, "command get"],
+    ["(+get ~a) (+get ~b)", { keys: ["a", "b"] }, "key b"],
+    ["+get ~a (+get ~a ~b) (+get)", { keys: ["a", "b", "c"] }, "key c"],
+    ["(+get %R~a) (+get %W~a)", { writes: true }, "key a"],
+    ["(+get ~a) (+get &c)", { channels: ["c"] }, "channel c"],
+    ["(+@all ~* &*)", { namespaces: ["other"] }, "namespace other"],
+    ["ns:other (+get ~a)", { namespaces: ["other"] }, undefined],
+    ["(+@read) (+@write)", { categories: [], amountsTo: [["read"], ["write"]] }, "command get"],
+  ];
+  for (const [rules, request, expected] of cases) {
+    const denial = new Access(stateOf(rules)).denial({ ...get, ...request });
+    assert.equal(denial && `${denial.reason} ${denial.object}`, expected, rules);
+  }
+});
+
+test("Access.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () => {
+  const isAllowed = (...selectors: readonly (readonly string[])[]): boolean => {
+    const sets = selectors.map((commands) => ({ commands, keys: [], channels: [] }));
+    return new Access({ ...newUser, selectors: sets }).denial(exclusiveRequest) === undefined;
+  };
+  assert.equal(isAllowed(["+begin"], ["+@dangerous"]), false);
+  assert.equal(isAllowed(["+begin", "+@dangerous"]), true);
+});
+
+test("Access.readableAround: patterns count only beside the command", () => {
+  const around = (rules: string) => new Access(stateOf(rules)).readableAround("ab");
+  assert.deepEqual(around("+@read ~ab (+get ~*)"), { begin: "ab", end: "ab\0" });
+  assert.deepEqual(around("~* (+@read ~ab*) (+@read ~a*)"), { begin: "a", end: "b" });
+});
+
+test("Access: a selector that allows everything counts, within the user's namespaces", () => {
+  assert.equal(new Access(stateOf("ns:* (+@all ~* &*)")).isUnrestricted, true);
+  for (const rules of ["(+@all ~* &*)", "ns:* +@all ~* (&*)"]) {
+    const { isUnrestricted, isAdministrator } = new Access(stateOf(rules));
+    assert.deepEqual([isUnrestricted, isAdministrator], [false, false], rules);
+  }
 });

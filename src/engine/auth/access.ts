@@ -2,33 +2,30 @@
  * What one user may do: an immutable value made of rules in the syntax of Redis' ACL.
  *
  *   on off · nopass resetpass >password <password #sha256 !sha256
- *   +command -command +command|sub -command|sub +@category -@category
+ *   +command -command +command|sub -command|sub +command|first-argument +@category -@category
  *   allcommands (+@all) nocommands (-@all)
  *   ~pattern %R~pattern %W~pattern %RW~pattern allkeys resetkeys
  *   &pattern allchannels resetchannels
+ *   (rule …) clearselectors                      a selector: more commands, keys and channels
  *   ns:pattern allnamespaces resetnamespaces     our own: namespaces by their full name
  *   home:name resethome                          our own: the namespace of requests that name none
  *   reset
  *
- * Of the command rules the last one that names a command decides. All text is binary (a character
- * is a byte). A new user is off and may do nothing, in the namespace "global" alone.
+ * A request is allowed if one set of rules (rule-set.ts) allows all of it: the user's own, or a
+ * selector. Namespaces belong to the user, so no selector reaches beyond them. All text is binary
+ * (a character is a byte). A new user is off and may do nothing, in the namespace "global" alone.
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { globalNamespace } from "../keys/session-namespace.ts";
-import { isAbsent } from "./absent-commands.ts";
-import type { AccessRequest, Denial } from "./access-request.ts";
-import { covers, rangeHint, rangeOfPattern, shownRange } from "./key-range.ts";
-import type { KeyRange, PrefixRange } from "./key-range.ts";
+import { isAbsent, wasAbsent } from "./absent-commands.ts";
+import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
+import { covers } from "./key-range.ts";
+import type { KeyRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
+import { RuleSet } from "./rule-set.ts";
+import type { Obstacle, Rules } from "./rule-set.ts";
 import type { StoredKeys } from "./scram-keys.ts";
-
-/** A pattern of keys, and what may be done with the keys that match. */
-export interface KeyRule {
-  readonly pattern: string;
-  readonly read: boolean;
-  readonly write: boolean;
-}
 
 /** What may be done with the series of a database. */
 export type SeriesPrivilege = "READ" | "WRITE" | "ALL PRIVILEGES";
@@ -42,7 +39,7 @@ export interface SeriesRights {
 }
 
 /** Everything that is stored of a user. */
-export interface AccessState {
+export interface AccessState extends Rules {
   readonly isOn: boolean;
   /** Any password will do. */
   readonly noPassword: boolean;
@@ -50,10 +47,8 @@ export interface AccessState {
   readonly passwords: readonly string[];
   /** Keys for the login of MongoDB's clients: see scram-keys.ts. Absent: there are none. */
   readonly scram?: StoredKeys;
-  /** "+get", "-@write", … */
-  readonly commands: readonly string[];
-  readonly keys: readonly KeyRule[];
-  readonly channels: readonly string[];
+  /** Absent: there are none. */
+  readonly selectors?: readonly Rules[];
   readonly namespaces: readonly string[];
   /** The namespace of requests that name none; absent: "global". */
   readonly home?: string;
@@ -84,105 +79,84 @@ export const everything: AccessState = Object.freeze({
   namespaces: ["*"],
 });
 
-/** What the rules say about a command with these categories. */
-interface Allowed {
-  readonly categories: readonly string[];
-  readonly isAllowed: boolean;
-}
-
-type CommandOfRequest = Pick<
-  AccessRequest,
-  "command" | "categories" | "rules" | "needsOwnRule" | "amountsTo"
->;
+/** The command that selects a key of an ordered map. */
+const getKey: RequestedCommand = { command: "zgetkey", categories: ["read", "zmap", "fast"] };
 
 export class Access {
   readonly state: AccessState;
   /** Nothing has to be checked. */
   readonly isUnrestricted: boolean;
-  /**
-   * What the rules said when each command was requested last; there are only so many commands. The
-   * categories of one name may differ between protocols.
-   */
-  readonly #allowed = new Map<string, Allowed>();
-  /** One for each pattern. Earlier versions stored "%R~a %W~a" as two. */
-  readonly #keys: readonly KeyRule[];
+  /** Unrestricted, but for rules that had no effect in earlier versions: see wasAbsent(). */
+  readonly isAdministrator: boolean;
+  /** The user's own rules, then its selectors. */
+  readonly #sets: readonly RuleSet[];
 
   constructor(state: AccessState) {
     this.state = state;
-    this.#keys = state.keys.reduce(withKeyRule, []);
-    const { commands, channels, namespaces } = state;
-    this.isUnrestricted =
-      commands[0] === "+@all" &&
-      commands.every((rule) => rule.startsWith("+") || isAbsent(rule)) &&
-      this.#keys.some(isForAllKeys) &&
-      channels.includes("*") &&
-      namespaces.includes("*");
+    this.#sets = ruleSetsOf(state).map((rules) => new RuleSet(rules));
+    const everywhere = state.namespaces.includes("*") ? this.#sets : [];
+    this.isUnrestricted = everywhere.some((set) => set.allowsAll(isAbsent));
+    this.isAdministrator = everywhere.some((set) => set.allowsAll(wasAbsent));
   }
 
-  /** What is in the way of the request; undefined: it may be done. */
+  /**
+   * What is in the way of the request; undefined: it may be done. As in Redis, that is the command
+   * only if no set allows it, and otherwise what stopped the set that came furthest.
+   */
   denial(request: AccessRequest): Denial | undefined {
     if (this.isUnrestricted) return undefined;
-    if (!this.#mayRun(request)) return { reason: "command", object: request.command };
-    return this.outOfReach(request);
-  }
-
-  /** Which namespace, key or channel of the request is in the way, whatever its command. */
-  outOfReach(request: Omit<AccessRequest, keyof CommandOfRequest>): Denial | undefined {
+    const { command, formOf } = request;
+    const sets = this.#sets.filter((set) => {
+      return set.mayRun(request) && (formOf === undefined || set.mayRun(formOf));
+    });
+    if (sets.length === 0) return { reason: "command", object: command };
     const elsewhere = this.#namespaceDenial(request);
     if (elsewhere !== undefined) return elsewhere;
-    const { keys, reads, writes, uses = [] } = request;
-    for (const key of keys) {
-      if (!this.mayUse({ key, reads, writes })) return { reason: "key", object: key };
+    let furthest: Obstacle | undefined;
+    for (const set of sets) {
+      const obstacle = set.obstacle(request);
+      if (obstacle === undefined) return undefined;
+      if (furthest === undefined || obstacle.passed > furthest.passed) furthest = obstacle;
     }
-    for (const use of uses) {
-      if (!this.mayUse(use)) return { reason: "key", object: use.key };
-    }
-    for (const range of request.ranges ?? []) {
-      const allowed = this.#rangesFor(request);
-      if (allowed.some((each) => covers(each, range))) continue;
-      return { reason: "key", object: shownRange(range), hint: rangeHint(allowed) };
-    }
-    const { channels, arePatterns } = request;
-    for (const channel of channels) {
-      if (!this.mayHear(channel, arePatterns)) return { reason: "channel", object: channel };
-    }
-    return undefined;
+    return furthest?.denial;
   }
 
-  /** Whether the rules take away this very command, and not what is of its kind. */
-  isDeniedByName(request: CommandOfRequest): boolean {
-    return this.#lastRule(request) === `-${request.command}`;
-  }
-
-  /** Whether a channel may be used. A pattern must be one of the rules, or all must be allowed. */
+  /** Whether some set allows a channel, or a pattern of channels. */
   mayHear(channel: string, isPattern: boolean): boolean {
-    const { channels } = this.state;
-    if (!isPattern) return matchesAny(channels, channel);
-    return channels.includes("*") || channels.includes(channel);
+    return this.#sets.some((set) => set.mayHear(channel, isPattern));
   }
 
-  /** Whether the patterns allow to use a key so. */
-  mayUse({ key, reads, writes }: KeyUse): boolean {
-    return this.#keys.some((rule) => {
-      return (rule.read || !reads) && (rule.write || !writes) && globMatches(rule.pattern, key);
-    });
+  /** Whether some set allows to use a key so: enough to be told its name, not its content. */
+  mayUse(use: KeyUse): boolean {
+    return this.#sets.some((set) => set.mayUse(use));
+  }
+
+  /** Whether the answer to a command may show a key that the request has not named. */
+  mayShow(key: Key, command: RequestedCommand): boolean {
+    return this.#setsFor(command).some((set) => set.mayUse({ key, reads: true, writes: false }));
   }
 
   /** Whether a namespace may be worked in, by its full name. */
   mayEnter(namespace: string): boolean {
-    return matchesAny(this.state.namespaces, namespace);
+    return this.state.namespaces.some((pattern) => globMatches(pattern, namespace));
   }
 
-  /** The keys beside one that may be read as it is: with one pattern, or the key alone. */
-  readableAround(key: Key): KeyRange {
+  /** The keys beside one that the command may read as it is: with one pattern, or the key alone. */
+  readableAround(key: Key, command: RequestedCommand = getKey): KeyRange {
     if (this.isUnrestricted) return {};
     const alone = { begin: key, end: `${key}\0` };
-    const allowed = this.#rangesFor({ reads: true, writes: false });
-    return allowed.find((each) => covers(each, alone)) ?? alone;
+    const around = this.#setsFor(command)
+      .flatMap((set) => set.rangesFor({ reads: true, writes: false }))
+      .filter((each) => covers(each, alone));
+    return around.toSorted((a, b) => a.begin.length - b.begin.length)[0] ?? alone;
   }
 
-  #namespaceDenial(request: Omit<AccessRequest, keyof CommandOfRequest>): Denial | undefined {
-    const { namespaces, below = [], listed, inOne } = request;
+  /** The sets whose keys count for a command that is running. */
+  #setsFor(command: RequestedCommand): readonly RuleSet[] {
+    return this.#sets.length === 1 ? this.#sets : this.#sets.filter((set) => set.mayRun(command));
+  }
+
+  #namespaceDenial({ namespaces, below = [], listed, inOne }: AccessRequest): Denial | undefined {
     const denied = (object: string): Denial => ({ reason: "namespace", object });
     if (inOne !== undefined && !this.state.namespaces.includes("*")) {
       return { ...denied("*"), hint: `${inOne} is about one` };
@@ -193,67 +167,13 @@ export class Access {
     const isAbove = this.state.namespaces.some((rule) => globPrefix(rule).startsWith(`${listed}.`));
     return isAbove ? undefined : denied(listed);
   }
-
-  /** Ranges that may be used so as a whole, the widest before those in it. */
-  #rangesFor({ reads, writes }: Pick<KeyUse, "reads" | "writes">): readonly PrefixRange[] {
-    const rules = this.#keys.filter((rule) => {
-      return (rule.read || !reads) && (rule.write || !writes);
-    });
-    const ranges = rules.flatMap(({ pattern }) => rangeOfPattern(pattern) ?? []);
-    return ranges.toSorted((a, b) => a.begin.length - b.begin.length);
-  }
-
-  #mayRun(request: CommandOfRequest): boolean {
-    const { command, categories, rules } = request;
-    const name = rules === undefined ? command : `${command} ${rules.join(" ")}`;
-    const known = this.#allowed.get(name);
-    if (known !== undefined && isSame(known.categories, categories)) return known.isAllowed;
-    const isAllowed = this.#isAllowed(request);
-    this.#allowed.set(name, { categories, isAllowed });
-    return isAllowed;
-  }
-
-  #isAllowed(request: CommandOfRequest): boolean {
-    const rule = this.#lastRule(request);
-    if (rule !== undefined && rule !== "-@all") return rule.startsWith("+");
-    const { amountsTo = [] } = request;
-    return amountsTo.length > 0 && amountsTo.every((categories) => {
-      return this.#lastRule({ command: "", categories })?.startsWith("+") === true;
-    });
-  }
-
-  #lastRule(request: CommandOfRequest): string | undefined {
-    return this.state.commands.findLast((rule) => {
-      return concerns(rule.slice(1), request) || request.rules?.includes(rule) === true;
-    });
-  }
 }
 
-/** Adds a rule for keys. Rules for the same pattern are one, which allows what any of them does. */
-export function withKeyRule(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] {
-  const at = rules.findIndex(({ pattern }) => pattern === rule.pattern);
-  const known = rules[at];
-  if (known === undefined) return [...rules, rule];
-  const { pattern, read, write } = rule;
-  return rules.with(at, { pattern, read: known.read || read, write: known.write || write });
+/** The user's own rules, then its selectors. */
+export function ruleSetsOf(state: AccessState): readonly Rules[] {
+  return [state, ...(state.selectors ?? [])];
 }
 
-export function isForAllKeys({ pattern, read, write }: KeyRule): boolean {
-  return pattern === "*" && read && write;
-}
-
-function isSame(some: readonly string[], others: readonly string[]): boolean {
-  if (some === others) return true;
-  return some.length === others.length && some.every((each, at) => each === others[at]);
-}
-
-function concerns(target: string, request: CommandOfRequest): boolean {
-  const { command, categories, needsOwnRule = false } = request;
-  if (target === "@all" || target === command) return true;
-  if (!target.startsWith("@")) return !needsOwnRule && command.startsWith(`${target}|`);
-  return categories.includes(target.slice(1));
-}
-
-function matchesAny(patterns: readonly string[], text: string): boolean {
-  return patterns.some((pattern) => globMatches(pattern, text));
+export function withoutSelectors({ selectors: _, ...state }: AccessState): AccessState {
+  return state;
 }

@@ -53,6 +53,6 @@ export function bindingRefusal(
  */
 export function bindingUser(account: Account | undefined): string | undefined {
   if (account === undefined) return undefined;
-  const { isUnrestricted, state } = account.access;
-  return isUnrestricted && state.noPassword ? undefined : account.name;
+  const { isAdministrator, state } = account.access;
+  return isAdministrator && state.noPassword ? undefined : account.name;
 }

@@ -21,4 +21,5 @@ export const exclusiveRequest: AccessRequest = {
   command: "begin|exclusive",
   categories: ["dangerous"],
   needsOwnRule: true,
+  formOf: beginRequest,
 };

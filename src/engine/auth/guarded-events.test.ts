@@ -172,3 +172,27 @@ test("guardedEvents: a delivery is answered by who may use its topic", async (t)
   }
   await assert.rejects(events.settleEncoded("unknown", { ok: true }), { code: "NOT_FOUND" });
 });
+
+test("guardedEvents: a selector shows topics only to the operations that it allows", async (t) => {
+  const { events } = await eventsOfAnn(t, "+@all ~mail %W~secret (+listtopics ~*)");
+  assert.deepEqual((await events.listTopics()).map(({ topic }) => topic), ["mail", "secret"]);
+  assert.deepEqual((await events.listSchedules()).map(({ topic }) => topic), ["mail"]);
+  assert.equal(events.countsOfTopics().topics, 1);
+  assert.equal((await events.pauseSchedule("secret", "s", true)).payload.length, 0);
+  await assert.rejects(events.runRetention(), denied);
+});
+
+test("guardedEvents: a selector gives nothing that it does not name", async (t) => {
+  const { engine, events } = await eventsOfAnn(t, "+@all -event.cancel ~mail (+@all ~other)");
+  const replacing = (topic: string) => {
+    return events.publish({ topic, id: "later", at: 9e12, payload: "y" }, { replace: true });
+  };
+  await assert.rejects(replacing("mail"), /may not use command event.cancel/);
+  await replacing("other");
+  await engine.users.change("ann", ["(+get ~*)"], names);
+  const wait = engine.events.takeEncoded({ topic: "secret", group: "g", count: 1, waitMs: 1e6 });
+  const id = (await wait.taken)[0]?.deliveryId ?? "";
+  await assert.rejects(events.settleEncoded(id, { ok: true }), /may not use key secret/);
+  await engine.users.change("ann", ["(+event.ack %R~secret)"], names);
+  await events.settleEncoded(id, { ok: true });
+});

@@ -5,16 +5,18 @@
  */
 import type { DeliveryTopic, EncodedEventsApi } from "../events/encoded-events.ts";
 import type { EventsApi, Schedule } from "../events/events-api.ts";
-import type { AccessRequest, Denial } from "./access-request.ts";
+import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
 import { authorize } from "./authorize.ts";
 import { ruleOf } from "./event-operations.ts";
-import { refuseAccess } from "./gate.ts";
+import { requireAccess } from "./gate.ts";
 import type { Account } from "./users.ts";
 
 /** Operations that do not answer with a promise. */
 const immediate: ReadonlySet<string> = new Set(["subscribe", "work", "replay", "replayEncoded"]);
 /** Operations about one delivery. */
 const answering: ReadonlySet<string> = new Set(["settleEncoded", "extendEncoded"]);
+/** What the figures of a namespace are to rules. */
+const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow"] };
 
 export interface EventsUser {
   readonly account: Account;
@@ -26,10 +28,22 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   events: Events,
   user: EventsUser,
 ): Events {
-  const shown = events.withTopics?.((topic) => mayRead(user.account, topic)) ?? events;
+  const views = new Map<string, Partial<EventsApi & EncodedEventsApi>>();
+  // With selectors, the topics that are shown differ between operations.
+  const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
+    let view = views.get(name);
+    if (view === undefined) {
+      const command = name === "countsOfTopics" ? statsCommand : ruleOf(name, []);
+      const isShown = (topic: string) => user.account.access.mayShow(binary(topic), command);
+      view = events.withTopics?.(isShown) ?? events;
+      views.set(name, view);
+    }
+    return view;
+  };
   const topicOfDelivery = events.topicOfDelivery?.bind(events);
   return new Proxy(events, {
     get(_target, name) {
+      const shown = viewFor(String(name));
       const value: unknown = Reflect.get(shown, name, shown);
       if (typeof value !== "function") return value;
       // Made of what the account may see.
@@ -60,33 +74,11 @@ export function requireEvents(user: EventsUser, call: EventsCall): void {
   const { account } = user;
   if (account.access.isUnrestricted) return;
   const { name, args } = call;
-  checkOperation(user, name, args);
   const [id] = args;
-  if (!answering.has(name) || typeof id !== "string") return;
-  const denial = answerDenial(account, call.topicOfDelivery?.(id));
-  if (denial !== undefined) refuseAccess(account, denial);
-}
-
-function checkOperation(user: EventsUser, name: string, args: readonly unknown[]): void {
+  const isAnswer = answering.has(name) && typeof id === "string";
+  const delivery = isAnswer ? call.topicOfDelivery?.(id) : undefined;
   const request = requestFor(name, args, user.namespace);
-  const denial = operationDenial(user.account, { name, args, request });
-  if (denial !== undefined) refuseAccess(user.account, denial);
-}
-
-interface OperationCall extends Pick<EventsCall, "name" | "args"> {
-  readonly request: AccessRequest;
-}
-
-function operationDenial(account: Account, call: OperationCall): Denial | undefined {
-  const { name, args, request } = call;
-  const denial = authorize(account, request);
-  if (denial !== undefined) return denial;
-  const { does, isForAll } = ruleOf(name, args);
-  const done = (does?.(args) ?? []).map((each) => ruleOf(each, []));
-  const denied = done.find((each) => account.access.isDeniedByName(each));
-  if (denied !== undefined) return { reason: "command", object: denied.command };
-  if (isForAll !== true || request.keys.length > 0 || mayChangeAll(account)) return undefined;
-  return { reason: "key", object: "*", hint: "name a topic" };
+  requireAccess(account, delivery === undefined ? request : answerRequest(request, [delivery]));
 }
 
 /**
@@ -98,50 +90,37 @@ export function namedOperationDenial(
   name: string,
   topics: readonly string[],
 ): Denial | undefined {
-  const request = { ...requestFor(name, [], namespace), keys: topics };
-  return operationDenial(account, { name, args: [], request });
+  const request = requestFor(name, [], namespace);
+  const changesAllTopics = request.changesAllTopics === true && topics.length === 0;
+  return authorize(account, { ...request, keys: topics, changesAllTopics });
 }
 
 /**
- * Why an account may not settle a delivery. The right to read the topic is enough, since consumers
+ * A request that settles these deliveries. The right to read the topic is enough, since consumers
  * need it, and so is the right to write, since that allows cancelling the event.
  */
-export function answerDenial(
-  { access }: Account,
-  delivery: DeliveryTopic | undefined,
-): Denial | undefined {
-  if (delivery === undefined) return undefined;
-  const [keys, namespaces] = [[binary(delivery.topic)], [binary(delivery.namespace)]];
-  return access.outOfReach({ ...nothing, keys, namespaces });
+export function answerRequest(
+  request: AccessRequest,
+  deliveries: readonly DeliveryTopic[],
+): AccessRequest {
+  return {
+    ...request,
+    uses: deliveries.map(({ topic }) => ({ key: binary(topic), reads: false, writes: false })),
+    namespaces: [...request.namespaces, ...deliveries.map(({ namespace }) => binary(namespace))],
+  };
 }
 
 /** The schedule; without its payload if the account may only write to the topic. */
 async function legible(answer: Promise<Schedule>, { account }: EventsUser): Promise<Schedule> {
   const schedule = await answer;
-  if (mayRead(account, schedule.topic)) return schedule;
+  if (account.access.mayShow(binary(schedule.topic), ruleOf("pauseSchedule", []))) return schedule;
   return { ...schedule, payload: new Uint8Array(0) };
 }
 
-function mayRead({ access }: Account, topic: string): boolean {
-  return access.outOfReach({ ...nothing, keys: [binary(topic)], reads: true }) === undefined;
-}
-
-function mayChangeAll({ access: { state } }: Account): boolean {
-  return state.keys.some(({ pattern, write }) => write && /^\*+$/.test(pattern));
-}
-
-const nothing = {
-  keys: [],
-  reads: false,
-  writes: false,
-  channels: [],
-  arePatterns: false,
-  namespaces: [],
-} as const;
-
 /** What a consumer must be allowed for as long as it is one. */
 export function consumerRequests(topic: string, namespace: string): readonly AccessRequest[] {
-  return [requestFor("subscribeEncoded", [{ topic }], namespace), settleRequest(namespace)];
+  const settle = answerRequest(settleRequest(namespace), [{ topic, namespace }]);
+  return [requestFor("subscribeEncoded", [{ topic }], namespace), settle];
 }
 
 /** What an account needs to settle events. */
@@ -155,14 +134,17 @@ export function replayRequests(topic: string, namespace: string): readonly Acces
 }
 
 function requestFor(name: string, args: readonly unknown[], namespace: string): AccessRequest {
-  const { command, categories, rules, amountsTo, topics } = ruleOf(name, args);
+  const { command, categories, rules, amountsTo, topics, does, isForAll } = ruleOf(name, args);
+  const keys = topics(args).map(binary);
   const writes = categories.includes("write");
   return {
     command,
     categories,
     ...(rules === undefined ? {} : { rules }),
     ...(amountsTo === undefined ? {} : { amountsTo }),
-    keys: topics(args).map(binary),
+    includes: (does?.(args) ?? []).map((each) => ruleOf(each, [])),
+    changesAllTopics: isForAll === true && keys.length === 0,
+    keys,
     reads: !writes,
     writes,
     channels: [],

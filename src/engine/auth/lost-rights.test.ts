@@ -3,13 +3,14 @@ import { test } from "node:test";
 import { Access, newUser } from "./access.ts";
 import { consumerRequests } from "./guarded-events.ts";
 import { hasLost, keepsAll } from "./lost-rights.ts";
-import { applyRule } from "./rules.ts";
+import { applyRule, joinSelectors } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 function change(before: string, more: string) {
   const apply = (state: typeof newUser, rules: string): typeof newUser => {
-    return rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), state);
+    const joined = joinSelectors(rules.split(" "));
+    return joined.reduce((each, rule) => applyRule(each, rule, names), state);
   };
   const old = apply(newUser, before);
   const access = new Access(apply(old, more));
@@ -26,6 +27,11 @@ test("keepsAll(): what is added takes nothing away", () => {
     ["+get ns:a", "resetnamespaces ns:a", false],
     ["+@all -set", "allkeys allchannels allnamespaces +@all", true],
     ["+@all", "reset", false],
+    ["(+get ~a)", "(+set ~b) +del", true],
+    ["(+get ~a)", "clearselectors", false],
+    ["(+get ~a)", "clearselectors +get ~a", true],
+    ["(+get ~a)", "clearselectors (+get ~b) (+set ~a)", false],
+    ["(+get ~a)", "resetnamespaces", false],
   ];
   for (const [before, more, keeps] of cases) {
     assert.equal(keepsAll(change(before, more)), keeps, `${before}: ${more}`);
@@ -38,4 +44,7 @@ test("hasLost() looks at what was allowed before", () => {
   assert.equal(hasLost(change("+@event ~jobs", "-event.ack"), needs), true);
   assert.equal(hasLost(change("+@event ~jobs", "resetkeys ~other"), needs), true);
   assert.equal(hasLost(change("+event.subscribe ~jobs", "-event.ack"), needs), false);
+  assert.equal(hasLost(change("(+@event ~jobs)", "clearselectors"), needs), true);
+  assert.equal(hasLost(change("+@event ~jobs (+@event ~jobs)", "-@all"), needs), false);
+  assert.equal(hasLost(change("+@event ~jobs", "-event.ack (+event.ack ~other)"), needs), true);
 });

@@ -1,6 +1,7 @@
 /** The rights that a change of a user's rules takes away from what is already open. */
 import type { AccessRequest } from "./access-request.ts";
-import { Access } from "./access.ts";
+import { Access, ruleSetsOf } from "./access.ts";
+import type { Rules } from "./rule-set.ts";
 import type { UserChange } from "./users.ts";
 
 /** Whether one of the requests was allowed and is not any more. */
@@ -20,7 +21,14 @@ export function hasLost(
  */
 export function keepsAll({ account: { access }, before }: UserChange): boolean {
   if (access.isUnrestricted) return true;
-  const { commands, keys, channels, namespaces } = access.state;
+  const sets = ruleSetsOf(access.state);
+  return (
+    before.namespaces.every((pattern) => access.state.namespaces.includes(pattern)) &&
+    ruleSetsOf(before).every((old) => sets.some((rules) => includes(rules, old)))
+  );
+}
+
+function includes({ commands, keys, channels }: Rules, before: Rules): boolean {
   const added = commands.slice(before.commands.length);
   return (
     before.commands.every((rule, at) => commands[at] === rule) &&
@@ -30,7 +38,6 @@ export function keepsAll({ account: { access }, before }: UserChange): boolean {
         return each.pattern === pattern && (each.read || !read) && (each.write || !write);
       });
     }) &&
-    before.channels.every((pattern) => channels.includes(pattern)) &&
-    before.namespaces.every((pattern) => namespaces.includes(pattern))
+    before.channels.every((pattern) => channels.includes(pattern))
   );
 }

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newUser } from "./access.ts";
-import { applyRule, describeAccess, passwordNamed, passwordHash } from "./rules.ts";
+import { applyRule, describeAccess, joinSelectors, passwordNamed, passwordHash } from "./rules.ts";
 
 const names = {
   isCommand: (name: string) => ["get", "set", "config", "config|get"].includes(name),
   isCategory: (name: string) => ["read", "write", "admin"].includes(name),
+  takesFirstArgument: (name: string) => ["get", "set"].includes(name),
 };
 
 function stateOf(rules: string) {
-  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUser);
+  const joined = joinSelectors(rules.split(" "));
+  return joined.reduce((state, rule) => applyRule(state, rule, names), newUser);
 }
 
 const stored = `$scrypt$ln=14,r=8,p=1$${"s".repeat(22)}$${"h".repeat(43)}`;
@@ -33,7 +35,6 @@ test("applyRule names what is wrong with a rule, and no password", () => {
   const fault = (rule: string, text: RegExp) => assert.throws(() => stateOf(rule), text);
   fault("+nothing", /modifier '\+nothing': Unknown command or category name in ACL/);
   fault("+@nothing", /modifier '\+@nothing': Unknown command/);
-  fault("(+get", /Selectors are not supported/);
   fault("zzz", /modifier 'zzz': Syntax error/);
   fault("%X~a", /Syntax error/);
   fault("#12", /exactly 64 characters/);
@@ -54,6 +55,7 @@ test("describeAccess: applied to a new user, the rules give the same", () => {
     `on >a #${stored} ~x* %R~y %W~z &c ns:n +@read -get +config|get`,
     "off resetnamespaces +@all -@write",
     "on ns:Team.a home:Team.a",
+    "on +get|a () (+@all -get ~* &*) (%R~a\xa0b &c +set)",
   ]) {
     const state = stateOf(rules);
     assert.deepEqual(stateOf(describeAccess(state)), state);
@@ -73,6 +75,10 @@ test("applyRule reduces rules that decide about nothing", () => {
     ["+@all -@read +@read", "+@all"],
     ["+get -get", "-@all"],
     ["-get", "-@all"],
+    ["+get|a +GET|B\xc4", "-@all +get|a +get|b\xc4"],
+    ["+get|a -get", "-@all"],
+    ["+get|a +@read", "-@all +@read"],
+    ["+@all +get|a", "+@all"],
     ["+@all -config +config|get", "+@all -config +config|get"],
   ] as const;
   for (const [rules, expected] of cases) {
@@ -91,4 +97,36 @@ test("applyRule accepts what Redis writes in ACL LIST", () => {
   for (const word of ["sanitize-payload", "skip-sanitize-payload", "clearselectors"]) {
     assert.deepEqual(stateOf(`on ${word} ~a`), stateOf("on ~a"));
   }
+});
+
+test("applyRule: selectors begin with nothing, and stay until they are cleared", () => {
+  const nothing = { commands: ["-@all"], keys: [], channels: [] };
+  assert.deepEqual(stateOf("+@all ~* &* ( ) nocommands resetkeys").selectors, [nothing]);
+  assert.deepEqual(stateOf("(\t+get  &a ) ()").selectors, [
+    { commands: ["-@all", "+get"], keys: [], channels: ["a"] },
+    nothing,
+  ]);
+  assert.deepEqual(stateOf("(+get) clearselectors"), newUser);
+  assert.deepEqual(stateOf("(+get) reset"), newUser);
+});
+
+test("applyRule refuses bad selectors and first arguments, and shows no password", () => {
+  const cases = [
+    ["(+get ~a", /Unmatched parenthesis in acl selector starting at '\(\+get'\.$/],
+    ["(>secret", /starting at '\(>\.\.\.'\.$/],
+    ["(+get >secret ~a)", /modifier '\(\+get >\.\.\.': Syntax error$/],
+    ["(on)", /modifier '\(on\)': Syntax error$/],
+    ["((+get))", /Syntax error$/],
+    [")", /Syntax error$/],
+    ["(+nothing)", /Unknown command/],
+    ["(+get ns:a)", /namespaces belong to the user/],
+    ["(allnamespaces)", /namespaces belong to the user/],
+    ['(~"a")', /no quotes/],
+    [`(${Array.from({ length: 1001 }, (_, at) => `&${at}`).join(" ")})`, /At most 1000 rules/],
+    ["() ".repeat(1000).trim(), /At most 1000 rules/],
+    ["-get|a", /Unknown command/],
+    ["+config|a", /Unknown command/],
+    ["+get|", /Syntax error$/],
+  ] as const;
+  for (const [rules, fault] of cases) assert.throws(() => stateOf(rules), fault);
 });

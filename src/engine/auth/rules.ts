@@ -5,37 +5,86 @@
 import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { parsePath } from "../../models/namespaces/namespace-path.ts";
-import type { AccessState, KeyRule } from "./access.ts";
-import { everything, isForAllKeys, newUser, withKeyRule } from "./access.ts";
+import type { AccessState } from "./access.ts";
+import { everything, newUser, ruleSetsOf, withoutSelectors } from "./access.ts";
+import { isForAllKeys, smallLetters, withKeyRule } from "./rule-set.ts";
+import type { KeyRule, Rules } from "./rule-set.ts";
 import { isStoredPassword } from "./stored-password.ts";
 
-/** Rules of one kind that a user may have. */
+/** Rules of one kind that a user may have, with those of its selectors. */
 const RULES_MAX = 1000;
+/** What separates the rules of a selector. Text is binary, so \s would find more. */
+const blanks = /[\t-\r ]+/;
+
+/** Rules for commands, keys and channels that are one word. */
+const setWords = new Map<string, Partial<Rules>>([
+  ["allcommands", { commands: everything.commands }],
+  ["nocommands", { commands: newUser.commands }],
+  ["allkeys", { keys: everything.keys }],
+  ["resetkeys", { keys: [] }],
+  ["allchannels", { channels: everything.channels }],
+  ["resetchannels", { channels: [] }],
+]);
 
 /** Returns which commands ("get", "config|get") and categories there are. */
 export interface RuleNames {
   isCommand(name: string): boolean;
   isCategory(name: string): boolean;
+  /** Whether it may be allowed for certain first arguments: "+select|0". */
+  takesFirstArgument?(command: string): boolean;
   /** Whether a rule for the category decides about all that a rule for the command does. */
   isWithin?(command: string, category: string): boolean;
+}
+
+/**
+ * The rules that the arguments of ACL SETUSER are: a selector may be spread over several. Throws
+ * INVALID_ARGUMENT if one does not end.
+ */
+export function joinSelectors(words: readonly string[]): readonly string[] {
+  const rules: string[] = [];
+  let open: string[] = [];
+  for (const word of words) {
+    open.push(word);
+    if (open[0]?.startsWith("(") === true && !word.endsWith(")")) continue;
+    rules.push(open.join(" "));
+    open = [];
+  }
+  if (open[0] === undefined) return rules;
+  throw new CronosError(
+    "INVALID_ARGUMENT",
+    `Unmatched parenthesis in acl selector starting at '${shownRule(open[0])}'.`,
+  );
 }
 
 /** What a user may do after one more rule. Throws INVALID_ARGUMENT as Redis words it. */
 export function applyRule(state: AccessState, rule: string, names: RuleNames): AccessState {
   try {
     const next = wordRule(state, rule.toLowerCase()) ?? prefixRule(state, rule, names);
-    for (const list of [next.passwords, next.commands, next.keys, next.channels, next.namespaces]) {
-      if (list.length > RULES_MAX) throw new RuleFault(`At most ${RULES_MAX} rules of a kind`);
-    }
+    checkCounts(ruleSetsOf(next));
+    checkCount(Math.max(next.passwords.length, next.namespaces.length));
     return next;
   } catch (error) {
     if (!(error instanceof RuleFault)) throw error;
-    const shown = rule.startsWith(">") || rule.startsWith("<") ? `${rule[0]}...` : rule;
     throw new CronosError(
       "INVALID_ARGUMENT",
-      `Error in ACL SETUSER modifier '${shown}': ${error.message}`,
+      `Error in ACL SETUSER modifier '${shownRule(rule)}': ${error.message}`,
     );
   }
+}
+
+/** Without a password, also one that was put into a selector by mistake. */
+function shownRule(rule: string): string {
+  return rule.replace(/^(\(|\([^]*?\s)??([<>])[^]*/, "$1$2...");
+}
+
+function checkCounts(sets: readonly Rules[]): void {
+  for (const kind of ["commands", "keys", "channels"] as const) {
+    checkCount(sets.reduce((count, rules) => count + rules[kind].length, 0));
+  }
+}
+
+function checkCount(count: number): void {
+  if (count > RULES_MAX) throw new RuleFault(`At most ${RULES_MAX} rules of a kind`);
 }
 
 class RuleFault extends Error {}
@@ -49,27 +98,16 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
       return { ...state, noPassword: true, passwords: [] };
     case "resetpass":
       return { ...state, noPassword: false, passwords: [] };
-    case "allcommands":
-      return { ...state, commands: everything.commands };
-    case "nocommands":
-      return { ...state, commands: newUser.commands };
-    case "allkeys":
-      return { ...state, keys: everything.keys };
-    case "resetkeys":
-      return { ...state, keys: [] };
-    case "allchannels":
-      return { ...state, channels: everything.channels };
-    case "resetchannels":
-      return { ...state, channels: [] };
     case "allnamespaces":
       return { ...state, namespaces: everything.namespaces };
     case "resetnamespaces":
       return { ...state, namespaces: [] };
-    // Redis writes these in ACL LIST. There are no payloads of RESTORE here, and no selectors.
+    // Redis writes these in ACL LIST. There are no payloads of RESTORE here.
     case "sanitize-payload":
     case "skip-sanitize-payload":
-    case "clearselectors":
       return state;
+    case "clearselectors":
+      return withoutSelectors(state);
     case "resethome":
       return withoutHome(state);
     case "reset":
@@ -86,15 +124,6 @@ function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessS
   }
   if (rule.startsWith("home:")) return { ...state, home: checkedHome(rule.slice(5)) };
   switch (rule[0]) {
-    case "+":
-    case "-":
-      return { ...state, commands: withCommand(state.commands, rule.toLowerCase(), names) };
-    case "~":
-      return { ...state, keys: withKeys(state.keys, { pattern: rest, read: true, write: true }) };
-    case "%":
-      return { ...state, keys: withKeys(state.keys, keyRule(rest)) };
-    case "&":
-      return { ...state, channels: withPattern(state.channels, rest) };
     case ">":
       return withPassword(state, passwordHash(rest));
     case "#":
@@ -104,10 +133,48 @@ function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessS
     case "!":
       return withoutPassword(state, checkedHash(rest));
     case "(":
-      throw new RuleFault("Selectors are not supported: make a user for each");
+      return { ...state, selectors: [...(state.selectors ?? []), selectorOf(rule, names)] };
+    default:
+      return { ...state, ...setRule(state, rule, names) };
+  }
+}
+
+/** What a rule for commands, keys or channels changes. */
+function setRule(rules: Rules, rule: string, names: RuleNames): Partial<Rules> {
+  const word = setWords.get(rule.toLowerCase());
+  if (word !== undefined) return word;
+  const rest = rule.slice(1);
+  switch (rule[0]) {
+    case "+":
+    case "-":
+      return { commands: withCommand(rules.commands, smallLetters(rule), names) };
+    case "~":
+      return { keys: withKeys(rules.keys, { pattern: rest, read: true, write: true }) };
+    case "%":
+      return { keys: withKeys(rules.keys, keyRule(rest)) };
+    case "&":
+      return { channels: withPattern(rules.channels, rest) };
     default:
       throw new RuleFault("Syntax error");
   }
+}
+
+/** Of "(rule …)". It begins with nothing allowed. */
+function selectorOf(text: string, names: RuleNames): Rules {
+  if (!text.endsWith(")")) throw new RuleFault("Syntax error");
+  // Redis takes quotes away and stops at a null. As part of a pattern they would allow other keys.
+  if (/["'\0]/.test(text)) {
+    throw new RuleFault("Syntax error: a selector must have no quotes or null characters");
+  }
+  let selector: Rules = { commands: newUser.commands, keys: [], channels: [] };
+  for (const rule of text.slice(1, -1).split(blanks)) {
+    if (/^(?:ns:|home:|(?:all|reset)namespaces$|resethome$)/i.test(rule)) {
+      throw new RuleFault("Syntax error: namespaces belong to the user, not to a selector");
+    }
+    if (rule !== "") selector = { ...selector, ...setRule(selector, rule, names) };
+    checkCounts([selector]);
+  }
+  return selector;
 }
 
 function withoutHome({ home: _, ...state }: AccessState): AccessState {
@@ -170,15 +237,15 @@ function withoutPassword(state: AccessState, hash: string): AccessState {
 function withCommand(rules: readonly string[], rule: string, names: RuleNames): readonly string[] {
   const target = rule.slice(1);
   if (target === "@all") return [rule];
-  // Redis' way to keep a user in database 0. Here there is no other.
-  if (rule === "+select|0") return withCommand(rules, "+select", names);
   const category = target.startsWith("@") ? target.slice(1) : undefined;
   const isKnown = category === undefined ? names.isCommand(target) : names.isCategory(category);
-  if (!isKnown) throw unknownTarget(target, names);
+  if (!isKnown) checkFirstArgument(rule, names);
   const others = rules.filter((each) => {
     const other = each.slice(1);
     if (other === target || other.startsWith(`${target}|`)) return false;
-    return category === undefined || other.startsWith("@") || !names.isWithin?.(other, category);
+    if (category === undefined || other.startsWith("@")) return true;
+    const [command = ""] = other.split("|");
+    return !names.isWithin?.(names.takesFirstArgument?.(command) ? command : other, category);
   });
   const [first = ""] = others;
   // After "+@all", rules that allow more have no effect while nothing is denied; so with "-@all".
@@ -186,16 +253,22 @@ function withCommand(rules: readonly string[], rule: string, names: RuleNames): 
   return isAlike && rule[0] === first[0] ? [first] : [...others, rule];
 }
 
-function unknownTarget(target: string, names: RuleNames): RuleFault {
-  const [command, word, argument] = target.split("|", 3);
-  return argument !== undefined && names.isCommand(`${command}|${word}`)
-    ? new RuleFault("Allowing first-arg of a subcommand is not supported")
-    : new RuleFault("Unknown command or category name in ACL");
+/** Throws unless the rule allows a command for one first argument. None can be denied. */
+function checkFirstArgument(rule: string, names: RuleNames): void {
+  const [command = "", word, more] = rule.slice(1).split("|", 3);
+  if (more !== undefined && names.isCommand(`${command}|${word}`)) {
+    throw new RuleFault("Allowing first-arg of a subcommand is not supported");
+  }
+  const isForArgument = rule.startsWith("+") && word !== undefined && more === undefined;
+  if (!isForArgument || names.takesFirstArgument?.(command) !== true) {
+    throw new RuleFault("Unknown command or category name in ACL");
+  }
+  if (word === "" || blanks.test(word)) throw new RuleFault("Syntax error");
 }
 
-/** The rule after a %. */
+/** The rule after a %. As in Redis, the ~ may be missing before an empty pattern. */
 function keyRule(text: string): KeyRule {
-  const [, modes = "", pattern = ""] = /^([RW]{1,2})~([^]*)$/i.exec(text) ?? [];
+  const [, modes = "", pattern = ""] = /^([RW]{1,2})(?:~([^]*))?$/i.exec(text) ?? [];
   if (modes === "") throw new RuleFault("Syntax error");
   return { pattern, read: /r/i.test(modes), write: /w/i.test(modes) };
 }
@@ -228,17 +301,24 @@ export function describeKeys({ pattern, read, write }: KeyRule): string {
 
 /** The rules that make this of a new user. */
 export function describeAccess(state: AccessState): string {
-  const { isOn, noPassword, passwords, commands, keys, channels, namespaces, home } = state;
+  const { isOn, noPassword, passwords, commands, namespaces, home, selectors = [] } = state;
   return [
     isOn ? "on" : "off",
     ...(noPassword ? ["nopass"] : []),
     ...passwords.map((hash) => `#${hash}`),
-    ...keys.map(describeKeys),
-    ...(channels.includes("*") ? [] : ["resetchannels"]),
-    ...channels.map((pattern) => `&${pattern}`),
+    ...describePatterns(state),
     "resetnamespaces",
     ...namespaces.map((pattern) => `ns:${pattern}`),
     ...(home === undefined ? [] : [`home:${home}`]),
     ...commands,
+    ...selectors.map((each) => `(${[...describePatterns(each), ...each.commands].join(" ")})`),
   ].join(" ");
+}
+
+function describePatterns({ keys, channels }: Rules): readonly string[] {
+  return [
+    ...keys.map(describeKeys),
+    ...(channels.includes("*") ? [] : ["resetchannels"]),
+    ...channels.map((pattern) => `&${pattern}`),
+  ];
 }

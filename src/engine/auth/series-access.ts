@@ -107,8 +107,8 @@ export class SeriesAccess {
 
   /** Whether all requests are the default user's, whatever they bring. */
   get #isOpenToAll(): boolean {
-    const { isUnrestricted, state } = this.#options.users.default.access;
-    return !this.#isRequired && state.isOn && state.noPassword && isUnrestricted;
+    const { isAdministrator, state } = this.#options.users.default.access;
+    return !this.#isRequired && state.isOn && state.noPassword && isAdministrator;
   }
 
   /** Reports everything that may take rights away; the function returned ends it. */
@@ -203,9 +203,9 @@ export class SeriesAccess {
 
   /** Whether all requests run as this account, with all rights. */
   #isAnybody(account: Account): boolean {
-    const { isUnrestricted, state } = account.access;
+    const { isAdministrator, state } = account.access;
     const isOpen = !this.#isRequired && state.isOn && state.noPassword;
-    return account === this.#options.users.default && isOpen && isUnrestricted;
+    return account === this.#options.users.default && isOpen && isAdministrator;
   }
 
   /** What the caller would need and does not have. */

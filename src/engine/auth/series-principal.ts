@@ -30,7 +30,7 @@ export function userPrincipal(account: Account): SeriesPrincipal {
     writerLabel: `${JSON.stringify(name)} user`,
     account,
     get isAdmin() {
-      return account.access.isUnrestricted || rights()?.isAdmin === true;
+      return account.access.isAdministrator || rights()?.isAdmin === true;
     },
     may(privilege, { id }) {
       const granted = rights()?.databases[id];

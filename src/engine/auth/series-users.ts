@@ -16,7 +16,7 @@
 import { seriesError } from "../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../models/series/catalog/catalog.ts";
 import type { AccessState, SeriesPrivilege, SeriesRights } from "./access.ts";
-import { newUser } from "./access.ts";
+import { newUser, ruleSetsOf } from "./access.ts";
 import { binary } from "./guarded-events.ts";
 import { named } from "./rules.ts";
 import type { NamedPassword } from "./rules.ts";
@@ -161,8 +161,8 @@ function remaining(
 }
 
 /** Whether it may do nothing outside of time series. */
-export function isOfSeriesAlone({ commands }: AccessState): boolean {
-  return commands.every((rule) => rule.startsWith("-"));
+export function isOfSeriesAlone(state: AccessState): boolean {
+  return ruleSetsOf(state).every(({ commands }) => commands.every((rule) => rule.startsWith("-")));
 }
 
 /** Whether ACL SETUSER created it, or gave it commands. */

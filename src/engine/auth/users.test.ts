@@ -4,8 +4,10 @@ import { test } from "node:test";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { newUser } from "./access.ts";
+import { everything, newUser } from "./access.ts";
 import { describeAccess } from "./rules.ts";
+import { userPrincipal } from "./series-principal.ts";
+import { isOfSeriesAlone } from "./series-users.ts";
 import { Users } from "./users.ts";
 import type { Account } from "./users.ts";
 
@@ -107,5 +109,34 @@ test("Users: passwords of earlier versions are stored anew when they are used", 
   assert.equal(users.authenticate("bob", "x")?.name, "bob");
   const again = new Users(shard, new SeededRandom(2));
   for (const name of ["bob", "default", "eve"]) assert.equal(await login(again, name, "x"), name);
+  await shard.close();
+});
+
+test("Users: selectors are stored, and end when the rules are replaced as a whole", async () => {
+  const { shard } = await openTestShard();
+  await new Users(shard, new SeededRandom(1)).change("bob", ["on", "(+get", "~a)"], names);
+  const users = new Users(shard, new SeededRandom(2));
+  const shown = (): string => describeAccess(users.find("bob")?.access.state ?? newUser);
+  await users.update("bob", (before = newUser) => ({ ...before, noPassword: true }));
+  assert.match(shown(), / -@all \(~a resetchannels -@all \+get\)$/);
+  assert.equal(isOfSeriesAlone(users.find("bob")?.access.state ?? newUser), false);
+  await users.update("bob", (before = newUser) => ({ ...before, commands: ["-@all", "+@read"] }));
+  assert.match(shown(), / -@all \+@read$/);
+  assert.doesNotMatch(storedUsers(shard), /selectors/);
+  await shard.close();
+});
+
+test("Users: who was stored as an administrator stays one when commands are added", async () => {
+  const { shard } = await openTestShard();
+  const later = ["-acl|save", "-acl|load", "-command|getkeysandflags", "-memory|stats"];
+  for (const [name, denied] of [["old", later], ["less", ["-get"]]] as const) {
+    const row = JSON.stringify({ ...everything, commands: ["+@all", ...denied] });
+    await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(row)));
+  }
+  const users = new Users(shard, new SeededRandom(1));
+  const administrators = users.all.filter((account) => userPrincipal(account).isAdmin);
+  assert.deepEqual(administrators.map(({ name }) => name), ["default", "old"]);
+  // The rules apply to the new commands.
+  assert.equal(users.find("old")?.access.isUnrestricted, false);
   await shard.close();
 });

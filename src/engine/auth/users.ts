@@ -19,10 +19,10 @@ import { AccessLog } from "./access-log.ts";
 import type { AccessLogEntry } from "./access-log.ts";
 import type { Denial } from "./access-request.ts";
 import type { AccessState } from "./access.ts";
-import { Access, everything, newUser } from "./access.ts";
+import { Access, everything, newUser, withoutSelectors } from "./access.ts";
 import { Passwords } from "./passwords.ts";
 import type { RuleNames } from "./rules.ts";
-import { applyRule, named, passwordHash, passwordNamed } from "./rules.ts";
+import { applyRule, joinSelectors, named, passwordHash, passwordNamed } from "./rules.ts";
 import type { NamedPassword } from "./rules.ts";
 import { decoySalt, makeScramKeys, readScramKeys, scramSalt } from "./scram-keys.ts";
 import type { ScramKeys } from "./scram-keys.ts";
@@ -255,22 +255,38 @@ export class Users {
    * durable. Rejects with INVALID_ARGUMENT for a bad rule or name, with TOO_LARGE for too many
    * users.
    */
-  change(name: string, rules: readonly string[], names: RuleNames): Promise<void> {
+  async change(name: string, words: readonly string[], names: RuleNames): Promise<void> {
+    const rules = joinSelectors(words);
     const change = (before: AccessState | undefined): AccessState => {
       return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUser);
     };
-    return this.update(name, change, rules.flatMap((rule) => passwordNamed(rule) ?? []));
+    return this.#update(name, change, rules.flatMap((rule) => passwordNamed(rule) ?? []));
   }
 
   /**
    * Makes of a user what `change` says, which is given what is there (undefined: no such user).
    * Passwords that it adds are SHA-256 hashes; those that exist are, too, if `given` has them.
+   * Who replaces the user's rules, as roles do, means all that it may do: its selectors end.
    * Resolves once it is durable; rejects with what `change` throws, as change() otherwise.
    */
   update(
     name: string,
     change: (before: AccessState | undefined) => AccessState,
     given: readonly NamedPassword[] = [],
+  ): Promise<void> {
+    const changeAll = (before: AccessState | undefined): AccessState => {
+      const changed = change(before);
+      const kinds = ["commands", "keys", "channels", "namespaces"] as const;
+      const isReplaced = kinds.some((kind) => changed[kind] !== before?.[kind]);
+      return before !== undefined && isReplaced ? withoutSelectors(changed) : changed;
+    };
+    return this.#update(name, changeAll, given);
+  }
+
+  #update(
+    name: string,
+    change: (before: AccessState | undefined) => AccessState,
+    given: readonly NamedPassword[],
   ): Promise<void> {
     return this.#next([name], async () => {
       const before = this.#accounts.get(name)?.access.state;

@@ -270,7 +270,7 @@ function allowedCommands(state: Partial<AccessState>): readonly string[] {
   });
   return specs.flatMap(({ spec, name, count }) => {
     const args = Array.from({ length: count }, (_, at) => Buffer.from(at === 0 ? name : "x"));
-    if (denialOf(account, { spec, args, session }) !== undefined) return [];
+    if (denialOf(account, { spec, args, session, events: {} }) !== undefined) return [];
     return [spec.subcommands === undefined ? spec.name : `${spec.name}|${name}`];
   });
 }

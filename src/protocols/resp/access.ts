@@ -11,13 +11,15 @@ import { keyUses } from "../../engine/auth/key-use.ts";
 import type { UsingCommand } from "../../engine/auth/key-use.ts";
 import { namespaceNeeds } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
+import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { ruleCategoriesOf } from "./categories.ts";
 import { clientLine } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { keysOf } from "./command-keys.ts";
 import { isWord } from "./commands/arguments.ts";
-import { eventDenial } from "./event-denial.ts";
+import { eventRequest } from "./event-request.ts";
+import { categoriesByName } from "./redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { withSecondWord } from "./subcommands.ts";
 
@@ -46,11 +48,11 @@ const inNamespace: ReadonlySet<string> = new Set([
 export function checkAccess(client: RespClient, spec: CommandSpec, args: readonly Buffer[]): void {
   const denial = accessDenial(client, spec, args);
   if (denial === undefined) return;
-  const { account, server } = client;
+  const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,
     object: denial.object,
-    context: client.queue === undefined ? "toplevel" : "multi",
+    context: queue === undefined && !session.isAtomic ? "toplevel" : "multi",
     user: account.name,
     client: clientLine(client, server.clients.isHeld),
     at: server.clock.now(),
@@ -64,9 +66,9 @@ export function accessDenial(
   spec: CommandSpec,
   args: readonly Buffer[],
 ): Denial | undefined {
-  const { account, session } = client;
+  const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
-  return denialOf(account, { spec, args, session }) ?? eventDenial(client, spec, args);
+  return denialOf(account, { spec, args, session, events: server.engine.encoded });
 }
 
 /** The text of redis-server 7, with a hint about what is allowed. */
@@ -85,13 +87,19 @@ export interface Wish {
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
   readonly session: Pick<Session, "namespaceName" | "namespacesBelow">;
+  readonly events: Pick<EncodedEventsApi, "topicOfDelivery">;
 }
 
 /** What keeps a user from running a command; undefined: nothing. */
 export function denialOf(account: Account, wish: Wish): Denial | undefined {
-  const denial = authorize(account, requestFor(wish));
+  const denial = authorize(account, eventRequest(requestFor(wish), wish.args, wish.events));
   const isExclusive = wish.spec.name === "BEGIN" && wish.args.length > 0;
   return denial ?? (isExclusive ? authorize(account, exclusiveRequest) : undefined);
+}
+
+/** Whether rules may name its first argument: as in Redis, and for Redis' commands alone. */
+export function takesFirstArgument({ name, subcommands }: CommandSpec): boolean {
+  return subcommands === undefined && categoriesByName.has(name);
 }
 
 function requestFor(wish: Wish): AccessRequest {
@@ -105,6 +113,7 @@ function requestFor(wish: Wish): AccessRequest {
   return {
     command,
     categories: ruleCategoriesOf(asked),
+    firstArgument: takesFirstArgument(spec) ? args[0]?.toString("latin1") : undefined,
     keys: [],
     uses: keyUses({ name: command, writes, ...optionsOf(name, args) }, keys),
     ranges: spec.findRange === undefined ? [] : [spec.findRange(args)],

@@ -54,7 +54,8 @@ const names: Readonly<Record<string, string>> = {
     client acl acl|whoami acl|cat acl|genpass acl|help cluster cluster|keyslot cluster|slots
     cluster|shards cluster|nodes cluster|myid cluster|links cluster|countkeysinslot
     cluster|getkeysinslot cluster|info cluster|help config config|help memory memory|doctor
-    memory|purge memory|help slowlog slowlog|help latency latency|help pubsub pubsub|help object`,
+    memory|purge memory|stats memory|help slowlog slowlog|help latency latency|help pubsub
+    pubsub|help object`,
   "slow string write": "set setex psetex mset msetnx setrange",
   "slow transaction": "exec",
 };

@@ -18,6 +18,10 @@ function scenario(name: string, run: (admin: RespConnection, connect: Connect) =
 
 const wrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
+function notRun(command: string): string {
+  return `-NOPERM this user has no permissions to run the '${command}' command\r\n`;
+}
+
 function notAllowed(what: string): string {
   return `-NOPERM this user has no permissions to access one of the ${what} used as arguments\r\n`;
 }
@@ -230,9 +234,56 @@ scenario("ACL SETUSER: the rule for database 0 allows SELECT", async (admin, con
   const bob = await connect();
   await bob.check("AUTH bob x", "+OK\r\n");
   await bob.check("SELECT 0", "+OK\r\n");
-  await bob.check("SELECT 1", "-ERR DB index is out of range\r\n");
+  await bob.check("SELECT 1", notRun("select"));
+  admin.ask("ACL LIST", "ACL SETUSER bob +event.get|mail");
+  await admin.match(/ \+@all -select \+select\|0\r\n[^]*: Unknown command.*\r\n$/);
   admin.ask("ACL SETUSER bob +config|get|port");
   await admin.match(/^-ERR .*: Allowing first-arg of a subcommand is not supported\r\n$/);
   admin.ask("ACL SETUSER bob +get|a|b");
   await admin.match(/^-ERR .*: Unknown command or category name in ACL\r\n$/);
+});
+
+scenario("ACL SETUSER: selectors add rights, each for itself", async (admin, connect) => {
+  await admin.check("ACL SETUSER bob on nopass (+@all %R~r* &c) (+@all %W~w*)", "+OK\r\n");
+  const bob = await connect();
+  await bob.check("AUTH bob x", "+OK\r\n");
+  await bob.check("SET w 1", "+OK\r\n");
+  await bob.check("GET r", "$-1\r\n");
+  await bob.check("COPY r w", notAllowed("keys"));
+  admin.ask("ACL LOG 1");
+  await admin.match(/object\r\n\$1\r\nw\r\n[^]*age-seconds\r\n.*\r\n.*\r\n$/);
+  admin.ask("ACL DRYRUN bob MGET r w");
+  await admin.match(/no permissions to access the 'w' key\r\n$/);
+  admin.ask("ACL GETUSER bob");
+  const selector = "*6 $8 commands $5 +@all $4 keys $5 %W~w* $8 channels $0  ";
+  const shown = await admin.match(/%W~w\*\r\n\$8\r\nchannels\r\n\$0\r\n\r\n$/);
+  assert.ok(shown.replaceAll("\r\n", " ").endsWith(selector), shown);
+  await bob.check("SUBSCRIBE c", "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+  await admin.check("ACL SETUSER bob resetchannels", "+OK\r\n");
+  await admin.check("PUBLISH c x", ":1\r\n");
+  await admin.check("ACL SETUSER bob clearselectors", "+OK\r\n");
+  await admin.check("PUBLISH c x", ":0\r\n");
+});
+
+scenario("ZGETRANGE and ZGETKEY select no keys of another selector", async (admin, connect) => {
+  await admin.check("ZSET a 1", "+OK\r\n");
+  await admin.check("ACL SETUSER bob on nopass +@zmap ~b* (+zget ~*)", "+OK\r\n");
+  const bob = await connect();
+  await bob.check("AUTH bob x", "+OK\r\n");
+  const range = "ZGETRANGE b1 b2 BEGIN_KEY_SELECTOR last_less_than";
+  await bob.check(range, "*0\r\n");
+  await admin.check("ACL SETUSER bob (+zgetrange ~*)", "+OK\r\n");
+  await bob.check(range, "*1\r\n*2\r\n$1\r\na\r\n$1\r\n1\r\n");
+  await bob.check("ZGETKEY b KEY_SELECTOR last_less_than", "$-1\r\n");
+});
+
+scenario("ACL LOG: what EXEC refuses has the context multi", async (admin, connect) => {
+  await admin.check("ACL SETUSER bob on nopass +@all ~*", "+OK\r\n");
+  const bob = await connect();
+  bob.ask("AUTH bob x", "MULTI", "INCR a");
+  await bob.expect("+OK\r\n+OK\r\n+QUEUED\r\n");
+  await admin.check("ACL SETUSER bob -incr", "+OK\r\n");
+  await bob.check("EXEC", `*1\r\n${notRun("incr")}`);
+  admin.ask("ACL LOG 1");
+  assert.match(await admin.match(/age-seconds/), /context\r\n\$5\r\nmulti\r\n/);
 });

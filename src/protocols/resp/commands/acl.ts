@@ -6,15 +6,15 @@ import type { Denial } from "../../../engine/auth/access-request.ts";
 import { eventOperations, operationNamed } from "../../../engine/auth/event-operations.ts";
 import { exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { namedOperationDenial } from "../../../engine/auth/guarded-events.ts";
+import type { Rules } from "../../../engine/auth/rule-set.ts";
 import { describeAccess, describeKeys } from "../../../engine/auth/rules.ts";
 import type { RuleNames } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { denialOf } from "../access.ts";
+import { denialOf, takesFirstArgument } from "../access.ts";
 import { allCategories, categoriesOf, isRuleCategory } from "../categories.ts";
 import { ruleCategoriesOf, withSecondWords } from "../categories.ts";
 import { unknownClientLine } from "../client-line.ts";
 import type { CommandLookup, CommandSpec, RespClient } from "../command.ts";
-import { eventDenial } from "../event-denial.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, checkSubcommand, findSubcommand } from "../subcommands.ts";
@@ -114,6 +114,10 @@ function ruleNames(table: CommandLookup): RuleNames {
   return {
     isCommand: (name) => isAbsent(`+${name}`) || categoriesNamed(name, table).length > 0,
     isCategory: (name) => isRuleCategory(name, table),
+    takesFirstArgument: (name) => {
+      const spec = table.find(Buffer.from(name, "latin1"));
+      return spec !== undefined && takesFirstArgument(spec);
+    },
     isWithin: (name, category) => {
       const all = categoriesNamed(name, table);
       return all.length > 0 && all.every((each) => each.includes(category));
@@ -146,19 +150,34 @@ function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
   replyTexts(reply, [state.isOn ? "on" : "off", ...(state.noPassword ? ["nopass"] : [])]);
   reply.text("passwords");
   replyTexts(reply, state.passwords);
-  const texts = {
-    commands: state.commands.join(" "),
-    keys: state.keys.map(describeKeys).join(" "),
-    channels: state.channels.map((pattern) => `&${pattern}`).join(" "),
+  replyFields(reply, {
+    ...ruleTexts(state),
     namespaces: state.namespaces.map((pattern) => `ns:${pattern}`).join(" "),
     home: state.home === undefined ? "" : `home:${state.home}`,
+  });
+  const { selectors = [] } = state;
+  reply.text("selectors");
+  reply.array(selectors.length);
+  for (const selector of selectors) {
+    reply.map(3);
+    replyFields(reply, ruleTexts(selector));
+  }
+}
+
+function ruleTexts({ commands, keys, channels }: Rules): Readonly<Record<keyof Rules, string>> {
+  return {
+    commands: commands.join(" "),
+    keys: keys.map(describeKeys).join(" "),
+    channels: channels.map((pattern) => `&${pattern}`).join(" "),
   };
-  for (const [name, value] of Object.entries(texts)) {
+}
+
+/** Part of a map, with binary values. */
+function replyFields(reply: ReplyWriter, fields: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(fields)) {
     reply.text(name);
     reply.binary(value);
   }
-  reply.text("selectors");
-  reply.array(0);
 }
 
 function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -205,11 +224,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 
 function logFields(reply: ReplyWriter, { context, object, user, client }: AccessLogEntry): void {
   const info = client.startsWith("id=") ? client : unknownClientLine(client, user);
-  const fields = { context, object, username: user, "client-info": info };
-  for (const [name, value] of Object.entries(fields)) {
-    reply.text(name);
-    reply.binary(value);
-  }
+  replyFields(reply, { context, object, username: user, "client-info": info });
 }
 
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -253,7 +268,7 @@ function dryDenial(
   if (arity >= 0 ? words.length !== arity : words.length < -arity) throw arityError(spec.name);
   checkSubcommand(spec, args);
   if (spec.flags.includes("no-auth")) return undefined;
-  return denialOf(account, { spec, args, session }) ?? eventDenial({ account, server }, spec, args);
+  return denialOf(account, { spec, args, session, events: server.engine.encoded });
 }
 
 function dryRefusal({ reason, object }: Denial): string {

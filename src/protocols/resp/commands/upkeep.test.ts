@@ -33,3 +33,14 @@ test("bytesOfKey: counts rows, and estimates those of a large hash", async (t) =
   assert.ok((size("h", 5) ?? 0) > 900);
   await client.check("MEMORY USAGE h SAMPLES 0", `:${size("h", 5)}\r\n`);
 });
+
+test("MEMORY STATS counts keys only in a namespace that the user may use", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await database.connect();
+  await client.check("MSET a 1 b 2", "+OK\r\n");
+  const memory = "$15\r\ntotal.allocated\r\n:0\r\n$14\r\nclients.normal\r\n:27\r\n";
+  await client.check(["MEMORY", "STATS"], `*6\r\n${memory}$10\r\nkeys.count\r\n:2\r\n`);
+  await client.check("ACL SETUSER default resetnamespaces", "+OK\r\n");
+  await client.check(["MEMORY", "STATS"], `*4\r\n${memory}`);
+});

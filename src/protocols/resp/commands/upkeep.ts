@@ -2,11 +2,13 @@
  * Maintenance commands of Redis: snapshots, slow commands, memory, other databases. Most are no-ops
  * here: every acknowledged write is on disk, and there is one database.
  */
+import { binary } from "../../../engine/auth/guarded-events.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
+import { countKeys } from "../../../models/keys/keys.ts";
 import type { CommandSpec, KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler, tooManyArguments } from "../subcommands.ts";
+import { replyMap, subcommandHandler, tooManyArguments } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 import { family, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
 
@@ -29,6 +31,7 @@ const memoryWords: readonly SubcommandSpec[] = [
     summary: "Reports memory problems: always none",
     handler: (_client, _args, reply) => reply.verbatim("Memory is bounded by the configuration."),
   },
+  { name: "stats", arity: 2, summary: "Returns figures on memory", handler: stats },
   { name: "purge", arity: 2, summary: "A no-op", handler: replyOk },
 ];
 
@@ -128,6 +131,22 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   const bytes = bytesOfKey(session.view(), session.keys(), { key: keyAt(args, 0), samples: limit });
   if (bytes === undefined) reply.null();
   else reply.integer(bytes);
+}
+
+/** Those of Redis' figures that exist here. Keys are counted as INFO does. */
+function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
+  const { server, session, account } = client;
+  const ofClients = server.clients.all.reduce((sum, { facts }) => {
+    return sum + Number(facts["tot-mem"] ?? 0);
+  }, 0);
+  const figures: [string, number][] = [
+    ["total.allocated", server.memoryBytes()],
+    ["clients.normal", ofClients],
+  ];
+  if (account.access.mayEnter(binary(session.namespaceName))) {
+    figures.push(["keys.count", countKeys(session.view(), session.keys().space)]);
+  }
+  replyMap(reply, figures);
 }
 
 function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -14,6 +14,8 @@ import { removeSlow, wordAt, writeFast } from "./arguments.ts";
 
 const since = "0.2.0";
 
+/** ZGETRANGE as rules know it. */
+const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"] };
 /** Most arguments of ZGETRANGE: two ends, three options with a value, REVERSE. */
 const RANGE_ARGUMENTS_MAX = 9;
 
@@ -144,7 +146,7 @@ function getRange(
     begin,
     end,
     ...rangeOptions(args),
-    within: begin === undefined ? undefined : account.access.readableAround(begin),
+    within: begin === undefined ? undefined : account.access.readableAround(begin, rangeCommand),
   });
   reply.array(entries.length);
   for (const { key, value } of entries) {

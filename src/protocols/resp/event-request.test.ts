@@ -26,7 +26,7 @@ async function bobAnd(t: TestContext, rules: string) {
   return { engine, admin, bob, take };
 }
 
-test("eventDenial: a delivery is answered by who may use its topic and namespace", async (t) => {
+test("eventRequest: a delivery is answered by who may use its topic and namespace", async (t) => {
   const { engine, admin, bob, take } = await bobAnd(t, "~mail");
   await engine.namespaces.create("shop");
   const rows = [
@@ -56,7 +56,7 @@ test("eventDenial: a delivery is answered by who may use its topic and namespace
   assert.ok(entries.some(({ entry }) => entry.reason === "key" && entry.object === "secret"));
 });
 
-test("eventDenial: who may not cancel may not take the place of events either", async (t) => {
+test("eventRequest: who may not cancel may not take the place of events either", async (t) => {
   const { bob } = await bobAnd(t, "-event.cancel ~mail");
   const refusal = "-NOPERM this user has no permissions to run the 'event.cancel' command\r\n";
   const rows = [

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RuleSet } from "./rule-set.ts";
+
+const get = { command: "get", categories: ["read"] };
+
+function setOf(commands: string): RuleSet {
+  return new RuleSet({ commands: commands.split(" "), keys: [], channels: [] });
+}
+
+test("RuleSet.mayRun: a rule for a first argument holds until one for the command follows", () => {
+  const cases = [
+    ["-@all +get|a", "A", true],
+    ["-@all +get|a", "b", false],
+    ["-@all +get|a", undefined, false],
+    ["-@all +get|\xe4", "\xc4", false],
+    ["+@all -@read +get|a +get|b -set", "a", true],
+    ["-@all +get|a -@read", "a", false],
+    ["-@all +getex|a", "a", false],
+  ] as const;
+  for (const [rules, firstArgument, isAllowed] of cases) {
+    assert.equal(setOf(rules).mayRun({ ...get, firstArgument }), isAllowed, rules);
+  }
+});
+
+test("RuleSet.mayRun: where requests have no arguments, the first key is the first", () => {
+  const set = setOf("-@all +get|a");
+  const asked = ["a", "b", "a"].map((key) => {
+    return set.mayRun({ ...get, uses: [{ key, reads: true, writes: false }] });
+  });
+  assert.deepEqual(asked, [true, false, true]);
+});

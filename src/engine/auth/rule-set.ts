@@ -1,0 +1,192 @@
+/**
+ * Rules for commands, keys and channels that count together: those of a user itself, or of one of
+ * its selectors. Of the command rules the last one that names a command decides.
+ */
+import { globMatches } from "../../base/glob.ts";
+import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
+import { covers, rangeHint, rangeOfPattern, shownRange } from "./key-range.ts";
+import type { PrefixRange } from "./key-range.ts";
+import type { KeyUse } from "./key-use.ts";
+
+/** A pattern of keys, and what may be done with the keys that match. */
+export interface KeyRule {
+  readonly pattern: string;
+  readonly read: boolean;
+  readonly write: boolean;
+}
+
+/** A set of rules as it is stored. */
+export interface Rules {
+  /** "+get", "-@write", "+select|0", … */
+  readonly commands: readonly string[];
+  readonly keys: readonly KeyRule[];
+  readonly channels: readonly string[];
+}
+
+/** What is in the way of a request, and how many of its checks have passed before. */
+export interface Obstacle {
+  readonly denial: Denial;
+  readonly passed: number;
+}
+
+/** What the rules say about a command with these categories. */
+interface Allowed {
+  readonly categories: readonly string[];
+  readonly isAllowed: boolean;
+  /** With these it is allowed in any case. In small letters. */
+  readonly firstArguments: readonly string[];
+}
+
+export class RuleSet {
+  readonly #commands: readonly string[];
+  readonly #channels: readonly string[];
+  /** One for each pattern. Earlier versions stored "%R~a %W~a" as two. */
+  readonly #keys: readonly KeyRule[];
+  /**
+   * What the rules said when each command was requested last; there are only so many commands. The
+   * categories of one name may differ between protocols.
+   */
+  readonly #allowed = new Map<string, Allowed>();
+
+  constructor({ commands, keys, channels }: Rules) {
+    this.#commands = commands;
+    this.#channels = channels;
+    this.#keys = keys.reduce(withKeyRule, []);
+  }
+
+  /** Whether it allows everything, if the rules that `isIgnored` finds are left out. */
+  allowsAll(isIgnored: (rule: string) => boolean): boolean {
+    return (
+      this.#commands[0] === "+@all" &&
+      this.#commands.every((rule) => rule.startsWith("+") || isIgnored(rule)) &&
+      this.#keys.some(isForAllKeys) &&
+      this.#channels.includes("*")
+    );
+  }
+
+  mayRun(request: RequestedCommand & Pick<AccessRequest, "firstArgument" | "uses">): boolean {
+    const { isAllowed, firstArguments } = this.#allowedOf(request);
+    if (isAllowed || firstArguments.length === 0) return isAllowed;
+    const first = request.firstArgument ?? request.uses?.[0]?.key;
+    return first !== undefined && firstArguments.includes(smallLetters(first));
+  }
+
+  /** What is in the way of a request whose command may be run; undefined: nothing. */
+  obstacle(request: AccessRequest): Obstacle | undefined {
+    const { keys, reads, writes, uses = [], ranges = [], channels, includes = [] } = request;
+    let passed = 0;
+    const denied = (denial: Denial): Obstacle => ({ denial, passed });
+    for (const key of keys) {
+      if (!this.mayUse({ key, reads, writes })) return denied({ reason: "key", object: key });
+      passed++;
+    }
+    for (const use of uses) {
+      if (!this.mayUse(use)) return denied({ reason: "key", object: use.key });
+      passed++;
+    }
+    for (const range of ranges) {
+      const allowed = this.rangesFor(request);
+      if (!allowed.some((each) => covers(each, range))) {
+        return denied({ reason: "key", object: shownRange(range), hint: rangeHint(allowed) });
+      }
+      passed++;
+    }
+    for (const object of channels) {
+      if (!this.mayHear(object, request.arePatterns)) return denied({ reason: "channel", object });
+      passed++;
+    }
+    const done = includes.find((each) => this.#lastRule(each) === `-${each.command}`);
+    if (done !== undefined) return denied({ reason: "command", object: done.command });
+    if (request.changesAllTopics !== true || this.#mayChangeAll) return undefined;
+    return denied({ reason: "key", object: "*", hint: "name a topic" });
+  }
+
+  /** Whether a channel may be used. A pattern must be one of the rules, or all must be allowed. */
+  mayHear(channel: string, isPattern: boolean): boolean {
+    if (isPattern) return this.#channels.includes("*") || this.#channels.includes(channel);
+    return this.#channels.some((pattern) => globMatches(pattern, channel));
+  }
+
+  /** Whether the patterns allow to use a key so. */
+  mayUse({ key, reads, writes }: KeyUse): boolean {
+    return this.#keys.some((rule) => {
+      return (rule.read || !reads) && (rule.write || !writes) && globMatches(rule.pattern, key);
+    });
+  }
+
+  /** Ranges that may be used so as a whole, the widest before those in it. */
+  rangesFor({ reads, writes }: Pick<KeyUse, "reads" | "writes">): readonly PrefixRange[] {
+    const rules = this.#keys.filter((rule) => {
+      return (rule.read || !reads) && (rule.write || !writes);
+    });
+    const ranges = rules.flatMap(({ pattern }) => rangeOfPattern(pattern) ?? []);
+    return ranges.toSorted((a, b) => a.begin.length - b.begin.length);
+  }
+
+  get #mayChangeAll(): boolean {
+    return this.#keys.some(({ pattern, write }) => write && /^\*+$/.test(pattern));
+  }
+
+  #allowedOf(request: RequestedCommand): Allowed {
+    const { command, categories, rules } = request;
+    const name = rules === undefined ? command : `${command} ${rules.join(" ")}`;
+    const known = this.#allowed.get(name);
+    if (known !== undefined && isSame(known.categories, categories)) return known;
+    const start = `+${command}|`;
+    const firstArguments = this.#commands
+      .slice(this.#lastRuleAt(request) + 1)
+      .flatMap((rule) => (rule.startsWith(start) ? [rule.slice(start.length)] : []));
+    const allowed = { categories, isAllowed: this.#isAllowed(request), firstArguments };
+    this.#allowed.set(name, allowed);
+    return allowed;
+  }
+
+  #isAllowed(request: RequestedCommand): boolean {
+    const rule = this.#lastRule(request);
+    if (rule !== undefined && rule !== "-@all") return rule.startsWith("+");
+    const { amountsTo = [] } = request;
+    return amountsTo.length > 0 && amountsTo.every((categories) => {
+      return this.#lastRule({ command: "", categories })?.startsWith("+") === true;
+    });
+  }
+
+  #lastRule(request: RequestedCommand): string | undefined {
+    return this.#commands[this.#lastRuleAt(request)];
+  }
+
+  #lastRuleAt(request: RequestedCommand): number {
+    return this.#commands.findLastIndex((rule) => {
+      return concerns(rule.slice(1), request) || request.rules?.includes(rule) === true;
+    });
+  }
+}
+
+/** Adds a rule for keys. Rules for the same pattern are one, which allows what any of them does. */
+export function withKeyRule(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] {
+  const at = rules.findIndex(({ pattern }) => pattern === rule.pattern);
+  const known = rules[at];
+  if (known === undefined) return [...rules, rule];
+  const { pattern, read, write } = rule;
+  return rules.with(at, { pattern, read: known.read || read, write: known.write || write });
+}
+
+export function isForAllKeys({ pattern, read, write }: KeyRule): boolean {
+  return pattern === "*" && read && write;
+}
+
+/** Of binary text: bytes beyond ASCII are no letters. */
+export function smallLetters(text: string): string {
+  return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+function isSame(some: readonly string[], others: readonly string[]): boolean {
+  if (some === others) return true;
+  return some.length === others.length && some.every((each, at) => each === others[at]);
+}
+
+function concerns(target: string, request: RequestedCommand): boolean {
+  const { command, categories, needsOwnRule = false } = request;
+  if (target === "@all" || target === command) return true;
+  if (!target.startsWith("@")) return !needsOwnRule && command.startsWith(`${target}|`);
+  return categories.includes(target.slice(1));
+}
