@@ -4,14 +4,12 @@
  * Opened by open.ts, which chooses the parts (files or memory, real or simulated time).
  */
 import { toCronosError } from "../base/errors.ts";
-import { epoch } from "../base/ids.ts";
-import { EventsModel } from "../models/events/events-model.ts";
+import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { ZSpace } from "../models/zmap/rows.ts";
 import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
-import type { ShardOptions } from "../shard/shard-options.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import { SeriesAccess } from "./auth/series-access.ts";
 import { SeriesKeys } from "./auth/series-keys.ts";
@@ -33,7 +31,6 @@ import type { AnyEventInput } from "./events/events-api.ts";
 import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import { EventsService } from "./events/events-service.ts";
 import { FireLag } from "./events/fire-lag.ts";
-import { modelListener } from "./events/model-listener.ts";
 import type { EngineStats, StatsSource } from "./metrics.ts";
 import { NamespaceKeys, keyContext } from "./keys/namespace-keys.ts";
 import type { KeysApi, KeysScope } from "./keys/keys-api.ts";
@@ -59,20 +56,19 @@ import { SeriesWork } from "./series/standing/series-work.ts";
 import { openSeriesModels } from "./series/state/series-models.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import { SeriesWriteService } from "./series/results/write-service.ts";
-import { queryLimits, topicDefaults } from "./settings.ts";
+import { queryLimits } from "./settings.ts";
 import type { Namespace, NamespacesApi } from "./keys/namespaces-api.ts";
 import { Transactor } from "./sessions/transact.ts";
 import type { ZMapApi, ZMapScope } from "./keys/zmap-api.ts";
 import { zmapScope } from "./keys/zmap-scope.ts";
 import { NamespaceZMap } from "./keys/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
+import { Monitors } from "./events/monitor/monitors.ts";
+import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
 export type RefreshedPart = "keys" | "all";
-
-/** On a node of a cluster a start is a pause for all clients. */
-const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 
 interface RunningParts {
   readonly shard: Shard;
@@ -105,6 +101,8 @@ export class Engine implements Database, StatsSource {
   readonly #buckets: BucketsLibrary;
   /** Topics whose events write documents. */
   readonly documentBindings: DocumentBindings;
+  /** Backlogs, searches and jobs, for operators. */
+  readonly monitors: Monitors;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -180,13 +178,29 @@ export class Engine implements Database, StatsSource {
     this.queries = this.#openQueries(running.shard, queryMemory);
     const { shard } = running;
     this.documentBindings = this.#openBindings(running);
-    if (!(shard instanceof FollowingShard)) {
-      this.seriesWork.start();
-      this.documents.start();
-      this.documentBindings.start();
-    }
+    this.monitors = this.#openMonitors(running);
+    if (!(shard instanceof FollowingShard)) this.#startWork();
     this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
     this.admin = new AdminService({ ...parts, flush: () => running.shard.flush() });
+  }
+
+  /** What only a leader does. */
+  #startWork(): void {
+    this.seriesWork.start();
+    this.documents.start();
+    this.documentBindings.start();
+    this.monitors.start();
+  }
+
+  #openMonitors(running: RunningParts): Monitors {
+    return new Monitors({
+      ...this.#parts,
+      ...running,
+      warnings: this.#warnings,
+      series: (database) => this.series(database),
+      namespaceName: (id) => this.#namespaces.pathOf(id),
+      namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
+    });
   }
 
   #openNamespaces(): NamespacesService {
@@ -512,6 +526,7 @@ export class Engine implements Database, StatsSource {
   async #close(): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
     this.#buckets.close();
+    await this.monitors.close();
     await this.documentBindings.close();
     await this.seriesWork.close();
     await this.documents.close();
@@ -535,66 +550,3 @@ const changesPolicies: ReadonlySet<string> = new Set<DefiningKind>([
   "create retention policy",
   "alter retention policy",
 ]);
-
-async function closeParts(parts: EngineParts): Promise<void> {
-  const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
-  marks?.close();
-  const closing = [log.close(), isBaseLent ? undefined : base.close()];
-  const results = await Promise.allSettled(closing);
-  await release();
-  for (const result of results) if (result.status === "rejected") throw result.reason;
-}
-
-function shardOptions(parts: EngineParts): ShardOptions {
-  const { log, base, clock, disk, settings, metrics, warn } = parts;
-  let flushError: string | undefined;
-  const rare = new RareWarnings(parts);
-  return {
-    log,
-    base,
-    clock,
-    disk,
-    epoch: epoch(log.headEpoch),
-    ...parts.leading,
-    groupCommit: settings.fsyncMode !== "every_event",
-    memtableBytesMax: settings.memtableBytes,
-    // The log of a cluster has its own limits.
-    logKeptBytes: parts.leading === undefined ? settings.logKeptBytes : 0,
-    onCommit: (durationMs, operations) => metrics.observe("commit", durationMs, operations),
-    onFlush: (durationMs) => {
-      metrics.observe("memtableFlush", durationMs);
-      metrics.count("memtableFlushes");
-      flushError = undefined;
-    },
-    onFlushError: ({ message }) => {
-      // It is tried again every second: said once is enough.
-      if (message !== flushError) warn(`Memtable could not be written to disk: ${message}`);
-      flushError = message;
-    },
-    onRefused: () => metrics.count("writesRefused"),
-    onSnapshotEnded: ({ message }) => {
-      metrics.count("snapshotsEnded");
-      rare.tell("snapshots", message);
-    },
-    onStateChange: (cause) => {
-      if (cause === undefined) warn("Database can be written again");
-      else warn(`Database is read-only: ${cause.message}`);
-    },
-  };
-}
-
-function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): EventsModel {
-  const { settings, clock, random, marks, leading } = parts;
-  return new EventsModel({
-    shard,
-    clock,
-    random,
-    listener: modelListener(parts, fireLag),
-    topicDefaults: topicDefaults(settings),
-    tickMs: settings.tickMs,
-    wheelSize: settings.wheelSize,
-    creditsMax: settings.maxCredits,
-    marks,
-    unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
-  });
-}

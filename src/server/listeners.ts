@@ -11,6 +11,8 @@ import type { RespListener } from "../protocols/resp/listen.ts";
 import { formatListenAddress, parseListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ListenContext, Listener, ListenerName, StartListener } from "./server.ts";
+import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
+import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 
 export const listeners: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
@@ -96,18 +98,17 @@ async function listenCommands(
   context: ListenContext,
   commands: { readonly table: CommandLookup; readonly allCommands?: CommandLookup },
 ): Promise<RespListener> {
-  const { engine, clock, log, config, clients, metrics, tls } = context;
-  const { openPort, leader, cluster } = context;
+  const { tls, openPort, leader } = context;
   const { listenResp } = await import("../protocols/resp/listen.ts");
-  return listenResp({
-    ...address,
-    tls,
-    openPort,
-    leader,
+  return listenResp({ ...address, tls, openPort, leader, ...commandParts(context), ...commands });
+}
+
+function commandParts(context: ListenContext): Omit<RespServerOptions, "table"> {
+  const { engine, clock, log, config, clients, metrics, cluster } = context;
+  return {
     cluster,
     engine,
     clock,
-    ...commands,
     clients,
     onAnswered: (durationMs, count) => metrics.respAnswered(durationMs, count),
     nodeName: config.engine.nodeId,
@@ -115,7 +116,15 @@ async function listenCommands(
     memoryBytes: () => process.memoryUsage.rss(),
     cpuUsage: () => process.cpuUsage(),
     onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
-  });
+  };
+}
+
+async function loadCommands(context: ListenContext): Promise<LoneCommands> {
+  const [lone, { commandTable: table }] = await Promise.all([
+    import("../protocols/resp/lone-commands.ts"),
+    import("../protocols/resp/commands.ts"),
+  ]);
+  return new lone.LoneCommands({ ...commandParts(context), table });
 }
 
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
@@ -194,7 +203,10 @@ async function listen(
 
 function backend(context: ListenContext): HttpBackend {
   const { config, engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
+  let commands: Promise<LoneCommands> | undefined;
   return {
+    commands: () => (commands ??= loadCommands(context)),
+    monitors: engine.monitors,
     ...(cluster === undefined ? {} : { cluster }),
     ...(brokers === undefined ? {} : { brokers }),
     ...(transfer === undefined ? {} : { transfer }),

@@ -44,6 +44,7 @@ import { ServerMetrics } from "./metrics/server-metrics.ts";
 import { protect, protectFollower } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
+import type { Monitors } from "../engine/events/monitor/monitors.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -60,6 +61,7 @@ export interface ServerEngine extends StatsSource {
   /** Topics whose events write documents. */
   readonly documentBindings?: DocumentBindings;
   readonly admin?: AdminApi;
+  readonly monitors?: Pick<Monitors, "of" | "recordRates">;
   /** Keys, ordered maps and namespaces. */
   readonly data?: Pick<Database, "namespace" | "namespaces"> & DocumentsOfNamespaces;
   /** Where points go. */
@@ -212,6 +214,7 @@ export class Server {
     for (const message of started) parts.log.info({}, message);
     server.#state = "ready";
     server.#startBackups(config);
+    if (parts.node?.leader === undefined) engine.monitors?.recordRates(config.ratesIntervalMs);
     return server;
   }
 

@@ -73,6 +73,11 @@ const reading: readonly Operation[] = [
       "GET /api/v1/topics/{topic}/events/{id}/state",
       "GET /api/v1/topics/{topic}/pending",
       "GET /api/v1/topics/{topic}/replay",
+      "GET /api/v1/topics/{topic}/events/{id}?history=true",
+      "GET /api/v1/topics/{topic}/watch",
+      "GET /api/v1/events?topic={topic}",
+      "GET /api/v1/timeline?topic={topic}",
+      "GET /api/v1/rates?topic={topic}",
     ],
     grpc: [
       ["EventService.GetEvent", { topic: "{topic}", message_id: "later" }],
@@ -85,7 +90,11 @@ const reading: readonly Operation[] = [
   {
     does: "read dead letters",
     needs: "@event @read, reads the topic",
-    http: ["GET /api/v1/topics/{topic}/dead-letters"],
+    http: [
+      "GET /api/v1/topics/{topic}/dead-letters",
+      "GET /api/v1/dead-letters?topic={topic}",
+      "GET /api/v1/dead-letters/errors?topic={topic}",
+    ],
     grpc: [["EventService.ListDeadLetters", { topic: "{topic}" }]],
     events: ["listDeadLetters"],
   },
@@ -137,6 +146,11 @@ const topics: readonly Operation[] = [
       "GET /api/v1/groups/{group}",
       "GET /api/v1/schedules",
       "GET /api/v1/scheduler",
+      "GET /api/v1/events",
+      "GET /api/v1/timeline",
+      "GET /api/v1/rates",
+      "GET /api/v1/dead-letters",
+      "GET /api/v1/dead-letters/errors",
     ],
     grpc: [
       "TopicService.ListTopics",
@@ -147,6 +161,22 @@ const topics: readonly Operation[] = [
       ["PartitionService.GetSchedulerStatus", { partition_id: -1 }],
     ],
     events: ["listTopics", "listGroups", "getGroup", "listSchedules", "schedulerStatus"],
+  },
+  {
+    does: "find a job; to change one needs what starting it does (monitor.test.ts)",
+    needs: "@event @read, of readable topics",
+    http: [
+      "GET /api/v1/jobs",
+      "GET /api/v1/jobs/{id=999999}",
+      "POST /api/v1/jobs/{id=999999}/pause",
+      "POST /api/v1/jobs/{id=999999}/resume",
+      "POST /api/v1/jobs/{id=999999}/stop",
+    ],
+  },
+  {
+    does: "start a job",
+    needs: "@event @write, reads and writes the topic",
+    http: [["POST /api/v1/jobs", { action: "cancel", filter: { topic: "{topic}" }, dryRun: true }]],
   },
   {
     does: "compute the times of a schedule",

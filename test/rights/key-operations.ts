@@ -6,6 +6,7 @@ const strings: readonly Operation[] = [
   {
     does: "read a string",
     needs: "@read, reads the key",
+    http: [["POST /api/v1/command", { command: ["GET", "{key}"] }]],
     resp: [
       "GET {key}",
       "MGET {key} {key}",

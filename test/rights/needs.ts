@@ -93,6 +93,11 @@ const allNeeds = {
     categories: ["event", "write"],
     key: "read or write",
   },
+  "@event @write, reads and writes the topic": {
+    ...inside,
+    categories: ["event", "write"],
+    key: "read and write",
+  },
   "@event @write, reads the topic and writes the bucket": {
     ...inside,
     categories: ["event", "write"],

@@ -64,8 +64,11 @@ test("a database that follows can be read, and changes nothing", async () => {
   await leader.series("db").write(lines.join("\n"));
   await leader.keys.delete("k");
   await catchUp();
-  await new Promise((resolve) => setTimeout(resolve, 500));
-  engine.refresh();
+  // The pause between two refreshes is twenty times as long as the last one took.
+  while ((await rowCount(engine)) === 2 || engine.users.find("ann") !== undefined) {
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    engine.refresh();
+  }
   assert.equal(await rowCount(engine), 3_002);
   assert.equal(await engine.keys.get("k"), undefined);
   assert.equal(engine.users.find("ann"), undefined);

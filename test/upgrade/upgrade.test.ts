@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { open as openEngine } from "../../src/engine/open.ts";
 import { open } from "../../src/index.ts";
@@ -42,6 +43,16 @@ for (const version of [firstReleased, "fd97d36", "records"]) {
     assert.deepEqual(names.toSorted(), ["in-work", "records", "store"]);
   });
 }
+
+test("dead letters of earlier versions are found by their time and error", async (t) => {
+  const engine = await openEngine(unpack(t, firstReleased));
+  const monitor = engine.monitors.of("global");
+  while (!(await monitor.deadErrors({})).complete) await setImmediate();
+  const { errors } = await monitor.deadErrors({});
+  assert.deepEqual(errors.map(({ pattern, count }) => [pattern, count]), [["It is broken", 1]]);
+  assert.deepEqual((await monitor.deadLetters({})).items.map(({ id }) => id), ["now-0"]);
+  await engine.close();
+});
 
 test("documents, their indexes, changes and bindings are there", async (t) => {
   const engine = await openEngine(unpack(t, "documents"));

@@ -5,15 +5,10 @@ import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type {
   DeadLetterFilter,
-  DeadLetterPart,
-  DeadLetterWork,
+  LetterChange,
   StoredDeadLetter,
 } from "../../models/events/groups/dead-letters.ts";
-import {
-  purgeDeadLetters,
-  readDeadLetters,
-  redriveDeadLetters,
-} from "../../models/events/groups/dead-letters.ts";
+import { changeDeadLetters, readDeadLetters } from "../../models/events/groups/dead-letters.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { PageRoom, answerBytes } from "../../models/events/topics/page-size.ts";
@@ -23,7 +18,6 @@ import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
 import { pageLimit, refuseToken } from "../page.ts";
 
@@ -62,19 +56,18 @@ export class DeadLetterAdmin {
   }
 
   redrive(selector: InNamespace<DeadLetterSelector>): Promise<number> {
-    return this.#shard.longWrites.run(() =>
-      this.#change(selector, (tx, work) => redriveDeadLetters(tx, work, this.#clock.now())),
-    );
+    const change = (): LetterChange => ({ kind: "redriven", at: this.#clock.now() });
+    return this.#shard.longWrites.run(() => this.#change(selector, change));
   }
 
   purge(selector: InNamespace<DeadLetterSelector>): Promise<number> {
-    return this.#shard.longWrites.run(() => this.#change(selector, purgeDeadLetters));
+    return this.#shard.longWrites.run(() => this.#change(selector, () => ({ kind: "purged" })));
   }
 
   /** Runs bounded operations until the last letter was looked at; returns how many were changed. */
   async #change(
     selector: InNamespace<DeadLetterSelector>,
-    operation: (tx: Transaction, work: DeadLetterWork) => DeadLetterPart,
+    change: () => LetterChange,
   ): Promise<number> {
     const topic = this.#model.catalog.get(selector.topic);
     const filter = this.#filter(topic, selector);
@@ -82,9 +75,11 @@ export class DeadLetterAdmin {
     let after: Key | undefined;
     do {
       const start: Key | undefined = after;
-      const { letters, next } = await this.#shard.execute((tx) =>
-        operation(tx, { filter, after: start, groups: this.#groups(topic) }),
-      );
+      const { letters, next } = await this.#shard.execute((tx) => {
+        const { history } = this.#model;
+        const work = { filter, after: start, groups: this.#groups(topic), history };
+        return changeDeadLetters(tx, work, change());
+      });
       count += letters.length;
       after = next;
       // An operation that changed nothing was durable at once.

@@ -33,6 +33,8 @@ export interface EncodedDelivery {
 }
 
 export interface EncodedSubscriber {
+  /** Where the consumer is, for operators. */
+  readonly origin?: { readonly protocol: string; readonly address: string } | undefined;
   /**
    * Accepts a delivery. Called from the scheduler's turn; must not throw. Returns false when the
    * socket is full: nothing more is delivered until resume() of the subscription is called.

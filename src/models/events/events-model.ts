@@ -52,6 +52,8 @@ import { namespaceOf } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { unanswered } from "./groups/unanswered.ts";
+import { indexDeadLetters } from "./groups/dead-indexer.ts";
+import { EventHistory } from "./history/event-history.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -79,6 +81,7 @@ export class EventsModel implements DerivedState {
   readonly inWork: InWork;
   readonly dedup: DedupKeeper;
   readonly changes: EventChanges;
+  readonly history: EventHistory;
   readonly reads: LongReads;
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
@@ -133,21 +136,12 @@ export class EventsModel implements DerivedState {
       open: new OpenDeliveries(options.random),
       listener: this.#dispatchListener(listener),
     });
-    this.changes = new EventChanges({
-      shard,
-      reads: this.reads,
-      wallNow: () => clock.now(),
-      catalog: this.catalog,
-      dedup: this.dedup.index,
-      onScheduled: (partition, due) => this.#firing.expect(partition, due),
-      onFired: (partition, spans) => this.#becameFired(partition, spans),
-      open: this.dispatcher.open,
-      revoke: (delivery) => this.dispatcher.cancelled(delivery, "Event was cancelled or moved"),
-      publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
-    });
+    const history = new EventHistory(options, () => this.retention.touch());
+    this.history = history;
+    this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
-    this.#settler = new Settler({ ...parts, listener, onSettled });
+    this.#settler = new Settler({ ...parts, listener, history, onSettled });
     this.leases = new Leases(parts);
     this.inWork = new InWork(options);
     this.consumers = this.#openConsumers(options, onSettled);
@@ -157,10 +151,27 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       catalog: this.catalog,
       oldIds: new OldIds({ ...this, shard }),
+      notes: history.rows,
       onRemoved: (events) => listener.removed(events),
     });
     this.schedules = this.#openSchedules(options);
     shard.attach(this);
+  }
+
+  #openChanges(): EventChanges {
+    return new EventChanges({
+      shard: this.#shard,
+      reads: this.reads,
+      wallNow: () => this.#clock.now(),
+      catalog: this.catalog,
+      dedup: this.dedup.index,
+      history: this.history,
+      onScheduled: (partition, due) => this.#firing.expect(partition, due),
+      onFired: (partition, spans) => this.#becameFired(partition, spans),
+      open: this.dispatcher.open,
+      revoke: (delivery) => this.dispatcher.cancelled(delivery, "Event was cancelled or moved"),
+      publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+    });
   }
 
   #openSchedules({ shard, clock, listener }: EventsModelOptions): ScheduleRunner {
@@ -230,6 +241,9 @@ export class EventsModel implements DerivedState {
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
     this.retention.start();
+    const { catalog, groups } = this;
+    const unindexed = [...this.allGroups()].filter(({ isIndexed }) => !isIndexed);
+    void indexDeadLetters({ shard: this.#shard, clock: this.#clock, catalog, groups }, unindexed);
   }
 
   /** The tip rolled back: nothing derived from it may stay. */
@@ -247,6 +261,7 @@ export class EventsModel implements DerivedState {
     this.#settler.flush();
     this.leases.storeAll();
     this.consumers.close();
+    this.history.watchers.end();
     this.inWork.close();
     this.schedules.close();
     this.#alarm.close();
@@ -340,6 +355,7 @@ export class EventsModel implements DerivedState {
 
   #topicRemoved(topic: Topic): void {
     this.schedules.forgetTopic(topic.id);
+    this.history.watchers.end(topic);
     for (const partition of topic.partitions) this.#alarm.cancel(partition);
     for (const group of this.groups.of(topic).values()) {
       for (const at of group.partitions.values()) this.#alarm.cancel(at);
@@ -379,5 +395,9 @@ export class EventsModel implements DerivedState {
     this.retention.touch();
     partition.durableSequence = last.sequence + last.count;
     for (const at of partition.positions) at.offer(spans);
+    const { watchers } = this.history;
+    if (!watchers.has(partition.topic)) return;
+    const fired = { kind: "fired", time: this.#clock.now() } as const;
+    for (const span of spans) watchers.tellSpan(partition, span, fired);
   }
 }

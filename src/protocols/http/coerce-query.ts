@@ -3,6 +3,8 @@
  * one; other text stays as it is, so that the validator rejects it and names it. Bodies are never
  * coerced: JSON has types of its own.
  *
+ * The entries of a map are parameters of their own: meta.region=eu.
+ *
  * A "+" in a query string is a space, so a time such as 2030-01-31T12:00:00+01:00 arrives with a
  * space.
  */
@@ -13,11 +15,19 @@ export function coerceQuery(
   query: Readonly<Record<string, unknown>>,
   schema: JsonSchema,
 ): Record<string, unknown> {
-  const entries = Object.entries(query).map(([name, value]) => {
+  const entries = new Map<string, unknown>();
+  for (const [name, value] of Object.entries(query)) {
+    const [, outer = "", inner = ""] = /^([^.]+)\.(.+)$/s.exec(name) ?? [];
     const property = schema.properties?.[name];
-    const isText = property !== undefined && typeof value === "string";
-    return [name, isText ? coerce(value, property) : value] as const;
-  });
+    if (typeof schema.properties?.[outer]?.additionalProperties === "object") {
+      const before = entries.get(outer) ?? {};
+      // Anything else is the name itself with a value, which the validator refuses.
+      if (typeof before === "object") entries.set(outer, { ...before, [inner]: value });
+    } else {
+      const isText = property !== undefined && typeof value === "string";
+      entries.set(name, isText ? coerce(value, property) : value);
+    }
+  }
   return Object.fromEntries(entries);
 }
 

@@ -87,7 +87,7 @@ export const EventBody = object(
   { title: "Event" },
 );
 
-const storedFields = {
+export const storedFields = {
   topic: string(),
   id: string(),
   at: integer({ description: "When it is due, Unix ms" }),
@@ -111,16 +111,15 @@ export const DeliveryBody = object(
   { title: "Delivery" },
 );
 
-export const DeadLetterBody = object(
-  {
-    ...storedFields,
-    group: string(),
-    attempts: integer(),
-    lastError: string(),
-    deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
-  },
-  { title: "DeadLetter" },
-);
+export const deadLetterFields = {
+  ...storedFields,
+  group: string(),
+  attempts: integer(),
+  lastError: string(),
+  deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
+};
+
+export const DeadLetterBody = object(deadLetterFields, { title: "DeadLetter" });
 
 export const cronLine = string({
   description: "Five fields, or six with seconds first; or an interval such as @every 90m",
@@ -233,12 +232,17 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
   if (value !== undefined) {
     throw invalid(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
   }
+  return base64Bytes(base64, `${field}.payloadBase64`);
+}
+
+/** Throws INVALID_ARGUMENT for a text that is not base64. */
+export function base64Bytes(base64: string, field: string): Buffer {
   const bytes = Buffer.from(base64, "base64");
   // Buffer skips invalid base64 instead of rejecting it.
   const digits = base64.replace(/=+$/, "").length;
   const isWhole = digits % 4 !== 1 && Math.floor((digits * 3) / 4) === bytes.length;
   if (isWhole && /^[\w+/-]*={0,2}$/.test(base64)) return bytes;
-  throw invalid(`${field}.payloadBase64`, base64, "base64");
+  throw invalid(field, base64, "base64");
 }
 
 function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {

@@ -214,7 +214,11 @@ function fastifyRoute(
     handler: async (request, reply) => {
       if (!isReading) refuseOtherSites(request.headers, corsOrigins);
       const { "last-event-id": lastEventId } = request.headers;
-      const told = { accept: acceptOf(request), lastEventId: String(lastEventId ?? "") };
+      const told = {
+        address: senderOf(request),
+        accept: acceptOf(request),
+        lastEventId: String(lastEventId ?? ""),
+      };
       const scoped = scopedBackend(each, request, backend);
       const answer = await each.handle({ ...checkedRequest(request, each), ...told }, scoped);
       return send(answer, reply, endless);

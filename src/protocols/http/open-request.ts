@@ -146,7 +146,7 @@ class OpenRequest implements Client {
     }
     if (topic === undefined) return [];
     if (this.#path.endsWith("/subscribe")) return consumerRequests(topic, this.#namespace);
-    return this.#path.endsWith("/replay") ? replayRequests(topic, this.#namespace) : [];
+    return /\/(?:replay|watch)$/.test(this.#path) ? replayRequests(topic, this.#namespace) : [];
   }
 
   get #isAboutEvents(): boolean {

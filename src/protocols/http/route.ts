@@ -19,6 +19,8 @@ import type { Caller } from "./documents/caller.ts";
 import type { HttpDocuments } from "./documents/http-documents.ts";
 import type { Check, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
+import type { Monitors } from "../../engine/events/monitor/monitors.ts";
+import type { LoneCommands } from "../resp/lone-commands.ts";
 
 /** What consumers of events need. */
 export type ConsumersApi = Pick<
@@ -43,6 +45,10 @@ export interface HttpBackend {
   /** Checks the permission to manage them; without it every client has it. */
   readonly seriesAccess?: Pick<SeriesAccess, "authenticate" | "verify">;
   readonly encoded: ConsumersApi;
+  /** Backlogs, searches and jobs; absent: there are none. */
+  readonly monitors?: Pick<Monitors, "of"> | undefined;
+  /** Commands of the Redis protocol, which are loaded when the first one comes. */
+  commands?(): Promise<LoneCommands>;
   /** Buckets of documents; absent: there are none. */
   readonly documents?: HttpDocuments;
   /** Whose request it is; absent: it may do everything, in the namespace "global". */
@@ -82,6 +88,8 @@ export interface RouteRequest<P, Q, B> {
   readonly params: P;
   readonly query: Q;
   readonly body: B;
+  /** Of the client, host:port. */
+  readonly address: string;
   /** The Accept header, "" when absent. */
   readonly accept: string;
   /** The Last-Event-ID header, "" when absent: what a browser got last from a stream. */

@@ -17,6 +17,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { HttpDocuments } from "./documents/http-documents.ts";
 import { createServer } from "./http-server.ts";
 import { routes } from "./routes.ts";
+import { loneCommands } from "../../../test/support/lone-commands.ts";
 
 interface Sample {
   readonly path?: Readonly<Record<string, string>>;
@@ -73,6 +74,19 @@ const samples: Readonly<Record<string, Sample>> = {
   getTopicGroup: {},
   deleteGroup: {},
   seekGroup: { body: { partition: 0, position: { time: "2100-01-01T00:00:00Z" } } },
+  getTimeline: { query: "?scale=log&bins=5&to=9000" },
+  searchEvents: { query: "?state=unfinished&meta.a=b&payloadBytesMax=1" },
+  watchTopic: {},
+  getRates: {},
+  searchDeadLetters: {},
+  listDeadLetterErrors: {},
+  startJob: { body: { action: "cancel", filter: { topic: "orders" }, limit: 1 }, status: 201 },
+  listJobs: {},
+  getJob: { path: { id: "1" } },
+  pauseJob: { path: { id: "1" } },
+  resumeJob: { path: { id: "1" } },
+  stopJob: { path: { id: "1" } },
+  runCommand: { body: { command: ["PING"] } },
   getHealth: {},
   getReadiness: {},
   getMetrics: {},
@@ -138,7 +152,11 @@ async function backend() {
   const notReady = () => undefined;
   const transfer = async () => "n2";
   const backup = async () => Readable.from([Buffer.from("all")]);
-  const own = { clock, notReady, metrics, transfer, backup };
+  await engine.events.publish({ topic: "orders", id: "new", payload: "xy", meta: { a: "b" } });
+  const { monitors } = engine;
+  await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
+  const commands = async () => loneCommands(engine);
+  const own = { clock, notReady, metrics, transfer, backup, monitors, commands };
   return { events, encoded: events, stats: events, seriesKeys, documents, ...own };
 }
 

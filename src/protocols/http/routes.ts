@@ -20,6 +20,9 @@ import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { seriesKeyRoutes } from "./routes/series-key-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
+import { commandRoutes } from "./routes/command-routes.ts";
+import { jobRoutes } from "./routes/job-routes.ts";
+import { monitorRoutes } from "./routes/monitor-routes.ts";
 
 const document: Route = route({
   method: "GET",
@@ -44,6 +47,9 @@ export const routes: readonly Route[] = [
   ...deadLetterRoutes,
   ...topicRoutes,
   ...groupRoutes,
+  ...monitorRoutes,
+  ...jobRoutes,
+  ...commandRoutes,
   ...bucketRoutes,
   ...documentRoutes,
   ...documentQueryRoutes,

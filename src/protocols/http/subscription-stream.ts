@@ -36,18 +36,23 @@ import { httpError } from "./http-errors.ts";
 const waitingBytesMax = 64 * 1024;
 
 export class SubscriptionStream implements EncodedSubscriber {
+  readonly origin: EncodedSubscriber["origin"];
   readonly #body = new PassThrough({ highWaterMark: waitingBytesMax });
   #subscription: EncodedSubscription | undefined;
   /** Came before the subscription was open. */
   #early: EncodedDelivery | undefined;
 
+  private constructor(address: string) {
+    this.origin = { protocol: "http", address };
+  }
+
   /** Rejects with the engine's error, so that an invalid request gets an error response. */
   static async open(
     events: Pick<EncodedEventsApi, "subscribeEncoded">,
-    options: EncodedSubscribeOptions,
+    { address = "", ...options }: EncodedSubscribeOptions & { readonly address?: string },
     clock: Clock,
   ): Promise<SubscriptionStream> {
-    const stream = new SubscriptionStream();
+    const stream = new SubscriptionStream(address);
     const subscription = await events.subscribeEncoded({ ...options, batchSize: 1 }, stream);
     stream.#start(subscription, clock);
     return stream;

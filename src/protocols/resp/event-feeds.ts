@@ -110,6 +110,10 @@ class Feed implements EncodedSubscriber {
     this.#options = options;
   }
 
+  get origin(): EncodedSubscriber["origin"] {
+    return { protocol: "resp", address: this.#client.remoteAddress };
+  }
+
   /** Pushes what has come, and what comes from now on. */
   start(subscription: EncodedSubscription): void {
     this.#subscription = subscription;

@@ -376,6 +376,12 @@ export const declaration = {
     help: "Rows that a SELECT may return; 0: no limit",
     check: integer(0, Number.MAX_SAFE_INTEGER),
   },
+  "rates-interval": {
+    form: "duration",
+    default: "10s",
+    help: "How often figures of topics and groups are written to the database _server; 0: never",
+    check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+  },
   "backup-dir": {
     form: "path",
     default: "off",

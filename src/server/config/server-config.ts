@@ -42,6 +42,8 @@ export interface ServerConfig {
   /** Allows public addresses and protected databases without a password. */
   readonly isInsecure: boolean;
   readonly logLevel: SettingValues["log-level"];
+  /** 0: the figures of topics and groups are not recorded. */
+  readonly ratesIntervalMs: number;
   /** Absent: the server makes no backups by itself. */
   readonly backups?: BackupSchedule;
   /** Absent: the database stands alone. */
@@ -132,6 +134,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     ...tlsSettings(values),
     isInsecure: values.insecure,
     logLevel: values["log-level"],
+    ratesIntervalMs: values["rates-interval"],
     ...backupSchedule(values),
     ...clusterConfig(values),
     isDetached: values.detach,

@@ -13,11 +13,13 @@ import { databaseOf } from "../state/series-state.ts";
 import type { SeriesState } from "../state/series-state.ts";
 import type { StandingReport } from "../results/standing-report.ts";
 import type { WorkState, WorkUsers } from "../results/work-users.ts";
+import { serverDatabase } from "../state/server-database.ts";
 
 type Tables = readonly ResultSeries[];
 
 export function showDatabases({ models }: SeriesState, asker: QueryAsker): Tables {
-  const names = models.catalog.databases.map(({ name }) => name).filter((name) => asker.sees(name));
+  const all = models.catalog.databases.map(({ name }) => name);
+  const names = all.filter((name) => name !== serverDatabase && asker.sees(name));
   return [table(["name"], names.map((name) => [name]), "databases")];
 }
 
@@ -47,7 +49,10 @@ export interface StandingWork extends Pick<WorkUsers, "state"> {
 
 /** Of databases that the asker may read. */
 export function showContinuousQueries({ state: { models }, asker, work }: DefinedParts): Tables {
-  const databases = models.catalog.databases.filter(({ name }) => asker.mayRead(name));
+  const databases = models.catalog.databases.filter(({ id, name }) => {
+    const isListed = name !== serverDatabase || models.continuousQueries.list(id).length > 0;
+    return isListed && asker.mayRead(name);
+  });
   return databases.map(({ id, name }) => {
     const defined = models.continuousQueries.list(id);
     const rows = defined.map((each) => [each.name, each.content.text]);

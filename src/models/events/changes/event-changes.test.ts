@@ -18,6 +18,7 @@ function withoutIds({ shard, clock, model }: EventsShard): EventChanges {
     wallNow: () => clock.now(),
     onScheduled: () => {},
     onFired: () => {},
+    history: model.history,
     open: [],
     revoke: () => {},
     publish: () => [],

@@ -92,7 +92,12 @@ export class EventChanges {
 
   /** Cancels these events in the running operation, as far as they are not done. */
   cancel(tx: Transaction, places: Iterable<Place>): ChangeCounts {
-    const step = new ChangeStep(tx, { kind: "cancel" }, this.#hooks);
+    return this.changeAt(tx, places, { kind: "cancel" });
+  }
+
+  /** The same for any change. */
+  changeAt(tx: Transaction, places: Iterable<Place>, change: PendingChange): ChangeCounts {
+    const step = new ChangeStep(tx, change, this.#hooks);
     for (const { partition, offset } of places) step.add({ partition, offsets: [offset] });
     return step.store();
   }

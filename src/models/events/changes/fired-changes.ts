@@ -22,8 +22,10 @@ import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { FiredListener } from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
-import { withScheduleTime } from "../messages/schedule-time.ts";
+import { scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
+import type { Notes } from "../topics/note.ts";
+import { changeNote } from "../topics/note.ts";
 
 export interface FiredChangeHooks {
   /** Deliveries that are out. */
@@ -34,6 +36,7 @@ export interface FiredChangeHooks {
   onCancelled(place: Place, block: Block): void;
   /** Publishes Event messages, whatever is known of their ids; returns their offsets. */
   publish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): number[];
+  readonly history: Notes;
 }
 
 /** An event that moves, and which groups are done with it. */
@@ -85,6 +88,7 @@ export class FiredChanges {
   store(at?: number): void {
     for (const [partition, changes] of this.#changes) {
       const moves = at === undefined ? [] : this.#movesOf(changes.values());
+      for (const change of changes.values()) this.#note(change, at);
       this.#cancel(partition, changes);
       if (at === undefined || moves.length === 0) continue;
       const events = moves.map(({ event }) => withScheduleTime(event, at));
@@ -98,15 +102,28 @@ export class FiredChanges {
   #movesOf(changes: Iterable<FiredEvent>): Move[] {
     const moves: Move[] = [];
     for (const change of changes) {
-      const { partition, offset, block } = change;
-      const groups = [...partition.positions].filter((group) => !group.ephemeral);
-      let event: Uint8Array | undefined = block?.event(offset - block.firstOffset);
-      for (const group of groups) event ??= group.eventOfRow(this.#tx, offset);
+      const event = this.#eventOf(change);
       if (event === undefined) continue;
+      const groups = [...change.partition.positions].filter((group) => !group.ephemeral);
       const doneIn = groups.filter((group) => !isUnfinished(this.#states.in(group, change)));
       moves.push({ change, event, doneIn });
     }
     return moves;
+  }
+
+  #eventOf({ partition, offset, block }: FiredEvent): Uint8Array | undefined {
+    let event: Uint8Array | undefined = block?.event(offset - block.firstOffset);
+    for (const group of partition.positions) {
+      if (!group.ephemeral) event ??= group.eventOfRow(this.#tx, offset);
+    }
+    return event;
+  }
+
+  #note(change: FiredEvent, at: number | undefined): void {
+    const event = this.#eventOf(change);
+    if (event === undefined) return;
+    const note = changeNote(scheduleTime(event, 0, event.length), at);
+    this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
   }
 
   #cancel(partition: Partition, changes: ReadonlyMap<number, FiredEvent>): void {

@@ -11,7 +11,7 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Block } from "../topics/block.ts";
-import { dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
+import { deleteDueSpan, dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
 import { replaceBlock } from "../topics/edited-block.ts";
 import { appendFired } from "../topics/fired.ts";
@@ -20,6 +20,8 @@ import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
+import type { Notes } from "../topics/note.ts";
+import { changeNote } from "../topics/note.ts";
 
 export type PendingChange =
   | { readonly kind: "cancel" }
@@ -35,6 +37,7 @@ export interface PendingChangeHooks {
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** The event is gone for good: that is durable. `block` is as it was. */
   onCancelled(place: Place, block: Block): void;
+  readonly history: Notes;
 }
 
 /** A block as it was when the operation began to look at it. */
@@ -160,6 +163,7 @@ export class PendingChanges {
     });
     const offsets = Float64Array.from(edits.offsets).sort();
     this.#shortenSpans(edits, offsets);
+    this.#note(edits, change);
     for (const edit of edits.blocks.values()) replaceBlock(tx, partition, { ...edit, change });
     if (change.kind === "cancel") {
       partition.cancelled += offsets.length;
@@ -170,14 +174,24 @@ export class PendingChanges {
 
   /** Leaves in the due index what does not change of the spans. */
   #shortenSpans({ partition, spans }: PartitionEdits, offsets: Float64Array): void {
-    for (const [key, { due, offset, count }] of spans) {
-      this.#tx.delete(key);
+    for (const span of spans.values()) {
+      const { due, offset, count } = span;
+      deleteDueSpan(this.#tx, partition, span);
       let start = offset;
       for (let i = lowerBound(offsets, offset); start < offset + count; i++) {
         const end = Math.min(offsets[i] ?? Number.POSITIVE_INFINITY, offset + count);
         if (end > start)
           putDueSpan(this.#tx, partition, { due, offset: start, count: end - start });
         start = end + 1;
+      }
+    }
+  }
+
+  #note({ partition: { topic }, blocks }: PartitionEdits, change: BlockChange): void {
+    for (const { block, isChanged } of blocks.values()) {
+      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+        const note = changeNote(block.due(k), change.kind === "cancel" ? undefined : change.at);
+        this.#hooks.history.note(this.#tx, { topic, event: block.event(k), note });
       }
     }
   }

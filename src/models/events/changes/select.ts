@@ -64,7 +64,7 @@ function checkedIds(ids: readonly string[]): ReadonlySet<string> {
   return new Set(ids);
 }
 
-function prefixMatcher(prefix: string): EventMatcher {
+export function prefixMatcher(prefix: string): EventMatcher {
   if (typeof prefix !== "string") refuse(`prefix must be a string: got ${typeof prefix}`);
   checkWellFormed("Event selector prefix", prefix);
   const wanted = Buffer.from(prefix, "utf8");
@@ -75,7 +75,7 @@ function prefixMatcher(prefix: string): EventMatcher {
   };
 }
 
-function metaMatcher(meta: NonNullable<Selector["meta"]>): EventMatcher {
+export function metaMatcher(meta: NonNullable<Selector["meta"]>): EventMatcher {
   const tags = Object.entries(meta).map(([key, given]) => {
     const value = textOfNumber(given);
     if (typeof value !== "string") refuse(`meta value must be a string: ${key} is ${typeof value}`);

@@ -11,13 +11,16 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Delivery, Group } from "../groups/group.ts";
+import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "../groups/retry-queue.ts";
 import { encodeFailed, retryDelayMs } from "../groups/retry.ts";
-import { deadLetterKey, ratesPrefix } from "../topics/rows.ts";
+import { ratesPrefix } from "../topics/rows.ts";
 import type { GroupSpan } from "../groups/span-list.ts";
+import { putDeadLetter } from "../groups/dead-index.ts";
+import type { EventHistory } from "../history/event-history.ts";
+import type { AttemptNote } from "../topics/note.ts";
 
 /** An operation takes no further failed deliveries once they have this many bytes. */
 const OPERATION_BYTES = 4 * 1024 * 1024;
@@ -75,6 +78,7 @@ export class Settler {
   readonly #dispatcher: Dispatcher;
   readonly #alarm: Alarm;
   readonly #listener: SettleListener;
+  readonly #history: EventHistory;
   readonly #onSettled: () => void;
   #pending: Pending[] = [];
   #scheduled = false;
@@ -85,6 +89,7 @@ export class Settler {
     readonly dispatcher: Dispatcher;
     readonly alarm: Alarm;
     readonly listener: SettleListener;
+    readonly history: EventHistory;
     /** Positions of groups moved. */
     readonly onSettled: () => void;
   }) {
@@ -93,6 +98,7 @@ export class Settler {
     this.#dispatcher = options.dispatcher;
     this.#alarm = options.alarm;
     this.#listener = options.listener;
+    this.#history = options.history;
     this.#onSettled = options.onSettled;
   }
 
@@ -192,30 +198,7 @@ export class Settler {
   }
 
   #store(tx: Transaction, batch: readonly Settlement[], touched: Set<GroupPartition>): void {
-    for (const { delivery, outcome } of batch) {
-      if (outcome.ok) outcome.also?.(tx);
-      if (delivery.leaseKey !== undefined) tx.delete(delivery.leaseKey);
-      for (const { at, span } of delivery.spans) {
-        if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
-        at.markSettled(tx, span);
-        touched.add(at);
-      }
-      for (const { at, retry } of delivery.retries) {
-        const before = readRetry(tx, retry);
-        // It was cancelled, perhaps by this very transaction.
-        if (before === undefined) continue;
-        tx.delete(retry.key);
-        tx.onApplied(() => retry.owner.settled(retry));
-        if (outcome.ok) continue;
-        const failure = { ...before, offset: retry.offset };
-        this.#fail(tx, { at, group: delivery.group, failure, outcome });
-      }
-      const count = delivery.events.length;
-      tx.onApplied(() => {
-        if (outcome.ok) this.#listener.acknowledged(count);
-        else if (outcome.isPostponed !== true) this.#listener.failed(count);
-      });
-    }
+    for (const settlement of batch) this.#storeOne(tx, settlement, touched);
     for (const at of touched) {
       if (at.ephemeral) continue;
       const position = encodePosition(at.position());
@@ -227,12 +210,60 @@ export class Settler {
     }
   }
 
+  #storeOne(tx: Transaction, settlement: Settlement, touched: Set<GroupPartition>): void {
+    const { delivery, outcome } = settlement;
+    const { group } = delivery;
+    if (outcome.ok) outcome.also?.(tx);
+    if (delivery.leaseKey !== undefined) tx.delete(delivery.leaseKey);
+    for (const taken of delivery.spans) {
+      const { at, span } = taken;
+      if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
+      else if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
+      at.markSettled(tx, span);
+      touched.add(at);
+    }
+    for (const { at, retry } of delivery.retries) {
+      const before = readRetry(tx, retry);
+      // It was cancelled, perhaps by this very transaction.
+      if (before === undefined) continue;
+      tx.delete(retry.key);
+      tx.onApplied(() => retry.owner.settled(retry));
+      if (outcome.ok) this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
+      else this.#fail(tx, { at, delivery, failure: { ...before, offset: retry.offset }, outcome });
+    }
+    const count = delivery.events.length;
+    const { now } = tx;
+    tx.onApplied(() => {
+      if (outcome.ok) {
+        this.#listener.acknowledged(count);
+        group.totals.acknowledged += count;
+        group.acknowledgedAt = now;
+        if (delivery.member !== undefined) delivery.member.acknowledgedAt = now;
+      } else if (outcome.isPostponed !== true) {
+        this.#listener.failed(count);
+        group.totals.failed += count;
+      }
+    });
+  }
+
+  /** What a private group does with an event is no part of the event's life. */
+  #note(
+    tx: Transaction,
+    { delivery, event }: { readonly delivery: Delivery; readonly event: Uint8Array },
+    end: Pick<AttemptNote, "kind" | "error" | "nextAt">,
+  ): void {
+    const { ephemeral, topic } = delivery.group;
+    if (ephemeral) return;
+    const note = { ...this.#history.attemptOf(delivery, end.kind), ...end };
+    this.#history.note(tx, { topic, event, note });
+  }
+
   #failSpan(
     tx: Transaction,
     failed: { at: GroupPartition; span: GroupSpan; delivery: Delivery; outcome: Failed },
   ): void {
-    const { at, span, outcome } = failed;
-    const { group, isStored } = failed.delivery;
+    const { at, span, delivery, outcome } = failed;
+    const { isStored } = delivery;
     for (let offset = span.offset; offset < span.offset + span.count; offset++) {
       // A transaction may have cancelled the event before.
       const own = isStored ? findBlock(tx, at.partition, offset) : undefined;
@@ -241,27 +272,27 @@ export class Settler {
       const { createdAt } = block;
       const event = block.event(offset - block.firstOffset);
       const failure = { offset, due: span.due, createdAt, failures: 0, event };
-      this.#fail(tx, { at, group, failure, outcome });
+      this.#fail(tx, { at, delivery, failure, outcome });
     }
   }
 
   #fail(
     tx: Transaction,
-    failed: { at: GroupPartition; group: Group; failure: Failure; outcome: Failed },
+    failed: { at: GroupPartition; delivery: Delivery; failure: Failure; outcome: Failed },
   ): void {
-    const { at, group, failure, outcome } = failed;
+    const { at, delivery, failure, outcome } = failed;
+    const { group } = delivery;
+    const attempt = { delivery, event: failure.event };
     const { maxAttempts, retryBackoffMs } = group.topic.settings;
     const { error, delayMs, isPostponed = false } = outcome;
     const failures = failure.failures + (isPostponed ? 0 : 1);
     if (failures >= maxAttempts && !isPostponed) {
-      const place = { partition: at.partition.number, offset: failure.offset };
-      const row = encodeFailed({ ...failure, failures, error, deadAt: tx.now });
-      const key = deadLetterKey(at.topicId, at.groupId, place);
-      // It may be a dead letter already: a group that is moved back gets it once more.
-      const added = tx.get(key) === undefined ? 1 : 0;
-      tx.put(key, row);
+      const dead = { ...failure, failures, error, deadAt: tx.now };
+      const { offset } = failure;
+      putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
+      this.#note(tx, attempt, { kind: "dead", error });
       tx.onApplied(() => {
-        group.deadLetters += added;
+        group.totals.died++;
         // A private group ends with its subscription: its dead letters could not be read.
         if (!group.ephemeral) this.#listener.died(1);
       });
@@ -271,6 +302,8 @@ export class Settler {
     const retryAt = this.#clock.now() + (delayMs ?? retryDelayMs(retryBackoffMs, failures));
     const key = at.retries.keyAt(retryAt, failure.offset);
     tx.put(key, encodeFailed({ ...failure, failures, error, deadAt: 0 }));
+    const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
+    this.#note(tx, attempt, { nextAt: retryAt, ...end });
     tx.onApplied(() => {
       if (at.retries.added(key)) this.#alarm.set(at, at.retries.nextAt);
     });

@@ -4,10 +4,9 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import type { Key } from "../../../base/key.ts";
 import type { DeadLetterFilter, DeadLetterPart } from "./dead-letters.ts";
 import {
+  changeDeadLetters,
   countDeadLetters,
-  purgeDeadLetters,
   readDeadLetters,
-  redriveDeadLetters,
 } from "./dead-letters.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import { GroupPartition } from "./group-partition.ts";
@@ -29,6 +28,7 @@ const topic = new Topic("t", {
   retryBackoffMs: 1000,
 });
 const all: DeadLetterFilter = { topicId: 1, groupId: undefined, ids: undefined };
+const history = { note: () => {} };
 const times = { due: 10, createdAt: 5, deadAt: 20 };
 
 /** So many letters of each group; the event at offset n has id "en". */
@@ -84,11 +84,12 @@ test("readDeadLetters() and countDeadLetters() keep to the group and the ids", (
   assert.deepEqual(counted(), [3, 2]);
 });
 
-test("redriveDeadLetters() makes retries of the first attempt, in the group they died in", () => {
+test("changeDeadLetters() makes retries of the first attempt, in the group they died in", () => {
   const { store, groups, woken, counted } = withLetters({ 1: 2, 2: 2 });
   const filter = { ...all, groupId: 2 };
-  const work = { filter, after: undefined, groups };
-  assert.equal(shown(store.run((tx) => redriveDeadLetters(tx, work, 77))), "2:0 2:1");
+  const work = { filter, after: undefined, groups, history };
+  const change = { kind: "redriven", at: 77 } as const;
+  assert.equal(shown(store.run((tx) => changeDeadLetters(tx, work, change))), "2:0 2:1");
   assert.deepEqual(counted(), [2, 0]);
   assert.deepEqual(groups.map(({ deadLetters }) => deadLetters), [2, 0]);
   assert.deepEqual(new Set(woken), new Set([2]));
@@ -102,10 +103,12 @@ test("redriveDeadLetters() makes retries of the first attempt, in the group they
   }
 });
 
-test("purgeDeadLetters() takes a bounded part in one operation", () => {
+test("changeDeadLetters() takes a bounded part in one operation", () => {
   const { store, groups, counted } = withLetters({ 1: 1500 });
-  const purge = (after: Key | undefined) =>
-    store.run((tx) => purgeDeadLetters(tx, { filter: all, after, groups }));
+  const purge = (after: Key | undefined) => {
+    const work = { filter: all, after, groups, history };
+    return store.run((tx) => changeDeadLetters(tx, work, { kind: "purged" }));
+  };
   const first = purge(undefined);
   assert.equal(first.letters.length, 1000);
   assert.equal(groups[0]?.deadLetters, 500);

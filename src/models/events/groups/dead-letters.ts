@@ -7,13 +7,15 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { GroupPartition } from "./group-partition.ts";
 import type { Group } from "./group.ts";
 import type { FailedEvent } from "./retry.ts";
 import { decodeFailed, encodeFailed } from "./retry.ts";
 import { deadLetterKey, deadLettersPrefix, prefixEnd, readDeadLetterKey } from "../topics/rows.ts";
-import { findId } from "../messages/stored-event.ts";
+import { idOf } from "../messages/stored-event.ts";
 import { isUnanswered } from "./unanswered.ts";
+import type { Notes } from "../topics/note.ts";
+import { deleteDeadLetter } from "./dead-index.ts";
+import type { DeadLetterAt } from "./dead-index.ts";
 
 /** Most letters of a part that an operation changes, and rows it looks at to find them. */
 const OPERATION_LETTERS = 1000;
@@ -82,31 +84,47 @@ export interface DeadLetterWork {
   readonly after: Key | undefined;
   /** The topic's groups. */
   readonly groups: readonly Group[];
+  readonly history: Notes;
 }
 
-/** Turns dead letters into retries that are due at `now`, from attempt 1. */
-export function redriveDeadLetters(
+/** What becomes of a dead letter: a retry that is due at `at`, from attempt 1, or nothing. */
+export type LetterChange =
+  | { readonly kind: "redriven"; readonly at: number }
+  | { readonly kind: "purged" };
+
+/** Changes a part of the letters. */
+export function changeDeadLetters(
   tx: Transaction,
-  work: DeadLetterWork,
-  now: number,
+  { filter, after, groups, history }: DeadLetterWork,
+  change: LetterChange,
 ): DeadLetterPart {
-  const groups = new Map(work.groups.map((group) => [group.id, group]));
-  return changeLetters(tx, work, (letter) => {
-    const { groupId, partition, offset, failed } = letter;
-    const at: GroupPartition | undefined = groups.get(groupId)?.partitions.get(partition);
-    if (at === undefined) return;
-    const key = at.retries.keyAt(now, offset);
-    tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", deadAt: 0 }));
-    tx.onApplied(() => {
-      at.retries.added(key);
-      at.wake();
-    });
-  });
+  const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
+  const byId = new Map(groups.map((group) => [group.id, group]));
+  for (const letter of part.letters) {
+    const group = byId.get(letter.groupId);
+    if (group === undefined) tx.delete(letter.key);
+    else changeDeadLetter(tx, { group, letter, history }, change);
+  }
+  return part;
 }
 
-/** Forgets dead letters. */
-export function purgeDeadLetters(tx: Transaction, work: DeadLetterWork): DeadLetterPart {
-  return changeLetters(tx, work, () => {});
+export function changeDeadLetter(
+  tx: Transaction,
+  { group, letter, history }: { group: Group; letter: DeadLetterAt; history: Notes },
+  change: LetterChange,
+): void {
+  const { partition, offset, failed } = letter;
+  deleteDeadLetter(tx, group, letter);
+  const note = { kind: change.kind, group: group.name };
+  history.note(tx, { topic: group.topic, event: failed.event, note });
+  const at = group.partitions.get(partition);
+  if (change.kind === "purged" || at === undefined) return;
+  const key = at.retries.keyAt(change.at, offset);
+  tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", deadAt: 0 }));
+  tx.onApplied(() => {
+    at.retries.added(key);
+    at.wake();
+  });
 }
 
 /**
@@ -120,32 +138,8 @@ export function acknowledgeDeadLetter(
 ): boolean {
   const key = deadLetterKey(group.topic.id, group.id, place);
   const row = tx.get(key);
-  if (row === undefined || !isUnanswered(decodeFailed(row).error)) return false;
-  tx.delete(key);
-  tx.onApplied(() => group.deadLetters--);
+  const failed = row && decodeFailed(row);
+  if (failed === undefined || !isUnanswered(failed.error)) return false;
+  deleteDeadLetter(tx, group, { partition: place.partition, offset: place.offset, failed });
   return true;
-}
-
-/** Removes a part of the letters, after `change` saw each of them. */
-function changeLetters(
-  tx: Transaction,
-  { filter, after, groups }: DeadLetterWork,
-  change: (letter: StoredDeadLetter) => void,
-): DeadLetterPart {
-  const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
-  const removed = new Map<number, number>();
-  for (const letter of part.letters) {
-    tx.delete(letter.key);
-    change(letter);
-    removed.set(letter.groupId, (removed.get(letter.groupId) ?? 0) + 1);
-  }
-  tx.onApplied(() => {
-    for (const group of groups) group.deadLetters -= removed.get(group.id) ?? 0;
-  });
-  return part;
-}
-
-function idOf(event: Uint8Array): string {
-  const { start, end } = findId(event, 0, event.length);
-  return Buffer.from(event.buffer, event.byteOffset, event.byteLength).toString("utf8", start, end);
 }

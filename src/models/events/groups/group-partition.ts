@@ -124,6 +124,14 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return this.waiting + this.#spans.outEvents + this.retries.out + this.parked.out;
   }
 
+  /** What is not settled of the fired log, in order. Includes what was cancelled or is left out. */
+  *unsettled(): Generator<{ readonly sequence: number; readonly count: number }> {
+    for (const span of this.#spans) if (span.state !== "settled") yield span;
+    const { read } = this.#spans;
+    const count = this.partition.nextSequence - read;
+    if (count > 0) yield { sequence: read, count };
+  }
+
   /** Something waits to be delivered now. */
   get hasWork(): boolean {
     return this.#spans.queuedEvents > 0 || this.isBehind || this.retries.hasWork;

@@ -27,6 +27,8 @@ import type { GroupSpan } from "./span-list.ts";
 import type { EventSource } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { PlacedMark } from "./work-mark.ts";
+import type { RowTally } from "../topics/row-tally.ts";
+import type { DeadCounts, DeadEntry } from "./dead-counts.ts";
 
 /** The value of a group's row. */
 export interface GroupRow {
@@ -39,10 +41,20 @@ export interface GroupRow {
   readonly paused?: boolean;
   /** Absent: none. */
   readonly limits?: GroupLimits;
+  /** All its dead letters are in the index by time. Absent in rows of earlier versions. */
+  readonly indexed?: boolean;
+}
+
+/** Where a consumer in another process is. */
+export interface Origin {
+  readonly protocol: string;
+  /** host:port */
+  readonly address: string;
 }
 
 /** Receives deliveries; see engine/events/encoded-events.ts EncodedSubscriber. */
 export interface Subscriber {
+  readonly origin?: Origin | undefined;
   deliver(delivery: Delivery): boolean;
   ended(reason: string): void;
   /** The delivery is no longer this member's, and the member did not settle it. */
@@ -96,6 +108,8 @@ export class Member {
   readonly doubt = new Doubt();
   /** When it last said something about a delivery, monotonic ms. */
   heardAt = Number.NEGATIVE_INFINITY;
+  /** When it last acknowledged something, shard time. */
+  acknowledgedAt: number | undefined;
   /** Since when it may be allowed more although it is silent; see Balancer. */
   allowedAt: number | undefined;
   /** It acknowledged something, or rejected or extended it. */
@@ -256,6 +270,14 @@ export class Group {
   lastRebalanceAt: number;
   /** Events that were given up and are kept as rows. */
   deadLetters = 0;
+  /** See GroupRow. */
+  isIndexed: boolean;
+  /** Counts the dead letters, once somebody has asked for their errors or times. */
+  deadTally: RowTally<DeadEntry, DeadCounts> | undefined;
+  /** Events by the ends of their attempts, since the database was opened. */
+  readonly totals = { acknowledged: 0, failed: 0, died: 0 };
+  /** When a member last acknowledged something, shard time. */
+  acknowledgedAt: number | undefined;
   /** How often it was moved: what was delivered before is void. */
   moves: number;
   /** Nothing is delivered to it. */
@@ -278,6 +300,7 @@ export class Group {
     this.moves = row.moves ?? 0;
     this.isPaused = row.paused ?? false;
     this.limits = row.limits ?? {};
+    this.isIndexed = row.indexed ?? false;
   }
 
   get isLimited(): boolean {

@@ -17,6 +17,7 @@ import { decodePosition, encodePosition } from "../topics/position.ts";
 import type { SentPlace } from "./resume-id.ts";
 import {
   deadLettersPrefix,
+  deadTimesPrefix,
   groupKey,
   groupKeyName,
   groupsPrefix,
@@ -105,7 +106,8 @@ export class Groups {
     const known = this.of(topic).get(name);
     if (known !== undefined) return known;
     checkGroupName(name);
-    const row: GroupRow = { id: this.#catalog.nextGroupId(tx), createdAt: tx.now, ephemeral };
+    const id = this.#catalog.nextGroupId(tx);
+    const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
     tx.put(groupKey(topic.id, name), jsonValue(row));
     // Deliveries continue when the disk is full, to new groups, too: what is done can be removed.
     tx.useReserve(GROUP_BYTES);
@@ -198,6 +200,15 @@ export class Groups {
     this.#put(tx, group);
   }
 
+  /** All dead letters of the group are in the index by time now. */
+  markIndexed(tx: Transaction, group: Group): void {
+    group.isIndexed = true;
+    tx.onUndone(() => {
+      group.isIndexed = false;
+    });
+    this.#put(tx, group);
+  }
+
   /** Removes the group with its positions, retries and dead letters. */
   remove(tx: Transaction, group: Group): void {
     const { topic, id } = group;
@@ -206,6 +217,7 @@ export class Groups {
       positionsPrefix(topic.id, id),
       retriesPrefix(topic.id, id),
       deadLettersPrefix(topic.id, id),
+      deadTimesPrefix(topic.id, id),
       leasesPrefix(topic.id, id),
       leftOutPrefix(topic.id, id),
       parkedPrefix(topic.id, id),
@@ -239,6 +251,8 @@ export class Groups {
       groups.set(name, group);
       group.moves = row.moves ?? 0;
       group.isPaused = row.paused ?? false;
+      group.isIndexed = row.indexed ?? false;
+      group.deadTally = undefined;
       const { limits = {} } = row;
       // The same object as long as they are the same: see Dispatcher.limit().
       if (JSON.stringify(group.limits) !== JSON.stringify(limits)) group.limits = limits;
@@ -302,6 +316,7 @@ function rowOf(group: Group): GroupRow {
     moves,
     ...(isPaused ? { paused: true } : {}),
     ...(isLimited ? { limits } : {}),
+    ...(group.isIndexed ? { indexed: true } : {}),
   };
 }
 

@@ -76,6 +76,12 @@ export function findId(
   return { start: idStart, end: idEnd };
 }
 
+/** The id of an Event message. */
+export function idOf(event: Uint8Array): string {
+  const { start, end } = findId(event, 0, event.length);
+  return asBuffer(event).toString("utf8", start, end);
+}
+
 function addMetaEntry(meta: Record<string, string>, text: Buffer, entry: FieldReader): void {
   const reader = entryReader.over(text, entry.start, entry.end);
   let key = "";

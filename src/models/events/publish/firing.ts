@@ -13,7 +13,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { appendFired } from "../topics/fired.ts";
-import { dueSpanOf } from "../topics/due-index.ts";
+import { deleteFirstSpans, dueSpanOf } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /** Most spans and events that one operation fires; more follow in the next turn. */
@@ -72,7 +72,6 @@ export class Firing {
   #fireDue(tx: Transaction, partition: Partition, now: number): void {
     const spans: DueSpan[] = [];
     let events = 0;
-    let lastKey = "";
     let nextDue = Number.POSITIVE_INFINITY;
     const start = partition.duesPrefix + keyU48(partition.nextDue);
     for (const row of tx.range(start, partition.duesEnd)) {
@@ -83,7 +82,6 @@ export class Firing {
       }
       spans.push(span);
       events += span.count;
-      lastKey = row[0];
     }
     const before = partition.nextDue;
     partition.nextDue = nextDue;
@@ -91,10 +89,9 @@ export class Firing {
       partition.nextDue = before;
     });
     if (spans.length === 0) return;
-    // From the start of the partition's index: such deletions melt into one in the memtable. On a
-    // full disk events must still fire: only acknowledged ones make room.
+    // On a full disk events must still fire: only acknowledged ones make room.
     tx.useReserve();
-    tx.deleteRange(partition.duesPrefix, `${lastKey}\x00`);
+    deleteFirstSpans(tx, partition, spans);
     const fired = appendFired(tx, partition, { spans });
     tx.onDurable(() => this.#onFired(partition, fired));
   }

@@ -16,6 +16,7 @@ import type { RetentionRule } from "./retention.ts";
 import { removeFired, removeIds } from "./retention.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
+import type { NoteRows } from "../history/note-rows.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
@@ -48,6 +49,7 @@ export class RetentionRunner implements Sleeper {
   readonly #alarm: Alarm;
   readonly #catalog: Catalog;
   readonly #oldIds: OldIds;
+  readonly #notes: NoteRows;
   readonly #onRemoved: (events: number) => void;
   /** Blocks of smaller offsets were looked at for ids that are too old, by this dedup time. */
   readonly #seen = new WeakMap<
@@ -67,6 +69,7 @@ export class RetentionRunner implements Sleeper {
     readonly alarm: Alarm;
     readonly catalog: Catalog;
     readonly oldIds: OldIds;
+    readonly notes: NoteRows;
     readonly onRemoved: (events: number) => void;
   }) {
     this.#shard = options.shard;
@@ -74,6 +77,7 @@ export class RetentionRunner implements Sleeper {
     this.#alarm = options.alarm;
     this.#catalog = options.catalog;
     this.#oldIds = options.oldIds;
+    this.#notes = options.notes;
     this.#onRemoved = options.onRemoved;
   }
 
@@ -132,6 +136,7 @@ export class RetentionRunner implements Sleeper {
         await this.#removeFired(topic, partition, { options, result });
         await this.#removeIds(topic, partition, result);
       }
+      await this.#removeNotes(topic, result);
     }
     await this.#forgetIds();
     return result;
@@ -174,6 +179,14 @@ export class RetentionRunner implements Sleeper {
       if (hasMore) await new Promise<void>((resolve) => this.#clock.soon(resolve));
       else if (part.youngAt !== undefined) soonest(result, part.youngAt + dedupTtlMs);
     }
+  }
+
+  async #removeNotes(topic: Topic, result: Result): Promise<void> {
+    const now = this.#clock.now();
+    if (this.#isThere(topic) && this.#notes.expiresAt(this.#shard.tip, topic) <= now) {
+      await this.#shard.execute((tx) => this.#notes.expire(tx, topic, now));
+    }
+    if (this.#isThere(topic)) soonest(result, this.#notes.expiresAt(this.#shard.tip, topic));
   }
 
   #topicsOf({ topic, namespaceId }: RetentionRun): readonly Topic[] {

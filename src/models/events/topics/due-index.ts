@@ -20,7 +20,31 @@ export function dueSpanKey(partition: Partition, due: number, offset: number): K
 /** Writes the row of a due span. */
 export function putDueSpan(tx: Transaction, partition: Partition, span: DueSpan): void {
   countBytes.writeUInt32LE(span.count, 0);
-  tx.put(dueSpanKey(partition, span.due, span.offset), countBytes);
+  const key = dueSpanKey(partition, span.due, span.offset);
+  tx.put(key, countBytes);
+  partition.dueTally?.changed(tx, { key, item: span }, 1);
+}
+
+export function deleteDueSpan(tx: Transaction, partition: Partition, span: DueSpan): void {
+  const key = dueSpanKey(partition, span.due, span.offset);
+  tx.delete(key);
+  partition.dueTally?.changed(tx, { key, item: span }, -1);
+}
+
+/**
+ * Deletes these spans, which are the first ones. From the start of the index: such deletions melt
+ * into one in the memtable.
+ */
+export function deleteFirstSpans(
+  tx: Transaction,
+  partition: Partition,
+  spans: readonly DueSpan[],
+): void {
+  const keyOf = ({ due, offset }: DueSpan): Key => dueSpanKey(partition, due, offset);
+  tx.deleteRange(partition.duesPrefix, `${keyOf(spans.at(-1) as DueSpan)}\x00`);
+  const { dueTally } = partition;
+  if (dueTally === undefined) return;
+  for (const span of spans) dueTally.changed(tx, { key: keyOf(span), item: span }, -1);
 }
 
 /** The span of a row of the index. */

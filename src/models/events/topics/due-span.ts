@@ -1,6 +1,7 @@
 /**
  * Due spans: events with consecutive offsets and the same due time.
  */
+import { TimeCounts } from "./time-counts.ts";
 
 /** A span in the due index, or about to fire. */
 export interface DueSpan {
@@ -14,4 +15,11 @@ export interface DueSpan {
 export interface FiredSpan extends DueSpan {
   /** Sequence of the first event. */
   readonly sequence: number;
+}
+
+/** The pending events of a topic by their due times. */
+export class DueCounts extends TimeCounts {
+  count({ due, count }: DueSpan, sign: 1 | -1): void {
+    this.add(due, sign * count);
+  }
 }

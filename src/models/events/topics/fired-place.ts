@@ -4,7 +4,7 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { firedRowSpans, firedRowTime, firstSequence } from "./fired.ts";
+import { firedRowEnd, firedRowSpans, firedRowTime, firstSequence } from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import { firedKeySequence } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
@@ -17,7 +17,8 @@ export function findFiredSpan(
 ): FiredSpan | undefined {
   const { due, offset } = event;
   // No event fires before it is due, and rows are in the order of the times of firing.
-  const from = partition.firedPrefix + keyU48(firstSequenceSince(view, partition, due));
+  const all = { time: due, low: firstSequence(view, partition), high: partition.nextSequence };
+  const from = partition.firedPrefix + keyU48(firstSequenceSince(view, partition, all));
   for (const row of view.range(from, partition.firedEnd)) {
     for (const span of firedRowSpans(row)) {
       if (offset >= span.offset && offset < span.offset + span.count) return span;
@@ -26,15 +27,19 @@ export function findFiredSpan(
   return undefined;
 }
 
-/** Sequence of the first row that fired at `time` or later. */
-function firstSequenceSince(view: ReadView, partition: Partition, time: number): number {
-  let low = firstSequence(view, partition);
-  let high = partition.nextSequence;
+/** Sequence of the first row that fired at `time` or later, which is from `low` to `high`. */
+export function firstSequenceSince(
+  view: ReadView,
+  partition: Partition,
+  search: { readonly time: number; readonly low: number; readonly high: number },
+): number {
+  const { time } = search;
+  let { low, high } = search;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const row = rowUpTo(view, partition, middle);
     if (row !== undefined && firedRowTime(row) >= time) high = firedKeySequence(row[0]);
-    else low = middle + 1;
+    else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEnd(row));
   }
   return low;
 }

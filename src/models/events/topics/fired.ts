@@ -135,7 +135,7 @@ export function readFired(
 }
 
 /** Key of the row that holds `sequence`, or of where it would be. */
-function rowKeyOf(view: ReadView, partition: Partition, sequence: number): string {
+export function rowKeyOf(view: ReadView, partition: Partition, sequence: number): string {
   const key = partition.firedPrefix + keyU48(sequence);
   const upTo = partition.firedPrefix + keyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, upTo, { reverse: true, limit: 1 })) {

@@ -28,7 +28,7 @@ export class LongReads {
     const view = this.#shard.snapshot();
     this.#running++;
     try {
-      return await read(view, () => this.#pause());
+      return await read(view, () => this.pause());
     } finally {
       view.release();
       if (--this.#running === 0) this.#onIdle?.();
@@ -41,7 +41,8 @@ export class LongReads {
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
-  async #pause(): Promise<void> {
+  /** The pause of reads that hold no snapshot. */
+  async pause(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.checkOpen();
   }

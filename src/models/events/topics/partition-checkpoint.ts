@@ -33,6 +33,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   partition.nextSequence = row.fired;
   partition.cancelled = row.cancelled;
   partition.bytes = row.bytes;
+  partition.dueTally = undefined;
   const { blocksPrefix, blocksEnd, firedPrefix, firedEnd } = partition;
   for (const [key, block] of view.range(blocksPrefix + keyU48(row.counted), blocksEnd)) {
     partition.nextOffset = new Block(block, blockKeyOffset(key)).endOffset;

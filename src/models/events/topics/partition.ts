@@ -6,6 +6,8 @@ import type { Sleeper } from "../timing/alarm.ts";
 import type { FiredListener } from "./fired-listener.ts";
 import { blocksPrefix, duesPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
+import type { DueCounts, DueSpan } from "./due-span.ts";
+import type { RowTally } from "./row-tally.ts";
 
 /** What a partition needs to know of its topic. */
 export interface PartitionOwner {
@@ -46,6 +48,8 @@ export class Partition implements Sleeper {
   nextDue = Number.POSITIVE_INFINITY;
   /** Positions of consumer groups in this partition. */
   readonly positions = new Set<FiredListener>();
+  /** Counts the due index, once somebody has asked what is due when. */
+  dueTally: RowTally<DueSpan, DueCounts> | undefined;
 
   constructor(topic: PartitionOwner, number: number, priority = 0) {
     this.topic = topic;

@@ -24,6 +24,9 @@
  *   17 left out        topic id, group id, partition, offset u48            — (left-out.ts)
  *   18 parked          topic id, group id, partition, key text, offset      retry (parked-queue.ts)
  *   19 rate            topic id, group id, key text                         rate-window.ts
+ *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
+ *   21 note            topic id, generation u48, id text, time u48, u16     JSON (note-rows.ts)
+ *   22 job             job id u32                                           JSON (job.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -75,6 +78,9 @@ const leasePrefix = kind(16);
 const leftOutKind = kind(17);
 const parkedKind = kind(18);
 const ratePrefix = kind(19);
+const deadTimePrefix = kind(20);
+const notePrefix = kind(21);
+export const jobPrefix: Key = kind(22);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -92,6 +98,8 @@ export const perTopicPrefixes: readonly Key[] = [
   leftOutKind,
   parkedKind,
   ratePrefix,
+  deadTimePrefix,
+  notePrefix,
 ];
 
 /** Where a partition's rows of one kind start: prefix + topic id + partition. */
@@ -215,6 +223,22 @@ export function readDeadLetterKey(key: Key): {
     partition: readKeyU16(key, 10),
     offset: readKeyU48(key, 12),
   };
+}
+
+/** Prefix of the rows of a kind that hold events of the topic, for all of its groups. */
+export function failedRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
+  const prefixes = { retries: retryPrefix, parked: parkedKind, dead: deadLetterPrefix };
+  return prefixes[rows] + keyU32(topicId);
+}
+
+/** Prefix of the group's dead letters in the order in which they died. */
+export function deadTimesPrefix(topicId: number, groupId: number): Key {
+  return deadTimePrefix + keyU32(topicId) + keyU32(groupId);
+}
+
+/** Prefix of the history of the topic's events. */
+export function notesPrefix(topicId: number): Key {
+  return notePrefix + keyU32(topicId);
 }
 
 /** Prefix of the schedules of a topic, or of all topics. */

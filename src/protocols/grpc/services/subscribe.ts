@@ -110,6 +110,10 @@ class CallSubscriber implements EncodedSubscriber {
     call.once("close", () => this.#close());
   }
 
+  get origin(): EncodedSubscriber["origin"] {
+    return { protocol: "grpc", address: this.#call.getPeer() };
+  }
+
   requested(events: Pick<EncodedEventsApi, "subscribeEncoded">, request: SubscribeRequest): void {
     if (!this.#asked) {
       void this.#open(events, request);

@@ -7,8 +7,12 @@ import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-j
 import { dueFields, dueTime, time, toMs, topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
-import { array, integer, object, oneOf, optional, record, string } from "../schema.ts";
+import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
+import { record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
+import { storedFields } from "../event-json.ts";
+import { lifeFields, lifeJson } from "../monitor/monitor-json.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
 
 export const pageItemsMax = 10_000;
 const selectedIdsMax = 10_000;
@@ -57,6 +61,12 @@ const State = object({
   state: oneOf(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
 });
 
+const Life = object({ ...storedFields, ...lifeFields }, { title: "EventLife" });
+const History = object(
+  { topic: string(), id: string(), ...lifeFields },
+  { title: "EventHistory", description: "Of an event that is no longer stored" },
+);
+
 const getEvent = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}",
@@ -64,9 +74,25 @@ const getEvent = route({
   tag: "Events",
   summary: "The stored event with this id, fired or not",
   params: eventParams,
-  responses: { 200: json("The event", StoredEventBody) },
-  async handle({ params: { topic, id } }, { events }) {
-    const event = await events.get(topic, id);
+  query: object({
+    history: optional(
+      boolean({ description: "With its state in each group, attempts and changes" }),
+    ),
+  }),
+  responses: {
+    200: json(
+      "The event",
+      either(StoredEventBody, either(Life, History, { description: "With history" }), {
+        description: "The event",
+      }),
+    ),
+  },
+  async handle({ params: { topic, id }, query }, backend) {
+    if (query.history === true) {
+      const life = await monitorOf(backend).life(topic, id);
+      return life === undefined ? noEvent(topic, id) : ok(lifeJson(life, { topic, id }));
+    }
+    const event = await backend.events.get(topic, id);
     return event === undefined ? noEvent(topic, id) : ok(storedEventJson(event));
   },
 });

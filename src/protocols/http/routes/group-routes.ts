@@ -2,11 +2,13 @@
 import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { time, toMs, topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
+import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
 import { record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
+import { groupStandingFields } from "../monitor/monitor-json.ts";
+import { findMonitor } from "../monitor/monitor-of.ts";
 
 export const groupName = string({ description: "Name of the group", minLength: 1, maxLength: 255 });
 const groupParams = object({ group: groupName });
@@ -54,6 +56,7 @@ const Group = object(
     }),
     paused: boolean({ description: "Whether deliveries to it are paused" }),
     limits: Limits,
+    ...groupStandingFields,
   },
   { title: "Group" },
 );
@@ -85,8 +88,10 @@ const listGroups = route({
   summary: "All groups, with an entry for each topic of a group",
   query: object({ topic: optional(topicName) }),
   responses: { 200: json("The groups", Groups) },
-  async handle({ query }, { events }) {
-    return ok({ groups: (await events.listGroups(query.topic)).map(groupJson) });
+  async handle({ query }, backend) {
+    return ok({
+      groups: await withStandings(await backend.events.listGroups(query.topic), backend),
+    });
   },
 });
 
@@ -98,8 +103,8 @@ const getGroup = route({
   summary: "One group, with an entry for each of its topics; empty if there is no such group",
   params: groupParams,
   responses: { 200: json("The group", Groups) },
-  async handle({ params: { group } }, { events }) {
-    return ok({ groups: (await events.getGroup(group)).map(groupJson) });
+  async handle({ params: { group } }, backend) {
+    return ok({ groups: await withStandings(await backend.events.getGroup(group), backend) });
   },
 });
 
@@ -124,9 +129,13 @@ const getTopicGroup = route({
   summary: "The position of a group in a topic",
   params,
   responses: { 200: json("The group", Group) },
-  async handle({ params: { topic, group } }, { events }) {
-    const found = (await events.getGroup(group)).find((each) => each.topic === topic);
-    if (found !== undefined) return ok(groupJson(found));
+  async handle({ params: { topic, group } }, backend) {
+    const all = await backend.events.getGroup(group);
+    const [found] = await withStandings(
+      all.filter((each) => each.topic === topic),
+      backend,
+    );
+    if (found !== undefined) return ok(found);
     const text = `No group ${JSON.stringify(group)} in topic ${topic}`;
     throw new CronosError("NOT_FOUND", text, { details: { topic, group } });
   },
@@ -217,6 +226,14 @@ function seekPosition(position: ValueOf<typeof Seek>["position"]): SeekPosition 
   if (typeof position === "string") return position;
   if ("offset" in position) return position;
   return { time: toMs(position.time, "body.position.time") };
+}
+
+async function withStandings(
+  groups: readonly GroupInfo[],
+  backend: HttpBackend,
+): Promise<object[]> {
+  const standings = await findMonitor(backend)?.groups(groups);
+  return groups.map((group, at) => ({ ...groupJson(group), ...standings?.[at] }));
 }
 
 function groupJson(info: GroupInfo): ValueOf<typeof Group> {

@@ -75,9 +75,9 @@ const subscribe = route({
       content: { "text/event-stream": DeliveryBody.json },
     },
   },
-  async handle({ params: { topic }, query, lastEventId }, backend) {
+  async handle({ params: { topic }, query, lastEventId, address }, backend) {
     const resumed = lastEventId === "" ? {} : { resumeId: lastEventId };
-    const stream = await open({ topic, ...query, ...resumed }, backend);
+    const stream = await open({ topic, ...query, ...resumed, address }, backend);
     return {
       status: 200,
       body: stream.body,
@@ -88,7 +88,7 @@ const subscribe = route({
 });
 
 async function open(
-  options: EncodedSubscribeOptions,
+  options: EncodedSubscribeOptions & { readonly address: string },
   { encoded, clock }: HttpBackend,
 ): Promise<SubscriptionStream> {
   try {

@@ -1,9 +1,12 @@
 /** Topics, their settings and partitions. */
 import { CronosError } from "../../../base/errors.ts";
 import { topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
+import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import type { TopicInfo } from "../../../engine/events/events-api.ts";
+import { topicStandingFields } from "../monitor/monitor-json.ts";
+import { findMonitor } from "../monitor/monitor-of.ts";
 
 const params = object({ topic: topicName });
 
@@ -41,6 +44,7 @@ const Topic = object(
     createdAt: integer(),
     paused: boolean({ description: "Whether deliveries of its events are paused" }),
     pending: integer({ description: "Events not yet due" }),
+    ...topicStandingFields,
   },
   { title: "Topic" },
 );
@@ -64,8 +68,8 @@ const listTopics = route({
   tag: "Topics",
   summary: "All topics with their settings",
   responses: { 200: json("The topics", object({ topics: array(Topic) })) },
-  async handle(_request, { events }) {
-    return ok({ topics: await events.listTopics() });
+  async handle(_request, backend) {
+    return ok({ topics: await withStandings(await backend.events.listTopics(), backend) });
   },
 });
 
@@ -77,8 +81,12 @@ const getTopic = route({
   summary: "One topic with its settings",
   params,
   responses: { 200: json("The topic", Topic) },
-  async handle({ params: { topic } }, { events }) {
-    const found = (await events.listTopics()).find((each) => each.topic === topic);
+  async handle({ params: { topic } }, backend) {
+    const all = await backend.events.listTopics();
+    const [found] = await withStandings(
+      all.filter((each) => each.topic === topic),
+      backend,
+    );
     if (found !== undefined) return ok(found);
     throw new CronosError("NOT_FOUND", `No topic ${JSON.stringify(topic)}`, { details: { topic } });
   },
@@ -160,3 +168,11 @@ export const topicRoutes: readonly Route[] = [
   deleteTopic,
   listPartitions,
 ];
+
+async function withStandings(
+  topics: readonly TopicInfo[],
+  backend: HttpBackend,
+): Promise<object[]> {
+  const standings = await findMonitor(backend)?.topics(topics.map(({ topic }) => topic));
+  return topics.map((topic, at) => ({ ...topic, ...standings?.[at] }));
+}

@@ -1,0 +1,155 @@
+/** One step of a job: finds the next events, and says how to change them. */
+import { CronosError } from "../../../base/errors.ts";
+import type { Place } from "../../../models/events/dedup/find-event.ts";
+import { changeDeadLetter } from "../../../models/events/groups/dead-letters.ts";
+import { scheduleTime } from "../../../models/events/messages/schedule-time.ts";
+import { idOf } from "../../../models/events/messages/stored-event.ts";
+import { scanDeadSlice } from "../../../models/events/monitor/dead-scan.ts";
+import type { FoundLetter } from "../../../models/events/monitor/dead-scan.ts";
+import { scanSlice } from "../../../models/events/monitor/event-scan.ts";
+import type { Found } from "../../../models/events/monitor/event-scan.ts";
+import type { Topic } from "../../../models/events/topics/topic.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { MonitorParts } from "./budget.ts";
+import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
+import { isOfDeadLetters, unfinishedStates } from "./job.ts";
+import type { JobRow } from "./job.ts";
+
+/** What one operation changes, and about the bytes that it rewrites for that. */
+const STEP_EVENTS = 500;
+const STEP_BYTES = 256 * 1024;
+/** Of a job with a pace. */
+const STEPS_PER_SECOND = 10;
+const SAMPLE_IDS = 10;
+
+export interface JobStep {
+  /** The job after the step. */
+  readonly row: JobRow;
+  readonly count: number;
+  /** To be run in the same turn of the event loop. */
+  change(tx: Transaction): void;
+}
+
+/** Throws NOT_FOUND if the topic or the group is gone. */
+export function nextStep(parts: MonitorParts, job: JobRow): JobStep {
+  const topic = parts.model.catalog.byId(job.topicId);
+  if (topic === undefined) {
+    throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
+  }
+  const taken = new Taken(job);
+  const step = isOfDeadLetters(job) ? lettersStep : eventsStep;
+  const { scanned, isOver, cursor, change } = step(parts, topic, { job, taken });
+  const matched = job.matched + taken.count;
+  const isDone = isOver || matched >= (job.limit ?? Infinity);
+  const row: JobRow = {
+    ...job,
+    ...cursor,
+    ...(isDone && { state: "done", endedAt: parts.clock.now() }),
+    scanned: job.scanned + scanned,
+    matched,
+    sample: taken.sample,
+  };
+  return { row, count: taken.count, change };
+}
+
+/** Counts the events of a step, as long as it has room for them. */
+class Taken {
+  count = 0;
+  readonly sample: string[];
+  readonly #countMax: number;
+  readonly #bytesMax: number;
+  /** What holds the events, and is rewritten. */
+  readonly #holders = new Set<object>();
+  #bytes = 0;
+
+  constructor({ dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: JobRow) {
+    const paced = Math.min(STEP_EVENTS, Math.ceil(perSecond / STEPS_PER_SECOND));
+    this.#countMax = Math.min(limit - matched, dryRun === true ? Infinity : paced);
+    this.#bytesMax = dryRun === true ? Infinity : STEP_BYTES;
+    this.sample = [...sample];
+  }
+
+  add(event: Uint8Array, holder: Uint8Array): boolean {
+    const isNew = !this.#holders.has(holder);
+    if (this.count >= this.#countMax || (isNew && this.#bytes >= this.#bytesMax)) return false;
+    this.#holders.add(holder);
+    if (isNew) this.#bytes += holder.length;
+    if (this.sample.length < SAMPLE_IDS) this.sample.push(idOf(event));
+    this.count++;
+    return true;
+  }
+}
+
+interface Stepping {
+  readonly job: JobRow;
+  readonly taken: Taken;
+}
+
+interface Stepped extends Pick<JobStep, "change"> {
+  readonly scanned: number;
+  readonly isOver: boolean;
+  readonly cursor: Pick<JobRow, "events" | "letters">;
+}
+
+function eventsStep(
+  { shard, model }: MonitorParts,
+  topic: Topic,
+  { job, taken }: Stepping,
+): Stepped {
+  const { action, filter, at = 0, createdAt, events: cursor = [0] } = job;
+  const states = filter.states ?? unfinishedStates;
+  const scan = eventScan(model, topic, { ...filter, states, order: "life" });
+  if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
+  const places: Place[] = [];
+  const take = ({ event }: Found): boolean => {
+    const { bytes, start, end } = event;
+    // One that this job has moved may be met again.
+    const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
+    if (isThere || event.createdAt > createdAt) return true;
+    if (!taken.add(bytes.subarray(start, end), bytes)) return false;
+    places.push(event);
+    return true;
+  };
+  const { scanned, next } = scanSlice(shard.tip, scan, {
+    open: model.dispatcher.open,
+    cursor,
+    take,
+  });
+  const change = (tx: Transaction): void => {
+    // What is cancelled goes, but notes of it may be longer than a short event.
+    if (action === "cancel") tx.useReserve();
+    model.changes.changeAt(
+      tx,
+      places,
+      action === "move" ? { kind: "reschedule", at } : { kind: "cancel" },
+    );
+  };
+  return { scanned, isOver: next === undefined, cursor: { events: next }, change };
+}
+
+function lettersStep(parts: MonitorParts, topic: Topic, { job, taken }: Stepping): Stepped {
+  const { shard, model, clock } = parts;
+  const { action, filter, createdAt, letters: cursor } = job;
+  const groups = groupsOf(model, [topic], filter);
+  requireIndexed(groups);
+  const to = Math.min(filter.to ?? Infinity, createdAt + 1);
+  const letters: FoundLetter[] = [];
+  const take = (letter: FoundLetter): boolean => {
+    const { event } = letter.failed;
+    return taken.add(event, event) && letters.push(letter) > 0;
+  };
+  const slice = scanDeadSlice(shard.tip, deadScan(groups, { ...filter, to }, false), {
+    cursor,
+    take,
+  });
+  const change = (tx: Transaction): void => {
+    const how =
+      action === "retry"
+        ? ({ kind: "redriven", at: clock.now() } as const)
+        : ({ kind: "purged" } as const);
+    for (const letter of letters) {
+      changeDeadLetter(tx, { group: letter.group, letter, history: model.history }, how);
+    }
+  };
+  return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };
+}

@@ -1,0 +1,229 @@
+/**
+ * What an operator asks about events: who is behind, what is due when, what became of one, what
+ * fails; and jobs that change many. Every answer is bounded in rows and time, however many events
+ * there are, and shows nothing that is not durable.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import { checkWellFormed } from "../../../base/well-formed.ts";
+import type { TimedNote } from "../../../models/events/topics/note.ts";
+import type { Watcher } from "../../../models/events/history/topic-watchers.ts";
+import { findById } from "../../../models/events/dedup/find-event.ts";
+import { contentMatcher } from "../../../models/events/monitor/event-filter.ts";
+import { whereabouts } from "../../../models/events/monitor/event-life.ts";
+import type { EventWhereabouts } from "../../../models/events/monitor/event-life.ts";
+import { deadTally } from "../../../models/events/monitor/tallies.ts";
+import type { TimeAxis } from "../../../models/events/monitor/time-bins.ts";
+import { rescheduleTo } from "../event-queries.ts";
+import type { DeadLetter } from "../events-api.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts, TallyReader } from "./budget.ts";
+import { checkTimes, groupsOf } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
+import { checkJob, operationOf } from "./job.ts";
+import type { Job, JobRequest, JobRow } from "./job.ts";
+import type { Jobs } from "./jobs.ts";
+import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
+import { readRates } from "./read-rates.ts";
+import type { Rates, RatesQuery } from "./read-rates.ts";
+import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
+import type { DeadError, DeadQuery } from "./search-dead-letters.ts";
+import { searchEvents } from "./search-events.ts";
+import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
+import { groupStanding, topicStanding } from "./standings.ts";
+import type { GroupStanding, TopicStanding } from "./standings.ts";
+import type { TimelineReader, Timelines } from "./timelines.ts";
+import { sharedGroups } from "./viewer.ts";
+import type { Viewer } from "./viewer.ts";
+
+const HISTORY_NOTES_MAX = 200;
+/** Most jobs are done by then, and their answer says so. */
+const JOB_ANSWER_MS = 200;
+/** Of rates that were recorded before, or by another node. */
+const INTERVAL_MS_USUAL = 10_000;
+
+/** What the monitors of all viewers share. */
+export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
+  readonly tallies: TallyReader;
+  readonly timelines: TimelineReader;
+  readonly jobs: Jobs;
+  readonly rates: RateHistory;
+}
+
+export interface TimelineQuery extends TimeAxis {
+  readonly topic?: string | undefined;
+  /** Most topics, and the one after which they begin. */
+  readonly limit: number;
+  readonly after?: string | undefined;
+}
+
+export interface EventLife {
+  /** Undefined: it was cancelled, or retention has removed it. */
+  readonly whereabouts: EventWhereabouts | undefined;
+  /** Oldest first. */
+  readonly history: readonly TimedNote[];
+}
+
+export class Monitor {
+  readonly #parts: SharedMonitor;
+  readonly #viewer: Viewer;
+
+  constructor(parts: SharedMonitor, viewer: Viewer) {
+    this.#parts = parts;
+    this.#viewer = viewer;
+  }
+
+  /** Of topics that the viewer was allowed to list; undefined for one that is gone meanwhile. */
+  topics(names: readonly string[]): Promise<readonly (TopicStanding | undefined)[]> {
+    return this.#each(names, (name) => {
+      const topic = this.#viewer.find(name);
+      return topic && topicStanding(this.#parts, topic);
+    });
+  }
+
+  /** The same for groups. */
+  groups(
+    names: readonly { readonly topic: string; readonly group: string }[],
+  ): Promise<readonly (GroupStanding | undefined)[]> {
+    return this.#each(names, (name) => {
+      const topic = this.#viewer.find(name.topic);
+      const group = topic && this.#parts.model.groups.of(topic).get(name.group);
+      return group && groupStanding(this.#parts, group);
+    });
+  }
+
+  async timeline(
+    query: TimelineQuery,
+  ): Promise<Timelines & { readonly next?: string | undefined }> {
+    const { after = "", limit } = query;
+    const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
+    const read = await this.#parts.timelines.read(topics.slice(0, limit), query);
+    const next = read.topics.length < topics.length ? read.topics.at(-1)?.topic : undefined;
+    return this.#durable({ ...read, next });
+  }
+
+  async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const topics = this.#topicsOf("replay", query);
+    groupsOf(this.#parts.model, topics, query);
+    return this.#durable(await searchEvents(this.#parts, topics, query));
+  }
+
+  /** Undefined: nothing is known of the id. */
+  async life(topicName: string, id: string): Promise<EventLife | undefined> {
+    this.#viewer.require("get", topicName);
+    checkWellFormed("Event id", id);
+    const { shard, model, clock } = this.#parts;
+    const topic = this.#viewer.find(topicName);
+    if (topic === undefined) return undefined;
+    const stored = await model.changes.find(topic.ref, id);
+    const { tip } = shard;
+    // Retention may have left only its dead letter.
+    const place =
+      stored ?? findById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
+    const groups = sharedGroups(model, topic);
+    const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
+    const { rows, recentAcks } = model.history;
+    const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
+    const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
+    if (found === undefined && notes.length === 0) return undefined;
+    return this.#durable({ whereabouts: found, history: notes.sort((a, b) => a.time - b.time) });
+  }
+
+  /** Tells what fires and settles from now on; the result ends that. */
+  watch(topic: string, watcher: Watcher): () => void {
+    this.#viewer.require("replay", topic);
+    return this.#parts.model.history.watchers.add(this.#viewer.topic(topic), watcher);
+  }
+
+  async deadLetters(query: DeadQuery): Promise<SearchPage<Listed<DeadLetter>>> {
+    const groups = groupsOf(this.#parts.model, this.#topicsOf("listDeadLetters", query), query);
+    return this.#durable(await searchDeadLetters(this.#parts, groups, query));
+  }
+
+  async deadErrors(
+    query: Pick<EventFilter, "topic" | "group">,
+  ): Promise<{ readonly errors: readonly DeadError[]; readonly complete: boolean }> {
+    const groups = groupsOf(this.#parts.model, this.#topicsOf("listDeadLetters", query), query);
+    const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
+    const isCounted = await this.#parts.tallies.read(dying.map(deadTally), new Budget(this.#parts));
+    const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
+    return this.#durable({ errors: deadErrors(dying), complete });
+  }
+
+  async rates(query: RatesQuery): Promise<Rates> {
+    groupsOf(this.#parts.model, this.#topicsOf("listPartitions", query), query);
+    const { series, clock, rates } = this.#parts;
+    const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
+    return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
+  }
+
+  async startJob(request: JobRequest): Promise<Job> {
+    const { jobs, model, clock } = this.#parts;
+    const { action, filter, at } = request;
+    this.#viewer.require(operationOf[action], filter.topic);
+    // What a filter matches tells what the events hold.
+    const topics = this.#topicsOf("replay", filter);
+    groupsOf(model, topics, filter);
+    checkJob(request);
+    contentMatcher(filter);
+    if (at !== undefined) rescheduleTo(at, clock.now());
+    await this.#parts.shard.room();
+    const id = await jobs.add(this.#viewer.topic(filter.topic), request, this.#viewer.userName);
+    await jobs.rested(id, JOB_ANSWER_MS);
+    return this.job(id);
+  }
+
+  /** Newest first, without dry runs. */
+  jobs(): Promise<readonly Job[]> {
+    this.#viewer.require("replay");
+    const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
+    return this.#durable(shown.toReversed());
+  }
+
+  async job(id: number): Promise<Job> {
+    this.#viewer.require("replay");
+    const job = this.#parts.jobs.find(id);
+    if (job !== undefined && this.#shows(job)) return this.#durable(job);
+    throw new CronosError("NOT_FOUND", `Job ${id} does not exist`, { details: { job: id } });
+  }
+
+  async setJobState(id: number, state: "running" | "paused" | "stopped"): Promise<Job> {
+    const { action, filter } = await this.job(id);
+    this.#viewer.require(operationOf[action], filter.topic);
+    await this.#parts.jobs.setState(id, state);
+    return this.job(id);
+  }
+
+  #shows({ namespaceId, filter }: JobRow): boolean {
+    return namespaceId === this.#viewer.namespaceId && this.#viewer.sees("replay", filter.topic);
+  }
+
+  #topicsOf(
+    operation: Parameters<Viewer["require"]>[0],
+    filter: Pick<EventFilter, "topic" | "from" | "to">,
+  ) {
+    this.#viewer.require(operation, filter.topic);
+    checkTimes(filter, this.#parts.clock.now());
+    return this.#viewer.topics(operation, filter.topic);
+  }
+
+  async #each<Item, Result>(
+    items: readonly Item[],
+    read: (item: Item) => Result,
+  ): Promise<Result[]> {
+    const budget = new Budget(this.#parts, Infinity);
+    const results: Result[] = [];
+    for (const item of items) {
+      results.push(read(item));
+      await budget.goOn();
+    }
+    return results;
+  }
+
+  /** It was read at the tip. Throws UNAVAILABLE if another node may lead. */
+  async #durable<Answer>(answer: Answer): Promise<Answer> {
+    const { shard } = this.#parts;
+    await shard.tipDurable();
+    void shard.current;
+    return answer;
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * The dead letters of a group in the order in which they died: a small row for each, beside the row
+ * that holds the event. Its key has time, partition and offset; its value:
+ *
+ *   0   6   due time, little-endian
+ *   6   …   the beginning of the last error, UTF-8
+ *
+ * Groups of earlier versions have letters without such rows until dead-indexer.ts has added them.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU16, keyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Row } from "../../../store/base-tree.ts";
+import { deadLetterKey, deadTimesPrefix } from "../topics/rows.ts";
+import type { DeadEntry } from "./dead-counts.ts";
+import { PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
+import type { Group } from "./group.ts";
+import { decodeFailed, encodeFailed } from "./retry.ts";
+import type { FailedEvent } from "./retry.ts";
+
+const ERROR_AT = 6;
+/** Kind, topic and group. */
+const PREFIX_LENGTH = 10;
+
+export interface DeadLetterAt {
+  readonly partition: number;
+  readonly offset: number;
+  readonly failed: FailedEvent;
+}
+
+/** Stores a dead letter. There may be one already: a group that is moved back gets events again. */
+export function putDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+  const key = deadLetterKey(group.topic.id, group.id, letter);
+  const before = tx.get(key);
+  if (before === undefined) tx.onApplied(() => group.deadLetters++);
+  else deleteEntry(tx, group, { ...letter, failed: decodeFailed(before) });
+  tx.put(key, encodeFailed(letter.failed));
+  putEntry(tx, group, letter);
+}
+
+export function deleteDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+  tx.delete(deadLetterKey(group.topic.id, group.id, letter));
+  deleteEntry(tx, group, letter);
+  tx.onApplied(() => group.deadLetters--);
+}
+
+/** Adds the letter's row to the index, unless it is there. */
+export function putEntry(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+  const key = entryKey(group, letter);
+  if (!group.isIndexed && tx.get(key) !== undefined) return;
+  const error = Buffer.from(letter.failed.error.slice(0, PATTERN_CHARACTERS_MAX), "utf8");
+  const value = tx.reserve(key, ERROR_AT + error.length);
+  value.writeUIntLE(letter.failed.due, 0, 6);
+  value.set(error, ERROR_AT);
+  group.deadTally?.changed(tx, { key, item: deadEntryOf([key, value]) }, 1);
+}
+
+function deleteEntry(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+  const key = entryKey(group, letter);
+  const value = tx.get(key);
+  if (value === undefined) return;
+  group.deadTally?.changed(tx, { key, item: deadEntryOf([key, value]) }, -1);
+  tx.delete(key);
+}
+
+function entryKey(group: Group, { partition, offset, failed }: DeadLetterAt): Key {
+  return deadEntryKey(group, { deadAt: failed.deadAt, partition, offset });
+}
+
+export function deadEntryKey(
+  group: Group,
+  { deadAt, partition, offset }: Pick<DeadEntry, "deadAt" | "partition" | "offset">,
+): Key {
+  const prefix = deadTimesPrefix(group.topic.id, group.id);
+  return prefix + keyU48(deadAt) + keyU16(partition) + keyU48(offset);
+}
+
+export function deadEntryOf([key, value]: Row): DeadEntry {
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+  return {
+    deadAt: readKeyU48(key, PREFIX_LENGTH),
+    partition: readKeyU16(key, PREFIX_LENGTH + 6),
+    offset: readKeyU48(key, PREFIX_LENGTH + 8),
+    due: bytes.readUIntLE(0, 6),
+    error: bytes.toString("utf8", ERROR_AT),
+  };
+}

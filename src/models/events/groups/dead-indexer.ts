@@ -1,0 +1,61 @@
+/** Adds the dead letters that earlier versions have left to the index by time (dead-index.ts). */
+import { isCronosError } from "../../../base/errors.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import { putEntry } from "./dead-index.ts";
+import { readDeadLetters } from "./dead-letters.ts";
+import type { Group } from "./group.ts";
+import type { Groups } from "./groups.ts";
+
+const OPERATION_LETTERS = 500;
+/** Wait after an operation that the shard did not take. */
+const RETRY_MS = 10_000;
+
+export interface DeadIndexerParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly catalog: Catalog;
+  readonly groups: Groups;
+}
+
+/** Works in the background until all of the groups are indexed, or the database is closed. */
+export async function indexDeadLetters(
+  parts: DeadIndexerParts,
+  groups: readonly Group[],
+): Promise<void> {
+  const { shard, clock } = parts;
+  for (const group of groups) {
+    let after: Key | undefined;
+    do {
+      const start = after;
+      try {
+        after = await shard.execute((tx) => indexPart(tx, parts, { group, after: start }));
+      } catch (error) {
+        if (!isCronosError(error)) throw error;
+        if (error.code === "CLOSED") return;
+        await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+        after ??= "";
+      }
+    } while (after !== undefined);
+  }
+}
+
+/** Returns where to go on. */
+function indexPart(
+  tx: Transaction,
+  { catalog, groups }: DeadIndexerParts,
+  { group, after }: { readonly group: Group; readonly after: Key | undefined },
+): Key | undefined {
+  const { topic } = group;
+  if (catalog.byId(topic.id) !== topic || groups.of(topic).get(group.name) !== group) {
+    return undefined;
+  }
+  const filter = { topicId: topic.id, groupId: group.id, ids: undefined };
+  const { letters, next } = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
+  for (const letter of letters) putEntry(tx, group, letter);
+  if (next === undefined) groups.markIndexed(tx, group);
+  return next;
+}

@@ -1,0 +1,97 @@
+/**
+ * Hears what happens to events, keeps it for the question "what became of this one?", and tells
+ * those who watch the topic. It takes no more than a bounded share of an operation: in a flood, and
+ * on a full disk, notes are left out.
+ */
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Delivery, TakenSpan } from "../groups/group.ts";
+import { idOf } from "../messages/stored-event.ts";
+import type { AttemptNote, Noted, Notes } from "../topics/note.ts";
+import { NoteRows } from "./note-rows.ts";
+import { RecentAcks } from "./recent-acks.ts";
+import { TopicWatchers } from "./topic-watchers.ts";
+
+/** Notes that are stored within WINDOW_MS, of all topics. */
+const WINDOW_NOTES_MAX = 1000;
+const WINDOW_MS = 200;
+const ERROR_CHARACTERS_MAX = 300;
+
+export class EventHistory implements Notes {
+  readonly rows = new NoteRows();
+  readonly recentAcks = new RecentAcks();
+  readonly watchers: TopicWatchers;
+  readonly #shard: Shard;
+  readonly #clock: Clock;
+  readonly #onStored: () => void;
+  #window = { from: Number.NEGATIVE_INFINITY, notes: 0 };
+
+  /** `onStored`: there is something that will expire. */
+  constructor({ shard, clock }: { shard: Shard; clock: Clock }, onStored: () => void) {
+    this.#onStored = onStored;
+    this.#shard = shard;
+    this.#clock = clock;
+    this.watchers = new TopicWatchers(shard, clock);
+  }
+
+  note(tx: Transaction, { topic, event, note }: Noted): void {
+    const isKept = this.#shard.cause === undefined && this.#hasRoom();
+    const isWatched = this.watchers.has(topic);
+    if (!isKept && !isWatched) return;
+    const id = idOf(event);
+    const error = "error" in note ? note.error?.slice(0, ERROR_CHARACTERS_MAX) : undefined;
+    const brief = error === undefined ? note : { ...note, error: error.toWellFormed() };
+    if (isKept) {
+      this.rows.put(tx, topic, { id, note: brief });
+      this.#onStored();
+    }
+    if (!isWatched) return;
+    const time = tx.now;
+    tx.onDurable(() => this.watchers.tell(topic, { time, id, ...brief }));
+  }
+
+  /** Events were acknowledged at their first attempt. */
+  acknowledged(tx: Transaction, delivery: Delivery, { at, span }: TakenSpan): void {
+    const { group, member } = delivery;
+    const { offset, count } = span;
+    const { partition } = at;
+    const time = tx.now;
+    const acknowledged = {
+      groupId: group.id,
+      partition: partition.number,
+      offset,
+      count,
+      startedAt: this.#startOf(delivery),
+      time,
+      member: member?.id,
+    };
+    tx.onApplied(() => this.recentAcks.add(acknowledged));
+    if (!this.watchers.has(group.topic)) return;
+    const note = { time, ...this.attemptOf(delivery, "acknowledged") };
+    tx.onDurable(() => this.watchers.tellSpan(partition, { offset, count }, note));
+  }
+
+  /** The note about a delivery that ends now. */
+  attemptOf(delivery: Delivery, kind: AttemptNote["kind"]): AttemptNote {
+    const { group, attempt, member } = delivery;
+    const startedAt = this.#startOf(delivery);
+    return { kind, group: group.name, attempt, startedAt, member: member?.id };
+  }
+
+  #startOf({ startedAt }: Delivery): number | undefined {
+    const clock = this.#clock;
+    return startedAt === undefined ? undefined : wallTimeOf(startedAt, clock);
+  }
+
+  #hasRoom(): boolean {
+    const now = this.#clock.monotonic();
+    if (now >= this.#window.from + WINDOW_MS) this.#window = { from: now, notes: 0 };
+    return this.#window.notes++ < WINDOW_NOTES_MAX;
+  }
+}
+
+/** The Unix time of a monotonic one. */
+export function wallTimeOf(monotonic: number, clock: Clock): number {
+  return Math.round(clock.now() - (clock.monotonic() - monotonic));
+}

@@ -1,0 +1,111 @@
+/**
+ * The stored history of events: a row of JSON for each note, by topic, generation, id and time.
+ *
+ * Only what is rare is stored: failures, what follows them, and changes. It must not fill a disk
+ * when it is not rare, so notes come in generations, named by the time of their first note. One
+ * ends after a day, or when it is full; old ones are deleted as a range.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { jsonValue, notesPrefix, prefixEnd, readJson } from "../topics/rows.ts";
+import type { Note, TimedNote } from "../topics/note.ts";
+
+const DAY_MS = 86_400_000;
+/** A generation is deleted so long after its first note: its last one is a week old then. */
+const GENERATION_KEPT_MS = 8 * DAY_MS;
+const GENERATION_NOTES_MAX = 50_000;
+const GENERATIONS_MAX = 8;
+/** Ids of earlier versions may be too long for a key. */
+const ID_KEY_LENGTH_MAX = 1024;
+
+/** What is known of a topic's newest generation. After a start its notes are counted from 0. */
+interface Newest {
+  readonly begunAt: number;
+  notes: number;
+}
+
+interface OfTopic {
+  readonly id: number;
+}
+
+export class NoteRows {
+  readonly #newest = new WeakMap<OfTopic, Newest>();
+  /** Keeps the notes of one millisecond apart, and in order. */
+  #last = { time: 0, number: 0 };
+
+  put(tx: Transaction, topic: OfTopic, { id, note }: { id: string; note: Note }): void {
+    const idKey = keyText(id);
+    if (idKey.length > ID_KEY_LENGTH_MAX) return;
+    const newest = this.#generation(tx, topic);
+    newest.notes++;
+    const time = tx.now;
+    const number = time === this.#last.time ? (this.#last.number + 1) & 0xffff : 0;
+    this.#last = { time, number };
+    const generation = notesPrefix(topic.id) + keyU48(newest.begunAt);
+    tx.put(generation + idKey + keyU48(time) + keyU16(number), jsonValue(note));
+  }
+
+  /** The newest notes about the id, oldest first. */
+  read(view: ReadView, topic: OfTopic, { id, limit }: { id: string; limit: number }): TimedNote[] {
+    const notes: TimedNote[] = [];
+    for (const begunAt of generationsOf(view, topic).toReversed()) {
+      const prefix = notesPrefix(topic.id) + keyU48(begunAt) + keyText(id);
+      const newest = { reverse: true, limit: limit - notes.length };
+      for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
+        notes.push({ time: readKeyU48(key, prefix.length), ...readJson<Note>(value) });
+      }
+      if (notes.length >= limit) break;
+    }
+    return notes.toReversed();
+  }
+
+  /** When the oldest generation is to be deleted; Infinity if there is none. */
+  expiresAt(view: ReadView, topic: OfTopic): number {
+    const oldest = generationFrom(view, topic, 0);
+    return oldest === undefined ? Number.POSITIVE_INFINITY : oldest + GENERATION_KEPT_MS;
+  }
+
+  /** Deletes the generations whose time is over at `now`. */
+  expire(tx: Transaction, topic: OfTopic, now: number): void {
+    deleteBefore(tx, topic, Math.max(0, now - GENERATION_KEPT_MS + 1));
+  }
+
+  #generation(tx: Transaction, topic: OfTopic): Newest {
+    let newest = this.#newest.get(topic);
+    if (newest === undefined) {
+      newest = { begunAt: generationsOf(tx, topic).at(-1) ?? tx.now, notes: 0 };
+    } else if (newest.notes < GENERATION_NOTES_MAX && tx.now < newest.begunAt + DAY_MS) {
+      return newest;
+    }
+    if (newest.notes > 0 || tx.now >= newest.begunAt + DAY_MS) {
+      const oldestKept = generationsOf(tx, topic).at(1 - GENERATIONS_MAX);
+      if (oldestKept !== undefined) deleteBefore(tx, topic, oldestKept);
+      newest = { begunAt: Math.max(tx.now, newest.begunAt + 1), notes: 0 };
+    }
+    this.#newest.set(topic, newest);
+    return newest;
+  }
+}
+
+function deleteBefore(tx: Transaction, topic: OfTopic, begunAt: number): void {
+  const prefix: Key = notesPrefix(topic.id);
+  tx.deleteRange(prefix, prefix + keyU48(begunAt));
+}
+
+/** Oldest first. */
+function generationsOf(view: ReadView, topic: OfTopic): number[] {
+  const all: number[] = [];
+  for (let at = generationFrom(view, topic, 0); at !== undefined;) {
+    all.push(at);
+    at = generationFrom(view, topic, at + 1);
+  }
+  return all;
+}
+
+function generationFrom(view: ReadView, topic: OfTopic, time: number): number | undefined {
+  const prefix = notesPrefix(topic.id);
+  const [row] = view.range(prefix + keyU48(time), prefixEnd(prefix), { limit: 1 });
+  return row && readKeyU48(row[0], prefix.length);
+}

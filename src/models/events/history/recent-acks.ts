@@ -1,0 +1,64 @@
+/**
+ * When the latest first attempts were acknowledged. That is what becomes of nearly all events, and
+ * a row for each would cost more than its delivery; so these are in memory, in a ring.
+ */
+import type { Group } from "../groups/group.ts";
+import type { TimedNote } from "../topics/note.ts";
+
+/** Spans of events. */
+const RING_SPANS = 65_536;
+/** Group, partition, first offset, count, start, end. */
+const FIELDS = 6;
+
+export interface AcknowledgedSpan {
+  readonly groupId: number;
+  readonly partition: number;
+  readonly offset: number;
+  readonly count: number;
+  readonly startedAt: number | undefined;
+  readonly time: number;
+  readonly member: string | undefined;
+}
+
+export class RecentAcks {
+  /** The system gives it memory as it is written. */
+  #numbers: Float64Array | undefined;
+  readonly #members: (string | undefined)[] = [];
+  #count = 0;
+
+  add(span: AcknowledgedSpan): void {
+    const numbers = (this.#numbers ??= new Float64Array(RING_SPANS * FIELDS));
+    const slot = this.#count++ % RING_SPANS;
+    const at = slot * FIELDS;
+    numbers[at] = span.groupId;
+    numbers[at + 1] = span.partition;
+    numbers[at + 2] = span.offset;
+    numbers[at + 3] = span.count;
+    numbers[at + 4] = span.startedAt ?? 0;
+    numbers[at + 5] = span.time;
+    this.#members[slot] = span.member;
+  }
+
+  /** The newest acknowledgement of the event by the group, if it is still known. */
+  find(group: Group, event: { partition: number; offset: number }): TimedNote | undefined {
+    const numbers = this.#numbers;
+    if (numbers === undefined) return undefined;
+    const oldest = Math.max(0, this.#count - RING_SPANS);
+    for (let count = this.#count - 1; count >= oldest; count--) {
+      const slot = count % RING_SPANS;
+      const at = slot * FIELDS;
+      if (numbers[at] !== group.id || numbers[at + 1] !== event.partition) continue;
+      const skipped = event.offset - (numbers[at + 2] as number);
+      if (skipped < 0 || skipped >= (numbers[at + 3] as number)) continue;
+      return {
+        time: numbers[at + 5] as number,
+        kind: "acknowledged",
+        group: group.name,
+        attempt: 1,
+        startedAt: numbers[at + 4] || undefined,
+        member: this.#members[slot],
+      };
+    }
+    return undefined;
+  }
+}

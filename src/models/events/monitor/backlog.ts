@@ -1,0 +1,103 @@
+/** How far a group is behind: in events, and in time. Reads a bounded number of rows. */
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Group } from "../groups/group.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import type { Block } from "../topics/block.ts";
+import { firstSequence, readFired } from "../topics/fired.ts";
+import { findBlock } from "../topics/lookup.ts";
+import type { Partition } from "../topics/partition.ts";
+import { sampleDueTimes } from "./failed-rows.ts";
+import { dueKeyTime } from "../topics/rows.ts";
+
+/** Cancelled events at the head of a queue that are passed in search of the oldest one. */
+const PASSED_EVENTS_MAX = 256;
+
+export interface Backlog {
+  /** Due, and with no consumer. */
+  readonly waiting: number;
+  /** Of these, those that wait for another attempt. */
+  readonly retrying: number;
+  /** With consumers, in work or in their buffers. */
+  readonly out: number;
+  readonly dead: number;
+  /** When the oldest of the waiting and those that are out was due. */
+  readonly oldestDueAt: number | undefined;
+}
+
+/** Of a group, from those of its partitions. */
+export function backlogOf(group: Group, parts: readonly Omit<Backlog, "dead">[]): Backlog {
+  const sum = (name: "waiting" | "retrying" | "out"): number => {
+    return parts.reduce((total, part) => total + part[name], 0);
+  };
+  return {
+    waiting: sum("waiting"),
+    retrying: sum("retrying"),
+    out: sum("out"),
+    dead: group.deadLetters,
+    oldestDueAt: earliest(parts.map(({ oldestDueAt }) => oldestDueAt)),
+  };
+}
+
+export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlog, "dead"> {
+  const { waiting, lag } = at;
+  const oldestDueAt = lag === 0 ? undefined : oldestOf(tip, at);
+  return { waiting, retrying: at.retries.waiting, out: lag - waiting, oldestDueAt };
+}
+
+/** When the next pending event is due. The partition's own figure may be of one that is gone. */
+export function nextDueOf(tip: ReadView, partition: Partition): number | undefined {
+  if (partition.pending === 0) return undefined;
+  const [row] = tip.range(partition.duesPrefix, partition.duesEnd, { limit: 1 });
+  return row && dueKeyTime(row[0]);
+}
+
+/** Without a group everything that has fired waits for the first one. */
+export function unservedBacklog(tip: ReadView, partitions: readonly Partition[]): Backlog {
+  let waiting = 0;
+  const oldest = partitions.map((partition) => {
+    if (partition.nextSequence === 0) return undefined;
+    const sequence = firstSequence(tip, partition);
+    const count = partition.nextSequence - sequence;
+    waiting += count;
+    return firstDue(tip, partition, [{ sequence, count }]);
+  });
+  return { waiting, retrying: 0, out: 0, dead: 0, oldestDueAt: earliest(oldest) };
+}
+
+export function earliest(times: readonly (number | undefined)[]): number | undefined {
+  let first: number | undefined;
+  for (const time of times) if (time !== undefined && time < (first ?? Infinity)) first = time;
+  return first;
+}
+
+function oldestOf(tip: ReadView, at: GroupPartition): number | undefined {
+  return earliest([firstDue(tip, at.partition, at.unsettled()), ...sampleDueTimes(tip, at)]);
+}
+
+/** Of the first event in these parts of the fired log that was not cancelled. */
+function firstDue(
+  tip: ReadView,
+  partition: Partition,
+  parts: Iterable<{ readonly sequence: number; readonly count: number }>,
+): number | undefined {
+  let passed = 0;
+  let block: Block | undefined;
+  for (const { sequence, count } of parts) {
+    const to = sequence + Math.min(count, PASSED_EVENTS_MAX + 1);
+    for (let from = sequence; from < to;) {
+      const spans = readFired(tip, partition, { from, to, eventsMax: 1 });
+      for (const span of spans) {
+        for (let offset = span.offset; offset < span.offset + span.count; offset++) {
+          if (block === undefined || offset < block.firstOffset || offset >= block.endOffset) {
+            block = findBlock(tip, partition, offset);
+          }
+          const isGone = block?.isGone(offset - block.firstOffset) ?? true;
+          if (!isGone || ++passed > PASSED_EVENTS_MAX) return span.due;
+        }
+      }
+      const last = spans.at(-1);
+      from = last === undefined ? to : last.sequence + last.count;
+    }
+  }
+  return undefined;
+}

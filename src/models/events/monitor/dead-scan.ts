@@ -1,0 +1,133 @@
+/** Finds dead letters of any groups in the order in which they died, a slice at a time. */
+import { globMatches } from "../../../base/glob.ts";
+import { Heap } from "../../../base/heap.ts";
+import { keyU48, keyU48Max } from "../../../base/key.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { EventMatcher } from "../changes/select.ts";
+import type { DeadEntry } from "../groups/dead-counts.ts";
+import { deadEntryKey, deadEntryOf } from "../groups/dead-index.ts";
+import type { DeadLetterAt } from "../groups/dead-index.ts";
+import { errorPattern } from "../groups/error-pattern.ts";
+import type { Group } from "../groups/group.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { deadLetterKey, deadTimesPrefix, prefixEnd } from "../topics/rows.ts";
+
+/** In units of reading one row of the index. */
+const SLICE_WORK = 2048;
+const LETTER_WORK = 4;
+const LETTER_BYTES_PER_WORK = 1024;
+
+export interface DeadScan {
+  readonly groups: readonly Group[];
+  /** When they died. */
+  readonly from: number;
+  readonly to: number;
+  /** A glob pattern for the whole error. */
+  readonly error: string | undefined;
+  /** As error-pattern.ts makes it. */
+  readonly pattern: string | undefined;
+  readonly matches: EventMatcher | undefined;
+  readonly reverse: boolean;
+}
+
+/** The last letter that was seen. Ids of groups are unique over all topics. */
+export type DeadCursor = readonly [
+  deadAt: number,
+  groupId: number,
+  partition: number,
+  offset: number,
+];
+
+export interface FoundLetter extends DeadLetterAt {
+  readonly group: Group;
+}
+
+export interface DeadSlice {
+  readonly scanned: number;
+  readonly isOver: boolean;
+  readonly next: DeadCursor | undefined;
+}
+
+interface Head {
+  readonly group: Group;
+  readonly rows: Iterator<Row>;
+  entry: DeadEntry;
+}
+
+/** `take` returns false if it has no room for the letter, with which the next slice begins. */
+export function scanDeadSlice(
+  tip: ReadView,
+  scan: DeadScan,
+  { cursor, take }: { cursor: DeadCursor | undefined; take: (letter: FoundLetter) => boolean },
+): DeadSlice {
+  let [next, scanned, work] = [cursor, 0, 0];
+  for (const { group, entry } of entries(tip, scan, cursor)) {
+    if (work++ >= SLICE_WORK) return { scanned, isOver: false, next };
+    const { deadAt, partition, offset } = entry;
+    const value = hasPattern(group, entry, scan)
+      ? tip.get(deadLetterKey(group.topic.id, group.id, entry))
+      : undefined;
+    if (value !== undefined) {
+      work += LETTER_WORK + value.length / LETTER_BYTES_PER_WORK;
+      const letter = { group, partition, offset, failed: decodeFailed(value) };
+      if (isWanted(letter, scan) && !take(letter)) return { scanned, isOver: false, next };
+    }
+    next = [deadAt, group.id, partition, offset];
+    scanned++;
+  }
+  return { scanned, isOver: true, next };
+}
+
+function hasPattern({ deadTally }: Group, { error }: DeadEntry, { pattern }: DeadScan): boolean {
+  if (pattern === undefined) return true;
+  return pattern === (deadTally?.sums.patternOf(error) ?? errorPattern(error));
+}
+
+function isWanted({ failed }: FoundLetter, { error, matches }: DeadScan): boolean {
+  if (error !== undefined && !globMatches(error, failed.error)) return false;
+  const { buffer, byteOffset, length } = failed.event;
+  return matches?.(Buffer.from(buffer, byteOffset, length), 0, length) ?? true;
+}
+
+function* entries(tip: ReadView, scan: DeadScan, cursor: DeadCursor | undefined): Generator<Head> {
+  const heads = new Heap<Head>((a, b) => {
+    const difference = a.entry.deadAt - b.entry.deadAt || a.group.id - b.group.id;
+    return scan.reverse ? difference > 0 : difference < 0;
+  });
+  const opened: Iterator<Row>[] = [];
+  try {
+    for (const group of scan.groups) {
+      if (group.deadLetters === 0) continue;
+      const rows = rowsOf(tip, group, { scan, cursor })[Symbol.iterator]();
+      opened.push(rows);
+      const first = rows.next();
+      if (first.done !== true) heads.push({ group, rows, entry: deadEntryOf(first.value) });
+    }
+    for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
+      yield head;
+      const row = head.rows.next();
+      if (row.done === true) heads.pop();
+      else heads.replace(Object.assign(head, { entry: deadEntryOf(row.value) }));
+    }
+  } finally {
+    for (const rows of opened) rows.return?.();
+  }
+}
+
+function rowsOf(
+  tip: ReadView,
+  group: Group,
+  { scan: { from, to, reverse }, cursor }: { scan: DeadScan; cursor: DeadCursor | undefined },
+): Iterable<Row> {
+  const prefix = deadTimesPrefix(group.topic.id, group.id);
+  const keyAt = (time: number) => (time > keyU48Max ? prefixEnd(prefix) : prefix + keyU48(time));
+  let [start, end] = [keyAt(from), keyAt(to)];
+  if (cursor !== undefined) {
+    const [deadAt, groupId, partition, offset] = cursor;
+    const own = deadEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");
+    const edge = group.id === groupId ? own : keyAt(deadAt + (group.id < groupId ? 1 : 0));
+    if (reverse) end = edge < end ? edge : end;
+    else start = edge > start ? edge : start;
+  }
+  return start < end ? tip.range(start, end, { reverse }) : [];
+}

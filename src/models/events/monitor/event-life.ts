@@ -1,0 +1,104 @@
+/** Where an event is in each group, and what has happened to it. */
+import type { Clock } from "../../../ports/clock.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventState } from "../changes/event-state.ts";
+import { FiredStates, stateAt } from "../changes/fired-states.ts";
+import type { FiredEvent } from "../changes/fired-states.ts";
+import type { Place } from "../dedup/find-event.ts";
+import type { Delivery, Group } from "../groups/group.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { wallTimeOf } from "../history/event-history.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
+import type { DecodedEvent } from "../messages/stored-event.ts";
+import { readRetryKey } from "../topics/rows.ts";
+import { deadKey, waitingKey } from "./failed-rows.ts";
+
+export interface GroupState {
+  readonly group: string;
+  readonly state: EventState;
+  /** Attempts that failed; absent once it is acknowledged. */
+  readonly failures?: number | undefined;
+  readonly lastError?: string | undefined;
+  /** When it may be delivered again. */
+  readonly nextAt?: number | undefined;
+  readonly deadAt?: number | undefined;
+  /** The subscription that has it, and since when a handler does. */
+  readonly member?: string | undefined;
+  readonly startedAt?: number | undefined;
+}
+
+export interface EventWhereabouts {
+  readonly event: DecodedEvent;
+  /** Its message. */
+  readonly bytes: Buffer;
+  readonly dueAt: number;
+  readonly state: EventState;
+  readonly groups: readonly GroupState[];
+}
+
+export interface LifeParts {
+  readonly groups: readonly Group[];
+  readonly open: Iterable<Delivery>;
+  readonly clock: Clock;
+}
+
+/** Undefined if nothing is left of the event. */
+export function whereabouts(
+  tip: ReadView,
+  place: Place,
+  parts: LifeParts,
+): EventWhereabouts | undefined {
+  const { partition, offset } = place;
+  const states = new FiredStates(tip, parts.open);
+  const fired = states.find(place);
+  const stored = storedOf(tip, fired, parts.groups);
+  if (stored === undefined) return undefined;
+  const state = stateAt(tip, parts.open, place);
+  const groups = parts.groups.flatMap((group): GroupState[] => {
+    const at = group.partitions.get(partition.number);
+    if (at === undefined) return [];
+    if (state === "pending") return [{ group: group.name, state }];
+    const retry = at.retries.find(tip, offset);
+    const key = waitingKey(tip, at, offset) ?? deadKey(tip, at, offset);
+    const value = key === undefined ? undefined : tip.get(key);
+    const failed = value && decodeFailed(value);
+    const holder = states.holderOf(at, offset);
+    const startedAt = holder?.startedAt;
+    return [
+      {
+        group: group.name,
+        state: states.in(at, fired),
+        failures: failed?.failures,
+        lastError: failed?.error || undefined,
+        nextAt:
+          retry === undefined || holder !== undefined ? undefined : readRetryKey(retry).retryAt,
+        deadAt: failed?.deadAt || undefined,
+        member: holder?.member?.id,
+        startedAt: startedAt === undefined ? undefined : wallTimeOf(startedAt, parts.clock),
+      },
+    ];
+  });
+  const { createdAt, due } = stored;
+  const bytes = Buffer.from(stored.event.buffer, stored.event.byteOffset, stored.event.length);
+  const event = decodeEvent({ bytes, partition: partition.number, offset, createdAt });
+  return { event, bytes, dueAt: due, state, groups };
+}
+
+/** From its block, or from a row if retention has removed it there. */
+function storedOf(
+  tip: ReadView,
+  { partition, offset, block }: FiredEvent,
+  groups: readonly Group[],
+) {
+  if (block !== undefined) {
+    const position = offset - block.firstOffset;
+    return { event: block.event(position), createdAt: block.createdAt, due: block.due(position) };
+  }
+  for (const group of groups) {
+    const at = group.partitions.get(partition.number);
+    const key = at && (waitingKey(tip, at, offset) ?? deadKey(tip, at, offset));
+    const value = key === undefined ? undefined : tip.get(key);
+    if (value !== undefined) return decodeFailed(value);
+  }
+  return undefined;
+}

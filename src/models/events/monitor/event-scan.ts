@@ -1,0 +1,226 @@
+/**
+ * Finds the events of a topic that a filter means, a slice at a time and each once: chooses the
+ * walks (event-walks.ts) that the wanted states need, and checks what they meet. Between two slices
+ * nothing is held but a cursor.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU48Max } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventState } from "../changes/event-state.ts";
+import { FiredStates } from "../changes/fired-states.ts";
+import type { FiredEvent } from "../changes/fired-states.ts";
+import type { EventMatcher } from "../changes/select.ts";
+import type { Delivery, Group } from "../groups/group.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import { findDueSpan } from "../topics/due-index.ts";
+import { firstSequence } from "../topics/fired.ts";
+import type { Topic } from "../topics/topic.ts";
+import { walk } from "./event-walks.ts";
+import type { Met, WalkName, WalkPlace } from "./event-walks.ts";
+import { deadKey, waitingKey } from "./failed-rows.ts";
+
+/** The work of a slice, a few milliseconds, in units of looking at one event. */
+const SLICE_WORK = 4096;
+const READ_WORK = 8;
+const READ_BYTES_PER_WORK = 1024;
+const STATE_WORK = 8;
+/** Its place in the fired log must be searched. */
+const SEARCHED_STATE_WORK = 100;
+
+export const eventStates = [
+  "pending",
+  "ready",
+  "retrying",
+  "running",
+  "acknowledged",
+  "dead",
+] as const satisfies readonly EventState[];
+
+/** By time; `any`: the fastest; `life`: an event that moves on meanwhile is not missed. */
+export type ScanOrder = "oldest" | "newest" | "any" | "life";
+
+export interface EventScan {
+  readonly topic: Topic;
+  /** Those of the topic that are not private. */
+  readonly groups: readonly Group[];
+  /** The states are those in this group; undefined: in all of them together. */
+  readonly group: Group | undefined;
+  readonly states: ReadonlySet<EventState>;
+  readonly from: number;
+  readonly to: number;
+  readonly matches: EventMatcher | undefined;
+  readonly order: ScanOrder;
+}
+
+/** The number of a walk, and the place on it. */
+export type ScanCursor = readonly [walk: number, place?: WalkPlace];
+
+export interface Found {
+  readonly event: Met;
+  readonly state: EventState;
+}
+
+export interface Slice {
+  /** Events that were looked at. */
+  readonly scanned: number;
+  /** Undefined: the scan is over. */
+  readonly next: ScanCursor | undefined;
+}
+
+export interface SliceRequest {
+  /** The deliveries in progress. */
+  readonly open: Iterable<Delivery>;
+  readonly cursor: ScanCursor;
+  /** False: no room for this one, with which the next slice begins. */
+  readonly take: (found: Found) => boolean;
+}
+
+export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest): Slice {
+  const walks = walksOf(scan);
+  const judge = new Judge(tip, scan, request.open);
+  let [number, after] = request.cursor;
+  let scanned = 0;
+  for (; number < walks.length; number++, after = undefined) {
+    const name = walks[number] as WalkName;
+    if (judge.isNeedless(name)) continue;
+    const { topic, from, to } = scan;
+    for (const step of walk(tip, name, {
+      topic,
+      from,
+      to,
+      after,
+      reverse: scan.order === "newest",
+    })) {
+      const { event, readBytes } = step;
+      const found = event && judge.find(name, event);
+      if (found !== undefined && !request.take(found))
+        return { scanned, next: cursorOf(number, after) };
+      after = step.place;
+      if (event !== undefined) scanned++;
+      judge.work += 1 + (readBytes === 0 ? 0 : READ_WORK + readBytes / READ_BYTES_PER_WORK);
+      if (judge.work >= SLICE_WORK) return { scanned, next: [number, after] };
+    }
+  }
+  return { scanned, next: undefined };
+}
+
+function cursorOf(number: number, after: WalkPlace | undefined): ScanCursor {
+  return after === undefined ? [number] : [number, after];
+}
+
+function walksOf({ states, order, matches, from, to }: EventScan): readonly WalkName[] {
+  const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
+  const when = (is: boolean, ...names: readonly WalkName[]) => (is ? names : []);
+  // Blocks do not tell the states of events, so they pay where few match; and for changes, which
+  // rewrite a block for each event unless they come block by block.
+  const isEverything = order === "life" && from === 0 && to > keyU48Max;
+  const byBlocks = isEverything || (matches !== undefined && (order === "any" || order === "life"));
+  if (wants("acknowledged")) {
+    const timed = ["fired", ...when(wants("pending"), "pending")] as const;
+    const stored = byBlocks
+      ? (["blocks"] as const)
+      : order === "newest"
+        ? timed.toReversed()
+        : timed;
+    return [...stored, "retries", "parked", "dead"];
+  }
+  const pending = when(wants("pending"), byBlocks ? "blocks" : "pending");
+  const unsettled = when(wants("ready", "running"), "unsettled");
+  const rows = [
+    ...when(wants("ready", "retrying", "running"), "parked", "retries"),
+    ...when(wants("dead"), "dead"),
+  ];
+  return order === "oldest"
+    ? [...rows, ...unsettled, ...pending]
+    : [...pending, ...unsettled, ...rows];
+}
+
+/** Tells whether an event is wanted, and whether this is the walk that finds it. */
+class Judge {
+  work = 0;
+  readonly #tip: ReadView;
+  readonly #scan: EventScan;
+  readonly #states: FiredStates;
+  /** All stored events are met; rows are only read for those that retention has removed. */
+  readonly #meetsAll: boolean;
+
+  constructor(tip: ReadView, scan: EventScan, open: Iterable<Delivery>) {
+    this.#tip = tip;
+    this.#scan = scan;
+    this.#states = new FiredStates(tip, open);
+    this.#meetsAll = scan.states.has("acknowledged");
+  }
+
+  isNeedless(name: WalkName): boolean {
+    const isOfRows = name === "retries" || name === "parked" || name === "dead";
+    if (!isOfRows || !this.#meetsAll) return false;
+    return this.#scan.topic.partitions.every((each) => firstSequence(this.#tip, each) === 0);
+  }
+
+  find(name: WalkName, event: Met): Found | undefined {
+    const { matches, states } = this.#scan;
+    if (matches !== undefined && !matches(event.bytes, event.start, event.end)) return undefined;
+    const state = this.#stateOn(name, event);
+    return state !== undefined && states.has(state) ? { event, state } : undefined;
+  }
+
+  /** Undefined: another walk finds it. */
+  #stateOn(name: WalkName, event: Met): EventState | undefined {
+    const { partition, offset, due, block, fired } = event;
+    if (name === "pending") return "pending";
+    if (name === "blocks") {
+      if (due >= partition.nextDue) {
+        this.work += STATE_WORK;
+        if (findDueSpan(this.#tip, partition, event) !== undefined) return "pending";
+      }
+      if (!this.#meetsAll) return undefined;
+      this.work += SEARCHED_STATE_WORK;
+      return this.#stateOf(this.#states.find(event));
+    }
+    this.work += STATE_WORK;
+    if (event.key !== undefined) return this.#stateOfRow(event);
+    const state = this.#stateOf({ partition, offset, block, span: fired });
+    if (this.#meetsAll) return state;
+    return state === "dead" || this.#firstKey(event, waitingKey) !== undefined ? undefined : state;
+  }
+
+  /** Several groups may have a row of the event: it is found in the first. */
+  #stateOfRow(event: Met): EventState | undefined {
+    const waiting = this.#firstKey(event, waitingKey);
+    if (event.key !== (waiting ?? this.#firstKey(event, deadKey))) return undefined;
+    const { partition, offset } = event;
+    // A row tells its own group's state: only other groups need the event's place.
+    const isAlone = this.#groups.length === 1 && !this.#meetsAll;
+    if (!isAlone) this.work += SEARCHED_STATE_WORK;
+    const stored = isAlone
+      ? { partition, offset, block: undefined, span: undefined }
+      : this.#states.find(event);
+    if (this.#meetsAll && stored.block !== undefined) return undefined;
+    const state = this.#stateOf(stored);
+    return waiting !== undefined || this.#meetsAll || state === "dead" ? state : undefined;
+  }
+
+  #stateOf(event: FiredEvent): EventState | undefined {
+    const { group } = this.#scan;
+    if (group === undefined) return this.#states.of(event);
+    const at = group.partitions.get(event.partition.number);
+    return at && this.#states.in(at, event);
+  }
+
+  #firstKey(
+    { partition, offset }: Met,
+    keyOf: (view: ReadView, at: GroupPartition, offset: number) => Key | undefined,
+  ): Key | undefined {
+    for (const group of this.#groups) {
+      const at = group.partitions.get(partition.number);
+      const key = at && keyOf(this.#tip, at, offset);
+      if (key !== undefined) return key;
+    }
+    return undefined;
+  }
+
+  get #groups(): readonly Group[] {
+    const { group, groups } = this.#scan;
+    return group === undefined ? groups : [group];
+  }
+}

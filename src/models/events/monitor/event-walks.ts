@@ -1,0 +1,204 @@
+/**
+ * The ways through the events of a topic. Each goes on from a place that fits into a page token.
+ *
+ *   pending    the due index, in the order of due times
+ *   fired      the fired log, in the order of firing
+ *   unsettled  the same, from the group on that is farthest behind
+ *   blocks     as they are stored, newest first: ten times as fast if due times are mixed
+ *   retries, parked, dead   the rows that hold an event of their own
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU48, keyU48Max, readKeyU16, readKeyU48 } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { settledByAll } from "../retention/retention.ts";
+import { Block } from "../topics/block.ts";
+import type { FiredSpan } from "../topics/due-span.ts";
+import { firedRowTime, rowKeyOf } from "../topics/fired.ts";
+import { findBlock } from "../topics/lookup.ts";
+import type { Partition } from "../topics/partition.ts";
+import { blockKeyOffset, failedRowsPrefix, prefixEnd } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import { firedRuns, pendingRuns, sequenceAt } from "./time-walks.ts";
+import type { Run, TimePlace } from "./time-walks.ts";
+
+/** What is due fires within so long, once the database runs. */
+const FIRING_MS_MAX = 60_000;
+
+export type WalkName = "pending" | "fired" | "unsettled" | "blocks" | "retries" | "parked" | "dead";
+
+/** That of a row is its key after the topic. */
+export type WalkPlace = TimePlace | string;
+
+export interface Walk {
+  readonly topic: Topic;
+  /** Due times. */
+  readonly from: number;
+  readonly to: number;
+  readonly reverse: boolean;
+  /** Undefined: from the start. */
+  readonly after: WalkPlace | undefined;
+}
+
+/** An event on the way: bytes[start … end) is its message. */
+export interface Met {
+  readonly partition: Partition;
+  readonly offset: number;
+  readonly due: number;
+  readonly createdAt: number;
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /** Undefined on the ways through rows, which have the key. */
+  readonly block?: Block;
+  readonly fired?: FiredSpan | undefined;
+  readonly key?: Key;
+}
+
+/** `event` is undefined where what was passed is gone, or due at another time. */
+export interface Step {
+  readonly place: WalkPlace;
+  readonly event: Met | undefined;
+  /** A row of so many bytes was read for it. */
+  readonly readBytes: number;
+}
+
+/** Use the steps within one turn of the event loop. */
+export function walk(view: ReadView, name: WalkName, how: Walk): Iterable<Step> {
+  const {
+    topic: { partitions },
+    from,
+    to,
+    reverse,
+  } = how;
+  const given = typeof how.after === "string" ? undefined : how.after;
+  if (name === "blocks") return blockSteps(view, how, given);
+  if (name === "pending") {
+    const after = given ?? [Math.min(reverse ? to : from, keyU48Max), -1, 0];
+    return runSteps(view, pendingRuns(view, { partitions, after, reverse }), { ...how, end: to });
+  }
+  if (name !== "fired" && name !== "unsettled") return rowSteps(view, name, how);
+  const end = firingEnd(view, how);
+  const after = given ?? [reverse ? end : from, -1, 0];
+  const firstOf = name === "fired" ? () => 0 : settledByAll;
+  return runSteps(view, firedRuns(view, { partitions, after, reverse }, firstOf), { ...how, end });
+}
+
+/** A time before which all has fired that was due before `to`, also if the server was down. */
+function firingEnd(view: ReadView, { topic, to }: Walk): number {
+  if (to > keyU48Max) return to;
+  let latest = to;
+  for (const partition of topic.partitions) {
+    const key = rowKeyOf(view, partition, sequenceAt(view, partition, to));
+    const [row] = view.range(key, partition.firedEnd, { limit: 1 });
+    if (row !== undefined) latest = Math.max(latest, firedRowTime(row));
+  }
+  return latest + FIRING_MS_MAX;
+}
+
+function* runSteps(
+  view: ReadView,
+  runs: Iterable<Run>,
+  { from, to, end, reverse }: Walk & { readonly end: number },
+): Generator<Step> {
+  /** The last one of each partition. */
+  const blocks = new Map<Partition, Block | undefined>();
+  for (const { partition, time, order, offset: first, count, due, fired } of runs) {
+    if (reverse ? time < from : time >= end) return;
+    const isWanted = due >= from && due < to;
+    for (let step = isWanted ? 0 : count - 1; step < count; step++) {
+      const skipped = reverse ? count - 1 - step : step;
+      const offset = first + skipped;
+      let block = isWanted ? blocks.get(partition) : undefined;
+      let readBytes = 0;
+      if (
+        isWanted &&
+        (block === undefined || offset < block.firstOffset || offset >= block.endOffset)
+      ) {
+        blocks.set(partition, (block = findBlock(view, partition, offset)));
+        readBytes = block?.bytes.length ?? 0;
+      }
+      const event = block && metIn(block, { partition, offset, fired });
+      yield { place: [time, partition.number, order + skipped], event, readBytes };
+    }
+  }
+}
+
+/** The time of a place is 0 here. */
+function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): Generator<Step> {
+  const [, number, seen] = after ?? [0, 0, keyU48Max];
+  for (const partition of how.topic.partitions.slice(Math.max(0, number))) {
+    const before = partition.number === number ? Math.max(0, seen) : keyU48Max;
+    const end = partition.blocksPrefix + keyU48(before);
+    for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
+      const block = new Block(row, blockKeyOffset(key));
+      // A block finds its events from the front.
+      const events = Array.from(
+        { length: Math.min(block.count, before - block.firstOffset) },
+        (_, k) => {
+          return metIn(block, { partition, offset: block.firstOffset + k, fired: undefined });
+        },
+      );
+      for (let k = events.length - 1; k >= 0; k--) {
+        const place = [0, partition.number, block.firstOffset + k] as const;
+        const readBytes = k === events.length - 1 ? row.length : 0;
+        yield { place, event: within(how, events[k]), readBytes };
+      }
+    }
+  }
+}
+
+function* rowSteps(
+  view: ReadView,
+  kind: "retries" | "parked" | "dead",
+  how: Walk,
+): Generator<Step> {
+  const { topic, after } = how;
+  const prefix = failedRowsPrefix(kind, topic.id);
+  const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
+  for (const [key, value] of view.range(start, prefixEnd(prefix))) {
+    const { due, createdAt, event } = decodeFailed(value);
+    // Behind the group in all three, and at the end.
+    const partition = topic.partitions[readKeyU16(key, prefix.length + 4)];
+    const offset = readKeyU48(key, key.length - 6);
+    const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
+    const met = partition && {
+      partition,
+      offset,
+      due,
+      createdAt,
+      bytes,
+      start: 0,
+      end: bytes.length,
+      key,
+    };
+    yield { place: key.slice(prefix.length), event: within(how, met), readBytes: value.length };
+  }
+}
+
+function within({ from, to }: Walk, event: Met | undefined): Met | undefined {
+  return event !== undefined && event.due >= from && event.due < to ? event : undefined;
+}
+
+/** Undefined if the event is gone. */
+export function metIn(
+  block: Block,
+  { partition, offset, fired }: Pick<Met, "partition" | "offset" | "fired">,
+): Met | undefined {
+  const position = offset - block.firstOffset;
+  if (block.isGone(position)) return undefined;
+  const { bytes, createdAt } = block;
+  const start = block.start(position);
+  const end = start + block.length(position);
+  return {
+    partition,
+    offset,
+    due: block.due(position),
+    createdAt,
+    bytes,
+    start,
+    end,
+    block,
+    fired,
+  };
+}

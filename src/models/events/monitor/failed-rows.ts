@@ -1,0 +1,48 @@
+/** The rows that hold an event of their own: retries, parked events and dead letters. */
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { deadLetterKey, parkedPrefix, prefixEnd, retriesPrefix } from "../topics/rows.ts";
+
+/** From each end of the rows. */
+const SAMPLE_ROWS = 32;
+const SAMPLE_BYTES = 128 * 1024;
+
+/** The key of the row in which the event waits for the group, if it has one. */
+export function waitingKey(view: ReadView, at: GroupPartition, offset: number): Key | undefined {
+  return at.retries.find(view, offset) ?? at.parked.find(view, offset);
+}
+
+/** The key of its dead letter, if it is one. */
+export function deadKey(view: ReadView, at: GroupPartition, offset: number): Key | undefined {
+  const key = deadLetterKey(at.topicId, at.groupId, { partition: at.partition.number, offset });
+  return view.get(key) === undefined ? undefined : key;
+}
+
+/** How many events wait in rows. */
+export function rowCount({ retries, parked }: GroupPartition): number {
+  return retries.waiting + retries.out + parked.waiting + parked.out;
+}
+
+/**
+ * Their due times; of many only those of the first and the last rows. Retries are in the order of
+ * their next attempts, and the event that has failed most often waits longest.
+ */
+export function sampleDueTimes(view: ReadView, at: GroupPartition): number[] {
+  if (rowCount(at) === 0) return [];
+  const dues = new Map<Key, number>();
+  for (const prefixOf of [retriesPrefix, parkedPrefix]) {
+    const prefix = prefixOf(at.topicId, at.groupId, at.partition.number);
+    for (const reverse of [false, true]) {
+      let bytes = 0;
+      const options = { reverse, limit: SAMPLE_ROWS };
+      for (const [key, value] of view.range(prefix, prefixEnd(prefix), options)) {
+        if (dues.has(key) || bytes > SAMPLE_BYTES) break;
+        dues.set(key, decodeFailed(value).due);
+        bytes += value.length;
+      }
+    }
+  }
+  return [...dues.values()];
+}

@@ -1,0 +1,32 @@
+/** Starts the tallies of a topic when somebody first needs them, and reads on in them. */
+import type { ReadView } from "../../../store/base-tree.ts";
+import { DeadCounts } from "../groups/dead-counts.ts";
+import { deadEntryOf } from "../groups/dead-index.ts";
+import type { Group } from "../groups/group.ts";
+import { dueSpanOf } from "../topics/due-index.ts";
+import { DueCounts } from "../topics/due-span.ts";
+import { RowTally } from "../topics/row-tally.ts";
+import { deadTimesPrefix } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+
+export interface Tally {
+  readonly isComplete: boolean;
+  readOn(tip: ReadView): void;
+}
+
+/** One for each partition; they share their sums. */
+export function dueTallies(topic: Topic): readonly Tally[] {
+  const sums = dueCountsOf(topic) ?? new DueCounts();
+  return topic.partitions.map((partition) => {
+    return (partition.dueTally ??= new RowTally(partition.duesPrefix, dueSpanOf, sums));
+  });
+}
+
+export function dueCountsOf(topic: Topic): DueCounts | undefined {
+  return topic.partitions[0]?.dueTally?.sums;
+}
+
+export function deadTally(group: Group): NonNullable<Group["deadTally"]> {
+  const prefix = deadTimesPrefix(group.topic.id, group.id);
+  return (group.deadTally ??= new RowTally(prefix, deadEntryOf, new DeadCounts()));
+}

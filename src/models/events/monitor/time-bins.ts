@@ -1,0 +1,40 @@
+/** The edges of the bins of a timeline. */
+
+/** On the logarithmic axis times closer to now than this are nearly linear. */
+const NEAR_MS = 20_000;
+/** Edges are rounded to these, so that they stay where they are while time passes. */
+const UNITS_MS = [864e5, 216e5, 36e5, 9e5, 3e5, 6e4, 15e3, 5e3, 1e3, 1] as const;
+
+export type TimeScale = "linear" | "log";
+
+export interface TimeAxis {
+  readonly from: number;
+  readonly to: number;
+  readonly bins: number;
+  readonly scale: TimeScale;
+}
+
+/**
+ * Ascending, from `from` to `to`; fewer than asked for where bins would be less than a millisecond.
+ * With "log" bins grow with their distance from `now`, in both directions.
+ */
+export function binEdges({ from, to, bins, scale }: TimeAxis, now: number): number[] {
+  const isLog = scale === "log";
+  const placeOf = (time: number): number => {
+    return isLog ? Math.sign(time - now) * Math.log1p(Math.abs(time - now) / NEAR_MS) : time;
+  };
+  const [start, end] = [placeOf(from), placeOf(to)];
+  const timeAt = (edge: number): number => {
+    const place = start + ((end - start) * edge) / bins;
+    return isLog ? now + Math.sign(place) * Math.expm1(Math.abs(place)) * NEAR_MS : place;
+  };
+  const edges = [from];
+  for (let edge = 1; edge < bins; edge++) {
+    const exact = timeAt(edge);
+    const width = Math.min(exact - timeAt(edge - 1), timeAt(edge + 1) - exact);
+    const unit = (isLog && UNITS_MS.find((each) => each <= width / 2)) || 1;
+    const time = Math.round(exact / unit) * unit;
+    if (time > (edges.at(-1) as number) && time < to) edges.push(time);
+  }
+  return [...edges, to];
+}

@@ -1,0 +1,139 @@
+/**
+ * The pending or the fired events of all partitions of a topic in the order of time, forwards or
+ * backwards, from a place on. A place is that of the last event that was seen, so it stays right
+ * while events come and go.
+ */
+import { Heap } from "../../../base/heap.ts";
+import { keyU48, keyU48Max } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
+import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
+import { firedRowSpans, firedRowTime, firstSequence, rowKeyOf } from "../topics/fired.ts";
+import { firstSequenceSince } from "../topics/fired-place.ts";
+import type { Partition } from "../topics/partition.ts";
+
+/** `order` is the offset of a pending event, and the sequence of one that has fired. */
+export type TimePlace = readonly [time: number, partition: number, order: number];
+
+/** Events with the same time whose offsets and orders count up together. */
+export interface Run extends DueSpan {
+  readonly partition: Partition;
+  /** When they are due, or when they fired. */
+  readonly time: number;
+  readonly order: number;
+  /** Undefined: they are pending. */
+  readonly fired: FiredSpan | undefined;
+}
+
+export interface TimeWalk {
+  readonly partitions: readonly Partition[];
+  /** Events beyond it, in the direction of the walk. */
+  readonly after: TimePlace;
+  readonly reverse: boolean;
+}
+
+export function pendingRuns(view: ReadView, walk: TimeWalk): Generator<Run> {
+  return merged(walk, (partition) => pendingOf(view, partition, walk));
+}
+
+/** `firstOf`: no event before this sequence is wanted. */
+export function firedRuns(
+  view: ReadView,
+  walk: TimeWalk,
+  firstOf: (partition: Partition) => number,
+): Generator<Run> {
+  return merged(walk, (partition) =>
+    firedOf(view, partition, { ...walk, first: firstOf(partition) }),
+  );
+}
+
+/** The sequence of the first stored event that fired at `time` or later. */
+export function sequenceAt(view: ReadView, partition: Partition, time: number): number {
+  const low = firstSequence(view, partition);
+  return firstSequenceSince(view, partition, { time, low, high: partition.nextSequence });
+}
+
+function* pendingOf(view: ReadView, partition: Partition, walk: TimeWalk): Generator<Run> {
+  const {
+    after: [time, number, order],
+    reverse,
+  } = walk;
+  // Of the events that are due at that very time, those beyond this offset.
+  const bound = partition.number === number ? order : partition.number < number ? keyU48Max : -1;
+  const offset = Math.max(0, bound);
+  const holder = reverse
+    ? undefined
+    : findDueSpan(view, partition, { due: time, offset: Math.min(offset, keyU48Max - 1) });
+  const key = dueSpanKey(partition, time, holder?.offset ?? offset);
+  const [start, end] = reverse ? [partition.duesPrefix, key] : [key, partition.duesEnd];
+  for (const row of view.range(start, end, { reverse })) {
+    const span = dueSpanOf(row);
+    const run = { partition, time: span.due, order: span.offset, fired: undefined, ...span };
+    if (span.due !== time) yield run;
+    else yield* cut(run, reverse ? { from: 0, to: bound } : { from: bound + 1, to: Infinity });
+  }
+}
+
+function* firedOf(
+  view: ReadView,
+  partition: Partition,
+  { after: [time, number, order], reverse, first }: TimeWalk & { readonly first: number },
+): Generator<Run> {
+  if (first >= partition.nextSequence) return;
+  const own = partition.number === number ? order + (reverse ? 0 : 1) : undefined;
+  const edge = own ?? sequenceAt(view, partition, partition.number < number ? time + 1 : time);
+  const from = reverse ? first : Math.max(first, edge);
+  const to = reverse ? edge : partition.nextSequence;
+  if (from >= to) return;
+  const [start, end] = [rowKeyOf(view, partition, from), partition.firedPrefix + keyU48(to)];
+  for (const row of view.range(start, end, { reverse })) {
+    const firedAt = firedRowTime(row);
+    const spans = firedRowSpans(row);
+    for (const fired of reverse ? spans.toReversed() : spans) {
+      const { due, offset, count, sequence } = fired;
+      yield* cut(
+        { partition, time: firedAt, order: sequence, fired, due, offset, count },
+        { from, to },
+      );
+    }
+  }
+}
+
+/** The part of the run with from <= order < to, if there is one. */
+function cut(run: Run, { from, to }: { readonly from: number; readonly to: number }): Run[] {
+  const skipped = Math.max(0, from - run.order);
+  const count = Math.min(run.count, to - run.order) - skipped;
+  if (count === run.count) return [run];
+  if (count <= 0) return [];
+  return [{ ...run, order: run.order + skipped, offset: run.offset + skipped, count }];
+}
+
+interface Head {
+  readonly rest: Generator<Run>;
+  run: Run;
+}
+
+function* merged(
+  { partitions, reverse }: TimeWalk,
+  runsOf: (partition: Partition) => Generator<Run>,
+): Generator<Run> {
+  const heads = new Heap<Head>(({ run: a }, { run: b }) => {
+    const difference = a.time - b.time || a.partition.number - b.partition.number;
+    return reverse ? difference > 0 : difference < 0;
+  });
+  const all = partitions.map(runsOf);
+  try {
+    for (const rest of all) {
+      const first = rest.next();
+      if (first.done !== true) heads.push({ rest, run: first.value });
+    }
+    for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
+      yield head.run;
+      const next = head.rest.next();
+      if (next.done === true) heads.pop();
+      else heads.replace(Object.assign(head, { run: next.value }));
+    }
+  } finally {
+    for (const rest of all) rest.return(undefined);
+  }
+}

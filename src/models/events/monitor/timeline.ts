@@ -1,0 +1,168 @@
+/**
+ * How many events of a topic are in each bin of time, without reading them:
+ *
+ *   due       from the tally of the due index; rows are read where an edge cuts one of its slots
+ *   waiting   positions of groups are sequences of the fired log, and so are the edges
+ *   dead      from the tally of each group
+ *   done      the others that fired
+ *
+ * Of several groups the one counts that has most.
+ */
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Group } from "../groups/group.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
+import type { Partition } from "../topics/partition.ts";
+import { binOf, shareEvenly } from "../topics/time-counts.ts";
+import type { TimeSlot } from "../topics/time-counts.ts";
+import type { Topic } from "../topics/topic.ts";
+import { rowCount, sampleDueTimes } from "./failed-rows.ts";
+import { dueCountsOf } from "./tallies.ts";
+
+/** Of the due index, for the slots that edges cut. */
+const CUT_ROWS_MAX = 4096;
+
+export interface TopicTimeline {
+  readonly due: readonly number[];
+  readonly waiting: readonly number[];
+  readonly done: readonly number[];
+  readonly dead: readonly number[];
+  /** False: some events were shared among neighbouring bins by estimate. */
+  readonly exact: boolean;
+}
+
+export interface TimelineSource {
+  readonly topic: Topic;
+  readonly groups: readonly Group[];
+  readonly edges: readonly number[];
+  /** By partition: the sequence of the fired log at each edge. */
+  readonly sequences: readonly (readonly number[])[];
+}
+
+export function timelineOf(tip: ReadView, source: TimelineSource): TopicTimeline {
+  return new TimelineReader(tip, source).read();
+}
+
+class TimelineReader {
+  readonly #tip: ReadView;
+  readonly #source: TimelineSource;
+  #isExact = true;
+  #rowsLeft = CUT_ROWS_MAX;
+
+  constructor(tip: ReadView, source: TimelineSource) {
+    this.#tip = tip;
+    this.#source = source;
+  }
+
+  read(): TopicTimeline {
+    const { groups, sequences } = this.#source;
+    const fired = this.#bins();
+    for (const atEdges of sequences) {
+      fired.forEach((count, bin) => (fired[bin] = count + difference(atEdges, bin)));
+    }
+    const each = groups.map((group) => {
+      return { waiting: this.#waiting(group), dead: this.#dead(group) };
+    });
+    const most = (count: (of: (typeof each)[number], bin: number) => number): number[] => {
+      return fired.map((_, bin) => each.reduce((max, of) => Math.max(max, count(of, bin)), 0));
+    };
+    const waiting = groups.length === 0 ? fired : most((of, bin) => of.waiting[bin] as number);
+    const dead = most((of, bin) => of.dead[bin] as number);
+    const open = most((of, bin) => (of.waiting[bin] as number) + (of.dead[bin] as number));
+    const done = fired.map((count, bin) => {
+      return groups.length === 0 ? 0 : Math.max(0, count - (open[bin] as number));
+    });
+    return { due: this.#due(), waiting, done, dead, exact: this.#isExact };
+  }
+
+  #due(): number[] {
+    const { topic, edges } = this.#source;
+    const bins = this.#bins();
+    const cut = dueCountsOf(topic)?.addTo(edges, bins) ?? [];
+    // The nearest first: there the bins are narrowest.
+    for (const slot of cut.sort((a, b) => a.from - b.from)) {
+      let { count } = slot;
+      const read = this.#bins();
+      for (const partition of topic.partitions) count -= this.#readSlot(partition, slot, read);
+      if (count === 0) read.forEach((found, bin) => add(bins, bin, found));
+      else this.#estimate(slot, bins);
+    }
+    return bins;
+  }
+
+  /** Returns how many events it has found, inside the bins or not. */
+  #readSlot(partition: Partition, { from, to }: TimeSlot, bins: number[]): number {
+    let found = 0;
+    if (this.#rowsLeft <= 0 || partition.nextDue >= to) return found;
+    const start = dueSpanKey(partition, from, 0);
+    for (const row of this.#tip.range(start, partition.duesEnd, { limit: this.#rowsLeft })) {
+      const { due, count } = dueSpanOf(row);
+      if (due >= to) break;
+      add(bins, binOf(this.#source.edges, due), count);
+      found += count;
+      this.#rowsLeft--;
+    }
+    return found;
+  }
+
+  #waiting(group: Group): number[] {
+    const bins = this.#bins();
+    for (const at of group.partitions.values()) {
+      if (at.lag === 0) continue;
+      this.#addUnsettled(at, bins);
+      this.#addRows(at, bins);
+    }
+    return bins;
+  }
+
+  #addUnsettled(at: GroupPartition, bins: number[]): void {
+    const atEdges = this.#source.sequences[at.partition.number] ?? [];
+    const parts = [...at.unsettled()];
+    // Where cancelled events are is not known before their turn: they are taken from the front.
+    let cancelled = parts.reduce((sum, { count }) => sum + count, 0) - (at.lag - rowCount(at));
+    if (cancelled > 0) this.#isExact = false;
+    for (const { sequence, count } of parts) {
+      const skipped = Math.min(count, Math.max(0, cancelled));
+      cancelled -= skipped;
+      shareEvenly(
+        { from: sequence + skipped, to: sequence + count, count: count - skipped },
+        atEdges,
+        bins,
+      );
+    }
+  }
+
+  #addRows(at: GroupPartition, bins: number[]): void {
+    const count = rowCount(at);
+    const dues = sampleDueTimes(this.#tip, at);
+    if (dues.length < count) this.#isExact = false;
+    const before = (place: number): number => Math.round((count * place) / dues.length);
+    dues.forEach((due, place) => {
+      add(bins, binOf(this.#source.edges, due), before(place + 1) - before(place));
+    });
+  }
+
+  #dead(group: Group): number[] {
+    const bins = this.#bins();
+    const cut = group.deadTally?.sums.byDueTime.addTo(this.#source.edges, bins) ?? [];
+    for (const slot of cut) this.#estimate(slot, bins);
+    return bins;
+  }
+
+  #estimate(slot: TimeSlot, bins: number[]): void {
+    this.#isExact = false;
+    shareEvenly(slot, this.#source.edges, bins);
+  }
+
+  #bins(): number[] {
+    return Array.from({ length: this.#source.edges.length - 1 }, () => 0);
+  }
+}
+
+function add(bins: number[], bin: number, count: number): void {
+  if (bin >= 0 && bin < bins.length) bins[bin] = (bins[bin] as number) + count;
+}
+
+function difference(values: readonly number[], at: number): number {
+  return (values[at + 1] as number) - (values[at] as number);
+}

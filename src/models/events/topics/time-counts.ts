@@ -1,0 +1,91 @@
+/**
+ * How many there are of something at each time, in bounded memory: to the millisecond while there
+ * are few different times, then by the second, the minute and so on.
+ */
+
+/** Each divides the next. */
+const WIDTHS_MS = [1, 1e3, 6e4, 6e5, 36e5, 864e5, 864e7, 864e9] as const;
+/** A month of minutes fits. */
+const SLOTS_MAX = 50_000;
+
+/** Times of which only the sum is known. */
+export interface TimeSlot {
+  readonly from: number;
+  readonly to: number;
+  readonly count: number;
+}
+
+export class TimeCounts {
+  #level = 0;
+  /** By time / width. */
+  #counts = new Map<number, number>();
+
+  /** `count` is negative for those that are gone. */
+  add(time: number, count: number): void {
+    const slot = Math.floor(time / this.#widthMs);
+    const sum = (this.#counts.get(slot) ?? 0) + count;
+    if (sum === 0) this.#counts.delete(slot);
+    else this.#counts.set(slot, sum);
+    if (this.#counts.size === 0) this.#level = 0;
+    while (this.#counts.size > SLOTS_MAX) this.#widen();
+  }
+
+  /**
+   * Adds the counts to the bins between the edges. Returns the slots that an edge cuts: those are
+   * in no bin yet.
+   */
+  addTo(edges: readonly number[], bins: number[]): TimeSlot[] {
+    const cut: TimeSlot[] = [];
+    const width = this.#widthMs;
+    this.#counts.forEach((count, slot) => {
+      const from = slot * width;
+      const bin = binOf(edges, from);
+      if ((edges[bin + 1] ?? Number.POSITIVE_INFINITY) < from + width) {
+        cut.push({ from, to: from + width, count });
+      } else if (bin >= 0 && bin < bins.length) bins[bin] = (bins[bin] as number) + count;
+    });
+    return cut;
+  }
+
+  get #widthMs(): number {
+    return WIDTHS_MS[this.#level] as number;
+  }
+
+  #widen(): void {
+    const before = this.#widthMs;
+    this.#level++;
+    const factor = this.#widthMs / before;
+    const counts = new Map<number, number>();
+    this.#counts.forEach((count, slot) => {
+      const wider = Math.floor(slot / factor);
+      counts.set(wider, (counts.get(wider) ?? 0) + count);
+    });
+    this.#counts = counts;
+  }
+}
+
+/** The last of the ascending edges that is not after the time; -1 if all are. */
+export function binOf(edges: readonly number[], time: number): number {
+  let low = 0;
+  let high = edges.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((edges[middle] as number) <= time) low = middle + 1;
+    else high = middle;
+  }
+  return low - 1;
+}
+
+/** Shares a slot among the bins that it overlaps, as if its times were spread evenly. */
+export function shareEvenly(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
+  const { from, to, count } = slot;
+  if (count === 0) return;
+  const before = (edge: number): number => {
+    return Math.round((count * (Math.min(Math.max(edge, from), to) - from)) / (to - from));
+  };
+  for (let bin = Math.max(0, binOf(edges, from)); bin < bins.length; bin++) {
+    const start = edges[bin] as number;
+    if (start >= to) break;
+    bins[bin] = (bins[bin] as number) + before(edges[bin + 1] as number) - before(start);
+  }
+}

@@ -1,0 +1,85 @@
+/** Filters of events and dead letters, in a query string and in a body. */
+import { invalid } from "../../../base/invalid-argument.ts";
+import type { EventState } from "../../../engine/events/events-api.ts";
+import type { EventFilter } from "../../../engine/events/monitor/filter.ts";
+import { unfinishedStates } from "../../../engine/events/monitor/job.ts";
+import { eventStates } from "../../../models/events/monitor/event-scan.ts";
+import { eventId, time, toMs } from "../event-json.ts";
+import { integer, optional, record, string } from "../schema.ts";
+import type { ValueOf } from "../schema.ts";
+
+const TEXT_CHARS_MAX = 1000;
+
+/** Words for several states. */
+const stateWords: Readonly<Record<string, readonly EventState[]>> = {
+  unfinished: unfinishedStates,
+  waiting: ["ready", "retrying"],
+  due: ["pending"],
+  out: ["running"],
+  done: ["acknowledged"],
+};
+
+const text = (description: string) => {
+  return optional(string({ description, minLength: 1, maxLength: TEXT_CHARS_MAX }));
+};
+
+export const contentFields = {
+  id: optional(eventId),
+  prefix: text("Ids that start with this text"),
+  meta: optional(
+    record(string(), {
+      description: "Every one of these tags with this value; in a query string meta.name=value",
+    }),
+  ),
+  text: text("In the id, the payload or the value of a tag, in any letter case"),
+};
+
+export const stateField = text(
+  `Any of these, with commas between: ${[...eventStates, ...Object.keys(stateWords)].join(", ")}`,
+);
+
+export const errorFields = {
+  error: text("Last error, where * stands for any text and ? for one character"),
+  pattern: optional(string({ description: "As in the list of errors", maxLength: TEXT_CHARS_MAX })),
+};
+
+export function timeFields(what: string) {
+  return { from: optional(time(`${what} at or after`)), to: optional(time(`${what} before`)) };
+}
+
+export const payloadBytesMax = optional(
+  integer({ description: "Payloads are cut to so many bytes; default: whole", minimum: 0 }),
+);
+
+interface Spelled {
+  readonly state?: string;
+  readonly from?: ValueOf<ReturnType<typeof time>>;
+  readonly to?: ValueOf<ReturnType<typeof time>>;
+}
+
+/** The fields with states and times as the engine takes them. `place` is for errors. */
+export function filterOf<Fields extends Spelled>(
+  { state, from, to, ...rest }: Fields,
+  place: string,
+): Omit<Fields, keyof Spelled> & Pick<EventFilter, "states" | "from" | "to"> {
+  return {
+    ...rest,
+    states: state === undefined ? undefined : statesOf(state, `${place}.state`),
+    from: from === undefined ? undefined : toMs(from, `${place}.from`),
+    to: to === undefined ? undefined : toMs(to, `${place}.to`),
+  };
+}
+
+function statesOf(list: string, field: string): EventState[] {
+  return list.split(",").flatMap((given) => {
+    const word = given.trim().toLowerCase();
+    const state = eventStates.find((each) => each === word);
+    if (state !== undefined) return [state];
+    if (Object.hasOwn(stateWords, word)) return stateWords[word] ?? [];
+    throw invalid(
+      field,
+      given,
+      `one of ${[...eventStates, ...Object.keys(stateWords)].join(", ")}`,
+    );
+  });
+}

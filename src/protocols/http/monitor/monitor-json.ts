@@ -1,0 +1,158 @@
+/** What the monitor shows, as JSON. */
+import type { StoredEvent } from "../../../engine/events/events-api.ts";
+import type { EventLife } from "../../../engine/events/monitor/monitor.ts";
+import type { Listed } from "../../../engine/events/monitor/search-events.ts";
+import { eventStates } from "../../../models/events/monitor/event-scan.ts";
+import { storedEventJson } from "../event-json.ts";
+import { array, boolean, integer, object, oneOf, optional, record, string } from "../schema.ts";
+
+const at = (description: string) => optional(integer({ description: `${description}, Unix ms` }));
+const count = (description: string) => optional(integer({ description }));
+
+export const state = oneOf(eventStates);
+
+const backlogFields = {
+  waiting: count("Events that are due and with no consumer"),
+  retrying: count("Of the waiting, those that have failed before"),
+  out: count("Events that consumers have, in work or in their buffers"),
+  dead: count("Dead letters"),
+  oldestDueAt: at("When the oldest event that is waiting or out was due"),
+};
+
+/** In the answers to GET. */
+export const topicStandingFields = {
+  ...backlogFields,
+  nextDueAt: at("When the next pending event is due"),
+  published: count("Events since the topic was created"),
+  fired: count("Of them, those that have become due"),
+  groups: optional(
+    integer({ description: "Of several, waiting and out are of the one with most" }),
+  ),
+};
+
+const Member = object({
+  id: string(),
+  protocol: string({ description: "grpc, http, resp, or library for one in the server itself" }),
+  address: optional(string()),
+  credits: integer({ description: "Events that it may still be sent" }),
+  out: integer(),
+  lastAckAt: at("When it last acknowledged"),
+});
+
+export const groupStandingFields = {
+  ...backlogFields,
+  oldestDueAts: optional(record(integer(), { description: "The same by partition" })),
+  totals: optional(
+    object(
+      { acknowledged: integer(), failed: integer(), died: integer() },
+      { description: "Since the server started" },
+    ),
+  ),
+  lastAckAt: at("When a member last acknowledged"),
+  memberCount: optional(integer()),
+  members: optional(array(Member, { description: "The first 100" })),
+};
+
+const noteKinds = [
+  "acknowledged",
+  "failed",
+  "postponed",
+  "dead",
+  "moved",
+  "cancelled",
+  "redriven",
+  "purged",
+] as const;
+
+const attemptFields = {
+  group: optional(string()),
+  attempt: optional(integer()),
+  startedAt: at("When a handler got it"),
+  member: optional(string()),
+  error: optional(string()),
+  nextAt: at("When it may be delivered again"),
+  from: at("Of a move: the time before"),
+  to: at("Of a move: the new time"),
+};
+
+const Note = object(
+  { time: integer(), kind: oneOf(noteKinds), ...attemptFields },
+  { title: "Note", description: "The end of an attempt, or a change" },
+);
+
+export const NoticeBody = object(
+  {
+    id: string(),
+    time: integer(),
+    kind: oneOf(["fired", ...noteKinds]),
+    ...attemptFields,
+    skipped: count("Left out before this one: the topic is too busy, or the client too slow"),
+  },
+  { title: "Notice" },
+);
+
+const GroupState = object({
+  group: string(),
+  state,
+  failures: count("Failed attempts"),
+  lastError: optional(string()),
+  nextAt: attemptFields.nextAt,
+  deadAt: at("When it became a dead letter"),
+  member: optional(string({ description: "The subscription that has it" })),
+  startedAt: attemptFields.startedAt,
+});
+
+export const lifeFields = {
+  state: oneOf([...eventStates, "cancelled", "removed"]),
+  dueAt: at("When it is or was due"),
+  groups: array(GroupState),
+  history: array(Note, { description: "Oldest first" }),
+};
+
+export const payloadBytes = integer({ description: "Length of the whole payload" });
+
+export const searchFields = {
+  scanned: integer({ description: "Events that were looked at for this page" }),
+  complete: boolean({ description: "False: 200 ms were over before the page was full; ask again" }),
+};
+
+export function lifeJson(
+  { whereabouts, history }: EventLife,
+  event: { topic: string; id: string },
+): object {
+  if (whereabouts === undefined) {
+    const last = history.findLast(({ kind }) => kind === "cancelled" || kind === "acknowledged");
+    return {
+      ...event,
+      state: last?.kind === "cancelled" ? "cancelled" : "removed",
+      groups: [],
+      history,
+    };
+  }
+  const { dueAt, groups } = whereabouts;
+  return {
+    ...storedEventJson(whereabouts.event),
+    state: whereabouts.state,
+    dueAt,
+    groups,
+    history,
+  };
+}
+
+/** A text that is cut inside a character ends before it, and so stays text. */
+export function listedJson<Event extends StoredEvent>(item: Listed<Event>): object {
+  const { payload, ...rest } = item;
+  const isCut = payload.length < item.payloadBytes;
+  const whole = isCut ? payload.subarray(0, wholeCharactersEnd(payload)) : payload;
+  return { ...storedEventJson({ ...item, payload: whole }), ...rest };
+}
+
+function wholeCharactersEnd(bytes: Uint8Array): number {
+  for (let start = bytes.length - 1; start >= Math.max(0, bytes.length - 3); start--) {
+    const byte = bytes[start] as number;
+    if (byte < 0x80) break;
+    // The first byte of a character has as many leading ones as the character has bytes.
+    if (byte >= 0xc0) return Math.clz32(~byte << 24) > bytes.length - start ? start : bytes.length;
+  }
+  return bytes.length;
+}

@@ -1,0 +1,15 @@
+/** The monitor of a request's caller. */
+import { CronosError } from "../../../base/errors.ts";
+import type { Monitor } from "../../../engine/events/monitor/monitor.ts";
+import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import type { HttpBackend } from "../route.ts";
+
+export function findMonitor({ monitors, caller }: HttpBackend): Monitor | undefined {
+  return monitors?.of(caller?.namespace ?? globalNamespace.name, caller?.account);
+}
+
+export function monitorOf(backend: HttpBackend): Monitor {
+  const monitor = findMonitor(backend);
+  if (monitor === undefined) throw new CronosError("NOT_FOUND", "This server has no such route");
+  return monitor;
+}

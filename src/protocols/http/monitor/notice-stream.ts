@@ -1,0 +1,36 @@
+/** What fires and settles in a topic, as Server-Sent Events. A slow client misses some. */
+import { PassThrough } from "node:stream";
+import type { Monitor } from "../../../engine/events/monitor/monitor.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { startHeartbeat } from "../heartbeat.ts";
+import type { RouteAnswer } from "../route.ts";
+
+const waitingBytesMax = 256 * 1024;
+
+export function noticeStream(monitor: Monitor, topic: string, clock: Clock): RouteAnswer {
+  const body = new PassThrough({ highWaterMark: waitingBytesMax });
+  let missed = 0;
+  const finish = (): void => {
+    if (body.writable) body.end("event: end\ndata: {}\n\n");
+  };
+  const stop = monitor.watch(topic, {
+    ended: finish,
+    notice(notice) {
+      missed += notice.skipped ?? 0;
+      if (!body.writable || body.writableNeedDrain) {
+        missed++;
+        return;
+      }
+      const data = JSON.stringify(missed === 0 ? notice : { ...notice, skipped: missed });
+      missed = 0;
+      body.write(`event: ${notice.kind}\ndata: ${data}\n\n`);
+    },
+  });
+  const heart = startHeartbeat(body, clock, ": still here\n\n");
+  body.once("close", () => {
+    heart.cancel();
+    stop();
+  });
+  body.write(": watching\n\n");
+  return { status: 200, body, contentType: "text/event-stream", finish };
+}

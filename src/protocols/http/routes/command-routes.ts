@@ -1,0 +1,77 @@
+/** Commands of the Redis protocol over HTTP, for web pages and the shell. */
+import { CronosError } from "../../../base/errors.ts";
+import { invalid } from "../../../base/invalid-argument.ts";
+import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import type { Words } from "../../resp/lone-commands.ts";
+import { base64Bytes } from "../event-json.ts";
+import type { Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { anything, array, object } from "../schema.ts";
+
+const WORDS_MAX = 10_000;
+const BODY_BYTES_MAX = 32 * 1024 * 1024;
+
+const runCommand = route({
+  method: "POST",
+  path: "/api/v1/command",
+  name: "runCommand",
+  tag: "Commands",
+  summary: "Run a command of the Redis protocol, or a list of them as one transaction",
+  bodyBytesMax: BODY_BYTES_MAX,
+  body: object({
+    command: array(anything(), {
+      description: 'Words: texts, numbers or {"base64": "…"}. Or a list of such commands',
+      minItems: 1,
+      maxItems: WORDS_MAX,
+    }),
+  }),
+  responses: {
+    200: json(
+      "The reply, or the list of them",
+      object({
+        reply: anything({
+          description:
+            'Bytes that are not UTF-8 are {"base64": "…"}, integers beyond 2^53 are texts, and ' +
+            'the error of one command of a list is {"error": "…"}',
+        }),
+      }),
+    ),
+  },
+  async handle({ body: { command }, address }, { commands, caller }) {
+    if (commands === undefined) throw new CronosError("NOT_FOUND", "This server has no commands");
+    const { account, namespace = globalNamespace.name } = caller ?? {};
+    const whose = { account, namespace, address };
+    const lone = await commands();
+    if (!Array.isArray(command[0])) {
+      return ok({ reply: await lone.run(whose, wordsOf(command, "body.command")) });
+    }
+    const list = command.map((each, at) => wordsOf(each, `body.command.${at}`));
+    return ok({ reply: await lone.runTogether(whose, list) });
+  },
+});
+
+export const commandRoutes: readonly Route[] = [runCommand];
+
+function wordsOf(command: unknown, field: string): Words {
+  const isList = Array.isArray(command) && command.length <= WORDS_MAX;
+  const given: readonly unknown[] = isList ? command : [];
+  const [name, ...args] = given.map((word, at) => bytesOf(word, `${field}.${at}`));
+  if (name === undefined) throw invalid(field, command, `a list of 1 to ${WORDS_MAX} words`);
+  return [name, ...args];
+}
+
+function bytesOf(word: unknown, field: string): Buffer {
+  if (typeof word === "string" && word.isWellFormed()) return Buffer.from(word);
+  // Larger integers were rounded when the JSON was read.
+  if (typeof word === "number" && Math.abs(word) <= Number.MAX_SAFE_INTEGER) {
+    return Buffer.from(String(word));
+  }
+  const { base64, ...others } = (typeof word === "object" ? { ...word } : {}) as Record<
+    string,
+    unknown
+  >;
+  if (typeof base64 === "string" && Object.keys(others).length === 0) {
+    return base64Bytes(base64, `${field}.base64`);
+  }
+  throw invalid(field, word, 'a text, a number below 2^53 or {"base64": "…"}');
+}

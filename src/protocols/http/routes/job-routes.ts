@@ -1,0 +1,139 @@
+/** Jobs: cancelling, moving, retrying and purging many events, by the server and at a pace. */
+import { jobActions, jobStates } from "../../../engine/events/monitor/job.ts";
+import type { Job } from "../../../engine/events/monitor/job.ts";
+import { dueFields, dueTime, topicName } from "../event-json.ts";
+import {
+  contentFields,
+  errorFields,
+  filterOf,
+  stateField,
+  timeFields,
+} from "../monitor/filter-fields.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
+import type { Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
+import { groupName } from "./group-routes.ts";
+import { invalid } from "../../../base/invalid-argument.ts";
+
+const params = object({ id: string({ description: "Number of the job", maxLength: 10 }) });
+
+const Filter = object(
+  {
+    topic: topicName,
+    group: optional(groupName),
+    state: stateField,
+    ...timeFields("due, or of dead letters died,"),
+    ...contentFields,
+    ...errorFields,
+  },
+  { title: "JobFilter", description: "As in the searches of events and of dead letters" },
+);
+
+const requestFields = {
+  action: oneOf(jobActions, {
+    description: "cancel and move are about unfinished events, retry and purge about dead letters",
+  }),
+  filter: Filter,
+  dryRun: optional(boolean({ description: "Only counts them" })),
+  perSecond: optional(number({ description: "Default: as fast as possible", minimum: 0.001 })),
+  limit: optional(integer({ description: "It ends after so many events", minimum: 1 })),
+};
+
+const JobBody = object(
+  {
+    id: integer(),
+    ...requestFields,
+    at: optional(integer()),
+    state: oneOf(jobStates),
+    user: string({ description: "Who started it" }),
+    createdAt: integer({ description: "What is published or dies later is left alone" }),
+    endedAt: optional(integer()),
+    scanned: integer({ description: "Events that it has looked at" }),
+    matched: integer({ description: "Events that it has changed, or in a dry run would" }),
+    sample: array(string(), { description: "Ids of the first ten" }),
+    error: optional(string({ description: "Why it has failed" })),
+  },
+  { title: "Job" },
+);
+
+const startJob = route({
+  method: "POST",
+  path: "/api/v1/jobs",
+  name: "startJob",
+  tag: "Jobs",
+  summary: "Start a job; the response comes when it is done, or after 200 ms",
+  body: object({
+    ...requestFields,
+    ...dueFields("of move the new time, else when the job begins"),
+  }),
+  responses: { 201: json("The job", JobBody) },
+  async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
+    const time = dueTime({ at, delayMs }, { now: backend.clock.now(), field: "body" });
+    const request = { ...rest, filter: filterOf(filter, "body.filter"), at: time };
+    return { status: 201, body: jobJson(await monitorOf(backend).startJob(request)) };
+  },
+});
+
+const listJobs = route({
+  method: "GET",
+  path: "/api/v1/jobs",
+  name: "listJobs",
+  tag: "Jobs",
+  summary: "Jobs that are not over and the last 100 that are, newest first",
+  responses: { 200: json("The jobs, without dry runs", object({ jobs: array(JobBody) })) },
+  async handle(_request, backend) {
+    return ok({ jobs: (await monitorOf(backend).jobs()).map(jobJson) });
+  },
+});
+
+const getJob = route({
+  method: "GET",
+  path: "/api/v1/jobs/{id}",
+  name: "getJob",
+  tag: "Jobs",
+  summary: "How far a job is",
+  params,
+  responses: { 200: json("The job", JobBody) },
+  async handle({ params: { id } }, backend) {
+    return ok(jobJson(await monitorOf(backend).job(numberOf(id))));
+  },
+});
+
+function changing(verb: string, state: "running" | "paused" | "stopped", summary: string): Route {
+  return route({
+    method: "POST",
+    path: `/api/v1/jobs/{id}/${verb}`,
+    name: `${verb}Job`,
+    tag: "Jobs",
+    summary,
+    params,
+    responses: { 200: json("The job; one that was over is as it was", JobBody) },
+    async handle({ params: { id } }, backend) {
+      return ok(jobJson(await monitorOf(backend).setJobState(numberOf(id), state)));
+    },
+  });
+}
+
+export const jobRoutes: readonly Route[] = [
+  startJob,
+  listJobs,
+  getJob,
+  changing("pause", "paused", "Pause a job"),
+  changing("resume", "running", "Resume a paused job"),
+  changing("stop", "stopped", "End a job; what it has changed stays so"),
+];
+
+function numberOf(id: string): number {
+  if (/^\d+$/.test(id)) return Number(id);
+  throw invalid("path.id", id, "the number of a job");
+}
+
+function jobJson(job: Job): object {
+  const { id, action, dryRun, at, perSecond, limit, state, user, createdAt, endedAt } = job;
+  const { states, ...rest } = job.filter;
+  const filter = { ...rest, state: states?.join(",") };
+  const { scanned, matched, sample, error } = job;
+  const asked = { action, filter, dryRun, at, perSecond, limit };
+  return { id, ...asked, state, user, createdAt, endedAt, scanned, matched, sample, error };
+}

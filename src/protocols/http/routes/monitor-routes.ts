@@ -1,0 +1,258 @@
+/** Looking at events without touching them: what is due when, searches, errors, rates. */
+import { deadLetterFields, storedFields, topicName } from "../event-json.ts";
+import { contentFields, errorFields, filterOf, payloadBytesMax } from "../monitor/filter-fields.ts";
+import { stateField, timeFields } from "../monitor/filter-fields.ts";
+import {
+  listedJson,
+  NoticeBody,
+  payloadBytes,
+  searchFields,
+  state,
+} from "../monitor/monitor-json.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
+import { noticeStream } from "../monitor/notice-stream.ts";
+import type { Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
+import { after, limit, next } from "./event-routes.ts";
+import { groupName } from "./group-routes.ts";
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+const scope = { topic: optional(topicName), group: optional(groupName) };
+const page = { limit: optional(limit), after: optional(after), payloadBytesMax };
+const bins = optional(
+  integer({ description: "At most so many; default 60", minimum: 1, maximum: 1000 }),
+);
+const counting = boolean({ description: "False: they are still being counted; ask again" });
+
+const counts = {
+  due: integer({ description: "Not yet due" }),
+  waiting: integer({ description: "Due, and neither acknowledged nor dead" }),
+  done: integer(),
+  dead: integer(),
+};
+const binNames = ["due", "waiting", "done", "dead"] as const;
+const byBin = array(integer());
+
+const Timeline = object({
+  now: integer(),
+  bins: array(object({ from: integer(), to: integer(), ...counts }), {
+    description: "The sums of the topics of this page",
+  }),
+  topics: array(
+    object({
+      topic: string(),
+      due: byBin,
+      waiting: byBin,
+      done: byBin,
+      dead: byBin,
+      exact: boolean({ description: "False: some were shared among near bins by estimate" }),
+    }),
+  ),
+  next: optional(next),
+  complete: counting,
+});
+
+const getTimeline = route({
+  method: "GET",
+  path: "/api/v1/timeline",
+  name: "getTimeline",
+  tag: "Monitor",
+  summary: "How many events are due, waiting, done and dead in each span of time",
+  query: object({
+    topic: optional(topicName),
+    ...timeFields("default 7 days ago to 30 days from now; due"),
+    bins,
+    scale: optional(
+      oneOf(["linear", "log"], { description: "log: bins grow with the distance from now" }),
+    ),
+    limit: optional(
+      integer({ description: "Most topics; default 100", minimum: 1, maximum: 1000 }),
+    ),
+    after: optional(after),
+  }),
+  responses: { 200: json("The bins", Timeline) },
+  async handle({ query }, backend) {
+    const now = backend.clock.now();
+    const { from, to, ...rest } = filterOf(query, "query");
+    const { edges, ...read } = await monitorOf(backend).timeline({
+      bins: 60,
+      scale: "linear",
+      limit: 100,
+      ...rest,
+      from: from ?? Math.max(0, Math.min(now, to ?? now) - 7 * DAY_MS),
+      to: to ?? Math.max(now, from ?? now) + 30 * DAY_MS,
+    });
+    const sums = edges.slice(1).map((end, bin) => {
+      const sumOf = (name: (typeof binNames)[number]): number => {
+        return read.topics.reduce((sum, topic) => sum + (topic[name][bin] ?? 0), 0);
+      };
+      const all = Object.fromEntries(binNames.map((name) => [name, sumOf(name)]));
+      return { from: edges[bin], to: end, ...all };
+    });
+    return ok({ ...read, bins: sums });
+  },
+});
+
+const FoundEvent = object(
+  {
+    ...storedFields,
+    payloadBytes,
+    state,
+    dueAt: integer({ description: "at, or when it was stored if that was later" }),
+  },
+  { title: "FoundEvent" },
+);
+
+const searchEvents = route({
+  method: "GET",
+  path: "/api/v1/events",
+  name: "searchEvents",
+  tag: "Monitor",
+  summary: "Events in any state by id, tags, text and due time; looks for at most 200 ms",
+  query: object({
+    ...scope,
+    state: stateField,
+    ...timeFields("due"),
+    ...contentFields,
+    order: optional(
+      oneOf(["oldest", "newest", "any"], { description: "any is fastest; default oldest" }),
+    ),
+    ...page,
+  }),
+  responses: {
+    200: json(
+      "A page",
+      object({ items: array(FoundEvent), next: optional(next), ...searchFields }),
+    ),
+  },
+  async handle({ query }, backend) {
+    const { items, ...rest } = await monitorOf(backend).search(filterOf(query, "query"));
+    return ok({ items: items.map(listedJson), ...rest });
+  },
+});
+
+const watchTopic = route({
+  method: "GET",
+  path: "/api/v1/topics/{topic}/watch",
+  name: "watchTopic",
+  tag: "Monitor",
+  summary: "What fires and settles, as Server-Sent Events; nothing is taken or answered",
+  params: object({ topic: topicName }),
+  responses: {
+    200: {
+      description: "A message for each notice, named by its kind; then `end`",
+      content: { "text/event-stream": NoticeBody.json },
+    },
+  },
+  async handle({ params: { topic } }, backend) {
+    return noticeStream(monitorOf(backend), topic, backend.clock);
+  },
+});
+
+const searchDeadLetters = route({
+  method: "GET",
+  path: "/api/v1/dead-letters",
+  name: "searchDeadLetters",
+  tag: "Dead letters",
+  summary: "Dead letters of all topics, newest first; looks for at most 200 ms",
+  query: object({
+    ...scope,
+    ...errorFields,
+    ...timeFields("died"),
+    ...contentFields,
+    order: optional(oneOf(["newest", "oldest"])),
+    ...page,
+  }),
+  responses: {
+    200: json(
+      "A page",
+      object({
+        items: array(object({ ...deadLetterFields, payloadBytes })),
+        next: optional(next),
+        ...searchFields,
+      }),
+    ),
+  },
+  async handle({ query }, backend) {
+    const { items, ...rest } = await monitorOf(backend).deadLetters(filterOf(query, "query"));
+    return ok({ items: items.map(listedJson), ...rest });
+  },
+});
+
+const DeadError = object(
+  {
+    topic: string(),
+    group: string(),
+    pattern: string({ description: "The error with * for numbers, ids and addresses" }),
+    count: integer(),
+    firstAt: integer(),
+    lastAt: integer(),
+    example: string({ description: "The beginning of the last one" }),
+  },
+  { title: "DeadLetterError" },
+);
+
+const listDeadLetterErrors = route({
+  method: "GET",
+  path: "/api/v1/dead-letters/errors",
+  name: "listDeadLetterErrors",
+  tag: "Dead letters",
+  summary: "How many dead letters each error has, the most frequent first",
+  query: object(scope),
+  responses: {
+    200: json("At most 1000", object({ errors: array(DeadError), complete: counting })),
+  },
+  async handle({ query }, backend) {
+    return ok(await monitorOf(backend).deadErrors(query));
+  },
+});
+
+const perSecond = array(number(), { description: "Events per second" });
+const highest = array(number(), { description: "The highest figure of each bin" });
+
+const getRates = route({
+  method: "GET",
+  path: "/api/v1/rates",
+  name: "getRates",
+  tag: "Monitor",
+  summary: "Rates and backlog over time, of all topics, a topic or a group",
+  query: object({ ...scope, ...timeFields("default the last hour;"), bins }),
+  responses: {
+    200: json(
+      "A value for each bin",
+      object({
+        from: integer({ description: "Where the first bin begins" }),
+        stepMs: integer(),
+        published: perSecond,
+        fired: perSecond,
+        acknowledged: perSecond,
+        failed: perSecond,
+        died: perSecond,
+        pending: highest,
+        waiting: highest,
+        out: highest,
+        dead: highest,
+        age: array(number(), {
+          description: "Of the oldest event that was waiting or out, in seconds",
+        }),
+      }),
+    ),
+  },
+  async handle({ query }, backend) {
+    const { from, to = backend.clock.now(), ...rest } = filterOf(query, "query");
+    const span = { from: from ?? Math.max(0, to - HOUR_MS), to };
+    return ok(await monitorOf(backend).rates({ bins: 60, ...rest, ...span }));
+  },
+});
+
+export const monitorRoutes: readonly Route[] = [
+  getTimeline,
+  searchEvents,
+  watchTopic,
+  getRates,
+  searchDeadLetters,
+  listDeadLetterErrors,
+];

@@ -1,0 +1,149 @@
+/**
+ * Commands without a connection, as HTTP brings them. Each call has a client of its own, which is
+ * logged in already and ends with its reply; so what only makes sense on a connection is refused.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { Account } from "../../engine/auth/users.ts";
+import { ConnectedClient } from "./client.ts";
+import type { ClientConnection } from "./command.ts";
+import { dispatch } from "./dispatch.ts";
+import { jsonReply } from "./json-reply.ts";
+import type { JsonReply } from "./json-reply.ts";
+import { ReplyWriter } from "./reply-writer.ts";
+import { ListeningServer } from "./resp-server.ts";
+import type { RespServerOptions } from "./resp-server.ts";
+import { noteTime } from "./run-command.ts";
+import { withSecondWord } from "./subcommands.ts";
+
+const REPLY_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Besides those that block, and those of transactions. */
+const ofConnections = new RegExp(
+  "^(?:auth|hello|quit|reset|monitor|readonly|readwrite|[ps]?(?:un)?subscribe|" +
+    "(?:event|series)\\.(?:un)?(?:subscribe|stream)|client\\|(?:reply|tracking|caching))$",
+);
+
+/** By the first word of an error; others are INVALID_ARGUMENT. */
+const codes: Readonly<Record<string, ErrorCode>> = {
+  NOAUTH: "UNAUTHENTICATED",
+  NOPERM: "PERMISSION_DENIED",
+  NOT_COMMITTED: "CONFLICT",
+  MISCONF: "READ_ONLY",
+  BUSY: "OVERLOADED",
+  TRYAGAIN: "UNAVAILABLE",
+};
+
+export type Words = readonly [name: Buffer, ...args: readonly Buffer[]];
+
+export interface CommandCaller {
+  /** Undefined: the user "default". */
+  readonly account: Account | undefined;
+  readonly namespace: string;
+  /** host:port */
+  readonly address: string;
+}
+
+export class LoneCommands {
+  readonly #server: ListeningServer;
+
+  constructor(options: RespServerOptions) {
+    this.#server = new ListeningServer({ ...options, documentForm: "json" });
+  }
+
+  /** Resolves when what it wrote or saw is durable. An error reply is thrown. */
+  run(caller: CommandCaller, command: Words): Promise<JsonReply> {
+    this.#check(command);
+    return this.#converse(caller, [command]);
+  }
+
+  /** As between MULTI and EXEC: the reply is the list of theirs. */
+  runTogether(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
+    for (const command of commands) this.#check(command);
+    return this.#converse(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
+  }
+
+  #check([name, ...args]: Words): void {
+    const spec = this.#server.table.find(name);
+    if (spec === undefined) return;
+    const full = withSecondWord(spec, args).name.toLowerCase();
+    const isKept = spec.flags.includes("blocking") || spec.group === "transactions";
+    if (!isKept && !ofConnections.test(full)) return;
+    const shown = full.replace("|", " ").toUpperCase();
+    const instead = spec.group === "transactions" ? "send a list of commands, or use" : "use";
+    const text = `Command ${shown} needs a connection: ${instead} the Redis protocol`;
+    throw new CronosError("INVALID_ARGUMENT", text, { details: { field: "body.command" } });
+  }
+
+  /** Returns the last reply. */
+  async #converse(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
+    const sent: ((isSent: boolean) => void)[] = [];
+    const client = this.#clientOf(caller, (tell) => sent.push(tell));
+    let last: JsonReply = null;
+    try {
+      for (const command of commands) last = await this.#ask(client, command);
+    } finally {
+      for (const tell of sent) tell(true);
+      client.reset();
+    }
+    return last;
+  }
+
+  async #ask(client: ConnectedClient, [name, ...args]: Words): Promise<JsonReply> {
+    const { table, clock, clients } = this.#server;
+    const spec = table.find(name);
+    const reply = new ReplyWriter();
+    reply.version = 3;
+    const since = clock.monotonic();
+    if (spec?.flags.includes("write") === true || spec?.name === "exec")
+      await client.session.room();
+    const running = dispatch(client, { name, spec, args }, reply);
+    if (running !== undefined) await running;
+    clients.counts.commands++;
+    if (spec !== undefined) noteTime(client, { name, spec, args }, clock.monotonic() - since);
+    await client.session.settled();
+    return answerOf(reply.take() ?? Buffer.from("_\r\n"));
+  }
+
+  #clientOf(caller: CommandCaller, whenSent: ClientConnection["whenSent"]): ConnectedClient {
+    const server = this.#server;
+    const nothing = (): void => {};
+    const client = new ConnectedClient(server, {
+      id: server.clients.nextId(),
+      session: server.engine.openSession(),
+      connection: {
+        whenSent,
+        push: nothing,
+        closeSoon: nothing,
+        destroy: nothing,
+        isBlocked: () => false,
+        waitingBytes: { input: 0, output: 0 },
+      },
+      remoteAddress: caller.address,
+      localAddress: "",
+      connectedAt: server.clock.now(),
+      encoder: server.encoder,
+    });
+    client.version = 3;
+    if (caller.account !== undefined) {
+      client.become(caller.account);
+      client.authenticated = true;
+    }
+    client.session.enterNamespace(caller.namespace);
+    return client;
+  }
+}
+
+function answerOf(bytes: Buffer): JsonReply {
+  if (bytes.length > REPLY_BYTES_MAX) {
+    const text = `Reply of ${bytes.length} bytes is over ${REPLY_BYTES_MAX}: ask for less`;
+    throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);
+  }
+  if (bytes[0] !== 0x2d) return jsonReply(bytes);
+  const text = bytes.toString("utf8", 1, bytes.length - 2);
+  const [word = ""] = text.split(" ", 1);
+  throw new CronosError(
+    Object.hasOwn(codes, word) ? (codes[word] as ErrorCode) : "INVALID_ARGUMENT",
+    text,
+  );
+}

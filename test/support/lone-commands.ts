@@ -1,0 +1,18 @@
+/** The commands of an engine, as the HTTP interface runs them. */
+import type { Engine } from "../../src/engine/engine.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { commandTable } from "../../src/protocols/resp/commands.ts";
+import { LoneCommands } from "../../src/protocols/resp/lone-commands.ts";
+
+export function loneCommands(engine: Engine): LoneCommands {
+  return new LoneCommands({
+    engine,
+    clock: new RealClock(),
+    table: commandTable,
+    nodeName: "test",
+    memoryBytes: () => 0,
+    onFault: (fault) => {
+      throw fault;
+    },
+  });
+}
