@@ -2,8 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, mongoFixture, opMsg } from "../../../test/support/mongo-fixture.ts";
+import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { crc32c } from "./wire/crc32c.ts";
+
+/** The header of a message, its flags and the kind of its section. */
+const BODY_AT = 21;
 
 const ping = Buffer.concat([
   Buffer.from([0]),
@@ -35,6 +39,18 @@ test("MongoConnection does not answer what has the flag moreToCome", async (t) =
   const socket = fixture.connect();
   socket.send(opMsg({ insert: "c", documents: [bson({ _id: 1 })], $db: "test" }, 2));
   assert.equal((await socket.ask({ count: "c" }))?.["n"], 1);
+  socket.close();
+});
+
+test("a write without an answer is seen by the next command for another database", async (t) => {
+  const fixture = await mongoFixture();
+  t.after(() => fixture.close());
+  const socket = fixture.connect();
+  const ops = [bson({ insert: 0, document: bson({ _id: 1 }) })];
+  const write = opMsg({ bulkWrite: 1, ops, nsInfo: [bson({ ns: "test.c" })], $db: "admin" }, 2);
+  socket.send(Buffer.concat([write, opMsg({ count: "c", $db: "test" })]));
+  const answer = await socket.message();
+  assert.equal(answer && readDocument(answer, BODY_AT).get("n"), 1);
   socket.close();
 });
 

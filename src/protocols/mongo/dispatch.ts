@@ -134,7 +134,14 @@ function repeatableWrite({ client, args }: Asked): RepeatableWrite {
 
 function start(asked: Asked, command: MongoCommand): Soon<Done> {
   const { client, args } = asked;
+  const last = client.session;
   const session = client.sessionFor(args.database);
+  // Writes without an answer are not durable yet, and until then only their own session sees them.
+  const unseen = last === session ? undefined : last?.settled();
+  if (unseen !== undefined) {
+    const goOn = (): Soon<Done> => start(asked, command);
+    return unseen.then(goOn, goOn);
+  }
   const call: Call = { client, args, commands: asked.commands, session, transaction: undefined };
   const isSnapshot = args.document("readConcern")?.get("level") === "snapshot";
   if (isSnapshot && args.flag("autocommit") !== false) return readSnapshot(call, command);
