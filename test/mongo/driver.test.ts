@@ -276,3 +276,11 @@ test("a view is read as a collection and refuses writes", async () => {
   assert.equal(await initials.drop(), true);
   assert.equal(await people.countDocuments(), 2);
 });
+
+test("a write concern that no replica set can have is refused before the write", async () => {
+  const items = freshDatabase(client).collection("items");
+  await assert.rejects(items.insertOne({}, { writeConcern: { w: 51 } }), { code: 9 });
+  assert.equal(await items.countDocuments(), 0);
+  await assert.rejects(items.insertOne({}, { writeConcern: { w: 50 } }), { code: 100 });
+  assert.equal(await items.countDocuments(), 1);
+});

@@ -17,6 +17,8 @@ const levels: ReadonlySet<BsonValue> = new Set([
   "snapshot",
 ]);
 const writeFields = ["w", "j", "wtimeout", "fsync", "provenance", "getLastError"] as const;
+/** Of a replica set of MongoDB. */
+const NODES_MAX = 50;
 
 /** Throws for a concern that means nothing. */
 export function checkConcerns(args: CommandArguments): void {
@@ -31,6 +33,10 @@ export function checkConcerns(args: CommandArguments): void {
   const concern = args.document("writeConcern") ?? new Map<string, BsonValue>();
   const fields = Fields.of("WriteConcernOptions", concern);
   for (const name of concern.keys()) fields.checkName(name, writeFields);
+  const nodes = numberOf(concern.get("w")) ?? 0;
+  if (nodes >= 0 && nodes <= NODES_MAX) return;
+  const text = `w has to be a non-negative number and not greater than ${NODES_MAX}`;
+  throw mqlError("FailedToParse", `${text}; found: ${nodes}`);
 }
 
 /** What keeps a write from being acknowledged as its client wants; undefined: nothing. */
