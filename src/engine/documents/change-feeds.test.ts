@@ -113,3 +113,14 @@ test("a large document can be changed while it is watched", async () => {
   feed.close();
   await engine.close();
 });
+
+test("a document of the largest size can be inserted while its bucket is watched", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  const feed = documents.watch(session, { bucket: "b" });
+  const { failed } = await insert({ _id: 1, text: "x".repeat(16 * 1024 * 1024 - 30) });
+  assert.deepEqual(failed, []);
+  const [change] = await feed.next(1, 60_000);
+  assert.deepEqual([change?.kind, change?.id, change?.document], ["insert", 1, undefined]);
+  feed.close();
+  await engine.close();
+});

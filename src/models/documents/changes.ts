@@ -22,7 +22,7 @@ export const KEPT_MAX = 1_000_000;
 const CHANGE_BYTES = 200;
 
 /** Of a new document and its change together: an operation writes 32 MB, also to indexes. */
-const WRITTEN_BYTES_MAX = 31 * 1024 * 1024;
+const WRITTEN_BYTES_MAX = 32 * 1024 * 1024 - 128 * 1024;
 
 export type StoredKind =
   | "insert"
@@ -171,19 +171,19 @@ export class ChangeLog {
 }
 
 /**
- * Watching must not keep a large document from being changed. Where there is no room, the change is
- * kept without the old document, and an update, if need be, without the new one.
+ * Watching must not keep a large document from being written. Where there is no room, the change is
+ * kept without the old document, and if that is not enough without the new one.
  */
 function withinRoom(change: StoredChange): StoredChange {
   const { before, after, description } = change;
-  if (before === undefined || after === undefined) return change;
+  if (after === undefined) return change;
+  const room = WRITTEN_BYTES_MAX - 2 * after.length;
+  const old = before?.length ?? 0;
   // What is described is a part of the new document.
-  if (before.length + 3 * after.length <= WRITTEN_BYTES_MAX) return change;
+  if (old + after.length <= room) return change;
   const described = description ? encodeDocument(description.updatedFields).length : 0;
-  const needed = 2 * after.length + described;
-  if (before.length + needed <= WRITTEN_BYTES_MAX) return change;
-  const keepsNew = needed <= WRITTEN_BYTES_MAX || description === undefined;
-  return { ...change, before: undefined, after: keepsNew ? after : undefined };
+  if (old + described <= room) return change;
+  return { ...change, before: undefined, after: described <= room ? after : undefined };
 }
 
 const PRUNED_MAX = 10_000;
