@@ -13,6 +13,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { routes } from "../src/protocols/http/routes.ts";
 import { declaration, environmentName, settingNames } from "../src/server/config/declaration.ts";
+import type { Setting } from "../src/server/config/declaration.ts";
 import { alone } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
@@ -48,11 +49,13 @@ const tablePattern = /(<!-- table (\w+) -->)\n[^]*?<!-- end -->/g;
 
 function settingsTable(): string {
   const rows = settingNames.map((name) => {
-    const { form, default: initial, help } = declaration[name];
+    const { form, default: initial, help, reload }: Setting = declaration[name];
     const flag = form === "" ? `--${name}` : `--${name} ${form}`;
-    return `| \`${flag}\` | \`${environmentName(name)}\` | \`${initial}\` | ${help} |`;
+    const quoted = [flag, environmentName(name), initial].map((text) => `\`${text}\``);
+    return `| ${[...quoted, reload ?? "", help].join(" | ")} |`;
   });
-  return ["| flag | variable | default | what it does |", "|---|---|---|---|", ...rows].join("\n");
+  const head = "| flag | variable | default | [reload](#reload) | what it does |";
+  return [head, "|---|---|---|---|---|", ...rows].join("\n");
 }
 
 async function metricsTable(): Promise<string> {

@@ -1,10 +1,9 @@
 /** `cronosdb serve`: its flags are the rows of the declaration of settings. */
 import { Command, Option } from "commander";
 import { declaration, environmentName, settingNames } from "../server/config/declaration.ts";
-import type { Setting, SettingName } from "../server/config/declaration.ts";
+import type { Setting, SettingName, SettingValues } from "../server/config/declaration.ts";
 import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
-import { readSettings } from "../server/config/read-settings.ts";
-import { serverConfig } from "../server/config/server-config.ts";
+import { readSettings, readSettingsAgain } from "../server/config/read-settings.ts";
 import { runServer, tellStartError } from "../server/run-server.ts";
 
 export function serveCommand(): Command {
@@ -32,10 +31,10 @@ async function serve(flags: Record<string, unknown>, file: string | undefined): 
   try {
     const sources = { flags, environment: process.env, ...(file === undefined ? {} : { file }) };
     const { values, warnings: unused } = readSettings(sources);
-    const config = serverConfig(values);
+    const read = (): SettingValues => readSettingsAgain(sources).values;
     const warnings = [...unused, ...plainTextWarnings(values)];
     const { serverParts } = await import("../server/server-parts.ts");
-    return await runServer({ config, warnings, parts: serverParts() });
+    return await runServer({ values, read, warnings, parts: serverParts() });
   } catch (error) {
     return tellStartError(error);
   }

@@ -56,7 +56,8 @@ import { SeriesWork } from "./series/standing/series-work.ts";
 import { openSeriesModels } from "./series/state/series-models.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import { SeriesWriteService } from "./series/results/write-service.ts";
-import { queryLimits } from "./settings.ts";
+import { queryLimits, seriesMaxima, topicDefaults } from "./settings.ts";
+import type { EngineSettings } from "./settings.ts";
 import type { Namespace, NamespacesApi } from "./keys/namespaces-api.ts";
 import { Transactor } from "./sessions/transact.ts";
 import type { ZMapApi, ZMapScope } from "./keys/zmap-api.ts";
@@ -115,6 +116,7 @@ export class Engine implements Database, StatsSource {
   readonly #keysShard: Shard;
   readonly #model: EventsModel;
   readonly #warnings: RareWarnings;
+  readonly #queryMemory: QueryMemory;
   /** Made once: they are requested with every call. */
   #globalKeys: KeysApi | undefined;
   #closing: Promise<void> | undefined;
@@ -128,6 +130,7 @@ export class Engine implements Database, StatsSource {
     this.#model = running.model;
     this.#namespaces = this.#openNamespaces();
     const queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
+    this.#queryMemory = queryMemory;
     this.documents = new DocumentsService({
       ...parts,
       memory: queryMemory,
@@ -164,10 +167,7 @@ export class Engine implements Database, StatsSource {
       shard: running.shard,
       clock,
       models: this.seriesModels,
-      max: {
-        series: parts.settings.seriesPerDatabaseMax,
-        valuesPerTag: parts.settings.valuesPerTagMax,
-      },
+      max: seriesMaxima(parts.settings),
     });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUsers(this.users, series);
@@ -326,6 +326,16 @@ export class Engine implements Database, StatsSource {
     for (const shard of [this.#keysShard, what === "all" ? this.#shard : undefined]) {
       if (shard instanceof FollowingShard) shard.refresh();
     }
+  }
+
+  /** Takes over the limits of queries and series, and the defaults of topics and subscriptions. */
+  changeSettings(settings: EngineSettings): void {
+    this.#queryMemory.limitTo(settings.queryMemoryBytes);
+    this.documents.changeSettings(settings);
+    this.queries.changeLimits(queryLimits(settings));
+    this.seriesWrites.changeMaxima(seriesMaxima(settings));
+    this.#model.catalog.defaults = topicDefaults(settings);
+    this.#model.consumers.creditsMax = settings.maxCredits;
   }
 
   get events(): EventsService {

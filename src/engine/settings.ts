@@ -8,6 +8,7 @@
  */
 
 import type { TopicSettings } from "../models/events/topics/topic.ts";
+import type { SeriesMaxima } from "../models/series/index/series-limits.ts";
 import type { QueryLimits } from "./series/statements/query-service.ts";
 
 /**
@@ -132,6 +133,11 @@ export function queryLimits(settings: EngineSettings): QueryLimits {
     heldMax: settings.queryHeldMax,
     rowsMax: settings.queryRowsMax,
   };
+}
+
+/** The settings that limit new time series. */
+export function seriesMaxima(settings: EngineSettings): SeriesMaxima {
+  return { series: settings.seriesPerDatabaseMax, valuesPerTag: settings.valuesPerTagMax };
 }
 
 /** The settings of a topic that is created by its first event. */

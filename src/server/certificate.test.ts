@@ -79,9 +79,20 @@ test("Certificate.reload() always says what came of it", (t) => {
   assert.deepEqual(told(), ["The certificate was reloaded: new connections use it"]);
   replace("cert", "");
   for (let times = 0; times < 2; times++) {
-    certificate.reload();
-    assert.match(told().join(), /^The old certificate stays in use: Invalid tls-cert .* is empty$/);
+    assert.throws(() => certificate.reload(), { message: /^Invalid tls-cert .* is empty$/ });
   }
+});
+
+test("Certificate.reload() goes on with other files, unless they are invalid", (t) => {
+  const { certificate } = serve(t, issue(90));
+  const before = certificate.validTo;
+  const files = writeFiles(t, issue(200));
+  assert.throws(() => certificate.reload({ ...files, key: files.cert }), /Invalid tls-key/);
+  assert.throws(() => certificate.reload({ ...files, key: dirname(files.key) }), /regular files/);
+  certificate.reload();
+  assert.equal(certificate.validTo, before);
+  certificate.reload(files);
+  assert.ok(certificate.validTo > before);
 });
 
 const lives = [

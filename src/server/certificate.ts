@@ -1,17 +1,17 @@
 /**
- * The certificate of a running server. Its files are read again every few seconds, and at SIGHUP:
- * comparing the content detects every way of replacing them (a new file, a changed symbolic link to
- * a file or directory), which watching a file does not.
+ * The certificate of a running server. Its files are read again every few seconds, and at each
+ * reload: comparing the content detects every way of replacing them (a new file, a changed symbolic
+ * link to a file or directory), which watching a file does not.
  *
  * Invalid files, for instance half-written ones, are ignored: the old certificate stays in use.
  */
-import { toCronosError } from "../base/errors.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
 import { RareWarnings } from "../engine/rare-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsContent } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesNow } from "./config/read-tls.ts";
 import type { CheckedTls } from "./config/read-tls.ts";
-import type { TlsSettings } from "./config/server-config.ts";
+import type { TlsFiles, TlsSettings } from "./config/server-config.ts";
 import type { ServerLog } from "./server.ts";
 
 /** Interval between two reads of the files. */
@@ -26,7 +26,7 @@ export interface CertificateParts {
 
 export class Certificate implements ListenerTls {
   readonly isOnly: boolean;
-  readonly #files: TlsSettings;
+  #files: TlsFiles;
   readonly #parts: CertificateParts;
   readonly #refusals: RareWarnings;
   #current: CheckedTls;
@@ -58,11 +58,18 @@ export class Certificate implements ListenerTls {
     return this.#current.validTo;
   }
 
-  /** Reads the files now, and logs the result. */
-  reload(): void {
-    this.#seen = "";
-    this.#look();
-    if (this.#seen !== "") return;
+  /**
+   * Reads the files now, which may be others than before, and logs that. Throws INVALID_ARGUMENT:
+   * the old certificate stays in use then.
+   */
+  reload(files: TlsFiles = this.#files): void {
+    const seen = tlsFilesNow(files);
+    if (seen !== undefined) return this.#use(files, seen);
+    const { cert, key, ca } = this.#files;
+    if (files.cert !== cert || files.key !== key || files.ca !== ca) {
+      const text = "Cannot read the new tls-cert, tls-key and tls-ca: expected regular files";
+      throw new CronosError("INVALID_ARGUMENT", text);
+    }
     this.#parts.log.info({}, "The certificate is not in files: it is read only at startup");
   }
 
@@ -86,15 +93,18 @@ export class Certificate implements ListenerTls {
     const seen = tlsFilesNow(this.#files);
     if (seen === this.#seen || seen === undefined) return;
     this.#seen = seen;
-    const { log } = this.#parts;
     try {
-      this.#current = readTls(this.#files);
+      this.#use(this.#files, seen);
     } catch (error) {
-      log.warn({}, `The old certificate stays in use: ${toCronosError(error).message}`);
-      return;
+      this.#parts.log.warn({}, `The old certificate stays in use: ${toCronosError(error).message}`);
     }
-    const details = { tlsCert: this.#files.cert, validTo: isoTime(this.validTo) };
-    log.info(details, "The certificate was reloaded: new connections use it");
+  }
+
+  #use(files: TlsFiles, seen: string): void {
+    this.#current = readTls(files);
+    [this.#files, this.#seen] = [files, seen];
+    const details = { tlsCert: files.cert, validTo: isoTime(this.validTo) };
+    this.#parts.log.info(details, "The certificate was reloaded: new connections use it");
     this.#warn();
   }
 

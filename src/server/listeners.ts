@@ -47,6 +47,7 @@ async function startGrpc(
   const bound = parseListenAddress(listener.address);
   return {
     address: bound === undefined || bound === "off" ? address : bound,
+    connections: listener.connections,
     async close() {
       await listener.drain();
       await listener.close();
@@ -77,20 +78,21 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
 
 async function startResp(address: ListenAddress, context: ListenContext): Promise<Listener> {
   const { commandTable } = await import("../protocols/resp/commands.ts");
-  const { host, port, close } = await listenCommands(address, context, { table: commandTable });
+  const listener = await listenCommands(address, context, { table: commandTable });
   const { clients } = context;
   context.metrics.observeResp(() => ({ clients: clients.countOf("resp"), ...clients.counts }));
-  return { address: { host, port }, close };
+  return started(listener);
 }
 
 /** RESP, for commands about the server. */
 async function startAdmin(address: ListenAddress, context: ListenContext): Promise<Listener> {
   const { adminCommandTable, commandTable } = await import("../protocols/resp/commands.ts");
-  const { host, port, close } = await listenCommands(address, context, {
-    table: adminCommandTable,
-    allCommands: commandTable,
-  });
-  return { address: { host, port }, close };
+  const commands = { table: adminCommandTable, allCommands: commandTable };
+  return started(await listenCommands(address, context, commands));
+}
+
+function started({ host, port, close, connections }: Omit<RespListener, "server">): Listener {
+  return { address: { host, port }, close, connections };
 }
 
 async function listenCommands(
@@ -112,7 +114,7 @@ function commandParts(context: ListenContext): Omit<RespServerOptions, "table"> 
     clients,
     onAnswered: (durationMs, count) => metrics.respAnswered(durationMs, count),
     nodeName: config.engine.nodeId,
-    documentForm: config.respDocuments,
+    documentForm: () => context.configNow().respDocuments,
     memoryBytes: () => process.memoryUsage.rss(),
     cpuUsage: () => process.cpuUsage(),
     onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
@@ -135,7 +137,7 @@ async function startMongo(address: ListenAddress, context: ListenContext): Promi
   const { engine, clock, log, config, clients, tls, openPort, leader, cluster } = context;
   const { metrics } = context;
   metrics.observeMongo(() => clients.countOf("mongo"));
-  const { host, port, close } = await listenMongo({
+  const listener = await listenMongo({
     ...address,
     tls,
     openPort,
@@ -151,12 +153,12 @@ async function startMongo(address: ListenAddress, context: ListenContext): Promi
     onAnswered: (durationMs) => metrics.mongoAnswered(durationMs),
     onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
   });
-  return { address: { host, port }, close };
+  return started(listener);
 }
 
 async function startUdp(
   { host, port }: ListenAddress,
-  { engine, clock, log, metrics, config }: ListenContext,
+  { engine, clock, log, metrics, configNow }: ListenContext,
 ): Promise<Listener> {
   const { UdpListener } = await import("../protocols/udp/listen.ts");
   const writes = must(engine.seriesWrites);
@@ -167,8 +169,12 @@ async function startUdp(
     writes,
     clock,
     onDropped,
-    database: config.udpDatabase,
-    precision: config.udpPrecision,
+    get database() {
+      return configNow().udpDatabase;
+    },
+    get precision() {
+      return configNow().udpPrecision;
+    },
   });
   metrics.observeUdp(() => listener.counts);
   return { address: { host, port: listener.port }, close: () => listener.close() };
@@ -193,12 +199,11 @@ async function listen(
     openPort: context.openPort,
     leader: context.leader,
     clients: context.clients,
-    corsOrigins: context.config.httpCorsOrigins,
+    corsOrigins: () => context.configNow().httpCorsOrigins,
     onFault: (fault, request) => context.log.error({ err: fault, ...request }, "A request failed"),
     onResponse: (observation) => context.metrics.httpRequest(observation),
   });
-  const { host, port } = listener;
-  return { address: { host, port }, close: () => listener.close() };
+  return started(listener);
 }
 
 function backend(context: ListenContext): HttpBackend {
@@ -207,6 +212,7 @@ function backend(context: ListenContext): HttpBackend {
   return {
     commands: () => (commands ??= loadCommands(context)),
     monitors: engine.monitors,
+    server: context.control,
     ...(cluster === undefined ? {} : { cluster }),
     ...(brokers === undefined ? {} : { brokers }),
     ...(transfer === undefined ? {} : { transfer }),

@@ -7,9 +7,10 @@
  * programs and directories of earlier versions rely on it.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import type { AccessRequest } from "../engine/auth/access-request.ts";
 import type { AccessState } from "../engine/auth/access.ts";
 import { everything } from "../engine/auth/access.ts";
+import { adminRequest } from "../engine/auth/admin-request.ts";
+import { binary } from "../engine/auth/guarded-events.ts";
 import { isOfSeriesAlone } from "../engine/auth/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
 import { defaultUser } from "../engine/auth/users.ts";
@@ -18,22 +19,18 @@ import type { ServerConfig } from "./config/server-config.ts";
 
 type Warn = (text: string) => void;
 
-const changeUsers: AccessRequest = {
-  command: "acl|setuser",
-  categories: ["admin", "slow", "dangerous"],
-  keys: [],
-  reads: false,
-  writes: false,
-  channels: [],
-  arePatterns: false,
-  namespaces: [],
-};
+export interface Protection {
+  /** The settings have another password for the default user now. */
+  changePassword(password: string): void;
+}
+
+const changeUsers = adminRequest("acl|setuser");
 
 /**
  * Applies the settings to the users. Throws INVALID_ARGUMENT if a protected database would become
  * open.
  */
-export async function protect(users: Users, config: ServerConfig, warn: Warn): Promise<void> {
+export async function protect(users: Users, config: ServerConfig, warn: Warn): Promise<Protection> {
   const { respPassword, isInsecure } = config;
   if (respPassword === undefined && !isInsecure) refuseToOpen(users);
   if (!isInsecure) users.publicAddress = publicAddressOf(config);
@@ -41,13 +38,17 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
     const reason = toCronosError(error).message;
     warn(`Cannot store for later starts whether a password is needed: ${reason}`);
   });
-  if (respPassword !== undefined) {
-    const password = Buffer.from(respPassword).toString("latin1");
-    await warnOfStoredPassword(users, password, warn);
-    users.requirePassword(password);
+  let stopWarning: (() => void) | undefined;
+  const changePassword = (password: string): void => {
+    stopWarning?.();
+    users.requirePassword(binary(password));
     // In the background: it changes only how the password is shown.
     users.renewPasswords(defaultUser).catch(() => undefined);
-    warnOfChangedPassword(users, password, warn);
+    stopWarning = warnOfChangedPassword(users, binary(password), warn);
+  };
+  if (respPassword !== undefined) {
+    await warnOfStoredPassword(users, binary(respPassword), warn);
+    changePassword(respPassword);
   }
   if (config.requiresAuth && isOpen(users.default)) {
     warn(
@@ -57,15 +58,15 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   }
   warnOfOpenDefault(users, config, warn);
   warnOfLockout(users, warn);
+  return { changePassword };
 }
 
 /** The same on a node that follows, which stores nothing: the node that leads warns. */
-export function protectFollower(users: Users, { respPassword, isInsecure }: ServerConfig): void {
-  if (respPassword === undefined) {
-    if (!isInsecure) refuseToOpen(users);
-    return;
-  }
-  users.requirePassword(Buffer.from(respPassword).toString("latin1"));
+export function protectFollower(users: Users, config: ServerConfig): Protection {
+  const changePassword = (password: string): void => users.requirePassword(binary(password));
+  if (config.respPassword !== undefined) changePassword(config.respPassword);
+  else if (!config.isInsecure) refuseToOpen(users);
+  return { changePassword };
 }
 
 function publicAddressOf({ resp, http, grpc, mongo, admin }: ServerConfig): string | undefined {
@@ -115,8 +116,8 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
 }
 
 /** The next start brings the password of the settings back. */
-function warnOfChangedPassword(users: Users, password: string, warn: Warn): void {
-  users.onChange(({ account, before }) => {
+function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
+  return users.onChange(({ account, before }) => {
     if (account !== users.default || hasSamePasswords(before, account.access.state)) return;
     const look = async (): Promise<void> => {
       if (await users.hasOnly(defaultUser, password)) return;

@@ -4,16 +4,19 @@
  *
  *   SIGTERM, SIGINT   finish what was asked, make everything durable, exit 0
  *   a second one      exit at once; what was acknowledged is durable all the same
- *   SIGHUP            the terminal is closed: as SIGTERM; where there was none, the certificate is
- *                     read again
+ *   SIGHUP            the terminal is closed: as SIGTERM; where there was none, the settings and
+ *                     the certificate are read again
  *   uncaught error    logged, exit 1: a state nobody thought of must not go on writing
  */
 import { pino } from "pino";
 import type { Logger } from "pino";
-import { CronosError, toCronosError } from "../base/errors.ts";
+import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { Certificate } from "./certificate.ts";
-import type { ServerConfig } from "./config/server-config.ts";
+import type { SettingValues } from "./config/declaration.ts";
+import { serverConfig } from "./config/server-config.ts";
+import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
+import { RunningSettings } from "./running-settings.ts";
 import { listenerNames, Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
 import { tellConsole, tellWarnings } from "./tell-console.ts";
@@ -25,14 +28,20 @@ const signalExitCodes = { SIGTERM: 143, SIGINT: 130, SIGHUP: 129 } as const;
 type EndSignal = keyof typeof signalExitCodes;
 
 export interface RunOptions {
-  readonly config: ServerConfig;
+  readonly values: SettingValues;
+  /** Reads them again, for a reload. */
+  readonly read: () => SettingValues;
   /** Logged once the logger is ready, e.g. about settings that are not used. */
   readonly warnings: readonly string[];
   readonly parts: Omit<ServerParts, "log">;
 }
 
-/** Runs until a signal; resolves with the exit status. Errors are written to stderr. */
-export async function runServer({ config, warnings, parts }: RunOptions): Promise<number> {
+/**
+ * Runs until a signal; resolves with the exit status. Errors are written to stderr. Rejects with
+ * INVALID_ARGUMENT for values that do not go together.
+ */
+export async function runServer({ values, read, warnings, parts }: RunOptions): Promise<number> {
+  const config = serverConfig(values);
   if (listenerNames.every((name) => config[name] === undefined)) {
     const text = "Every address is off: the server would be unreachable";
     return tellStartError(new CronosError("INVALID_ARGUMENT", text));
@@ -43,15 +52,16 @@ export async function runServer({ config, warnings, parts }: RunOptions): Promis
   tellWarnings(log);
   for (const warning of warnings) log.warn(warning);
   let tls: Certificate | undefined;
-  const signalled = endSignal(() => {
-    if (tls === undefined) log.info({}, ignored);
-    else tls.reload();
-  });
+  const reloadTls = (files: TlsFiles): void => tls?.reload(files);
+  const settings = new RunningSettings(values, { read, reloadTls, log });
+  settings.onChange(({ logLevel }) => void (log.level = logLevel));
+  const signalled = endSignal(() => reloadAtSignal(settings));
   let server: Pick<Server, "stop"> | EndSignal;
   const onReady = (line: ReadyLine): void => tellReady(log, config, line);
   try {
     tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });
-    server = await Promise.race([start(config, { ...parts, log, tls }, onReady), signalled]);
+    const starting = start(config, { ...parts, log, tls, settings }, onReady);
+    server = await Promise.race([starting, signalled]);
   } catch (error) {
     return tellStartError(error);
   }
@@ -107,7 +117,14 @@ function openLog(level: ServerConfig["logLevel"]): Logger {
   return pino({ level }, { write: (line) => destination.write(terminalLines(line)) });
 }
 
-const ignored = "SIGHUP is ignored: settings are read only at startup";
+function reloadAtSignal(settings: RunningSettings): void {
+  try {
+    settings.reload();
+  } catch (error) {
+    // The reason is in the log, and nobody waits for an answer.
+    if (!isCronosError(error)) throw error;
+  }
+}
 
 /**
  * Resolves with the first signal to end; the next one ends the process at once. `hangUp` is for a

@@ -65,3 +65,33 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   await pass(2 * hour);
   assert.equal((await disk.list("backups")).length, 2);
 });
+
+test("ScheduledBackups.change() goes on with another schedule, or with none", async () => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
+  const log = { info: () => {}, error: (_: object, text: string) => assert.fail(text) };
+  const pass = async (ms: number): Promise<void> => {
+    for (const step of [0, ms]) {
+      await clock.advance(step);
+      for (let turns = 0; turns < 100; turns++) await new Promise((done) => setImmediate(done));
+    }
+  };
+  const counts = async () => [(await disk.list("a")).length, (await disk.list("b")).length];
+  const schedule = { directory: "a", intervalMs: hour, keep: 9 };
+  const create = async () => backup();
+  const backups = new ScheduledBackups(schedule, { disk, clock, log, create });
+  backups.start();
+  await pass(1);
+  backups.change({ ...schedule, directory: "never" });
+  backups.change({ ...schedule, directory: "b", intervalMs: 3 * hour });
+  await pass(1);
+  await pass(2 * hour);
+  assert.deepEqual(await counts(), [1, 1]);
+  await pass(hour);
+  assert.deepEqual(await counts(), [1, 2]);
+  backups.change(undefined);
+  await pass(9 * hour);
+  assert.deepEqual(await counts(), [1, 2]);
+  assert.equal(backups.counts.lastSuccess, undefined);
+  await backups.stop();
+});

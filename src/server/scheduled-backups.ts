@@ -43,7 +43,7 @@ const RETRY_MS = 5 * 60_000;
 const namePattern = /^cronosdb-(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d)Z\.backup(\.part)?$/;
 
 export class ScheduledBackups {
-  readonly #schedule: BackupSchedule;
+  #schedule: BackupSchedule;
   readonly #parts: ScheduledBackupParts;
   #counts: BackupCounts = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   #timer: Timer | undefined;
@@ -62,6 +62,22 @@ export class ScheduledBackups {
   /** Makes the first one when it is due: at once if there is none. */
   start(): void {
     this.#running = this.#plan();
+  }
+
+  /** Goes on with another schedule, or with none. A backup that is being made is finished first. */
+  change(schedule: BackupSchedule | undefined): void {
+    this.#timer?.cancel();
+    const replan = async (before: Promise<void> | undefined): Promise<void> => {
+      await before;
+      this.#timer?.cancel();
+      if (schedule === undefined) {
+        this.#counts = { ...this.#counts, lastSuccess: undefined };
+      } else if (!this.#isStopped) {
+        this.#schedule = schedule;
+        await this.#plan();
+      }
+    };
+    this.#running = replan(this.#running);
   }
 
   /** Ends a backup that is being made, and resolves when nothing is read any more. */

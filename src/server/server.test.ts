@@ -59,6 +59,10 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  changeSettings(): never {
+    throw new Error("Not used");
+  }
+
   stats() {
     return this.events.stats();
   }

@@ -7,6 +7,8 @@
  * Order of stopping: the listeners finish their requests, then the database closes, so that every
  * durable write still gets its response.
  */
+import { isDeepStrictEqual } from "node:util";
+import { CronosError } from "../base/errors.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { AdminApi } from "../engine/admin-api.ts";
@@ -26,12 +28,14 @@ import type { PubSub } from "../engine/keys/pubsub.ts";
 import type { QueryService } from "../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
+import type { EngineSettings } from "../engine/settings.ts";
 import type { Session } from "../engine/sessions/session.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import { paced } from "../engine/backup/paced.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { Clients } from "../protocols/clients.ts";
+import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import type { OpenPort } from "../protocols/open-port.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
@@ -39,11 +43,15 @@ import type { Transaction } from "../shard/transaction.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
+import { EventLoopDelay } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
 import { protect, protectFollower } from "./protection.ts";
+import type { Protection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
+import type { RunningSettings } from "./running-settings.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
+import { serverStatus } from "./server-status.ts";
 import type { Monitors } from "../engine/events/monitor/monitors.ts";
 
 interface DocumentsOfNamespaces {
@@ -80,6 +88,8 @@ export interface ServerEngine extends StatsSource {
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
+  /** Takes over those that can change while it is open. */
+  changeSettings(settings: EngineSettings): void;
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   notWritable(): string | undefined;
   /** Waits for writes in flight; everything acknowledged is durable when it resolves. */
@@ -96,6 +106,8 @@ export interface ServerLog {
 /** A listener that is up. */
 export interface Listener {
   readonly address: ListenAddress;
+  /** How many are open; absent: its protocol has none. */
+  connections?(): number;
   /**
    * Accepts nothing new, ends streams, and resolves when all requests are answered. Clients that do
    * not read their responses are disconnected after some seconds.
@@ -106,6 +118,9 @@ export interface Listener {
 /** What a listener is started with. */
 export interface ListenContext {
   readonly config: ServerConfig;
+  /** With what has been reloaded since. */
+  readonly configNow: () => ServerConfig;
+  readonly control: ServerControl;
   readonly engine: ServerEngine;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
@@ -146,6 +161,8 @@ export interface ServerParts {
   /** The listeners' TLS settings, and the expiry of the certificate (Unix ms). */
   readonly tls?: (ListenerTls & { readonly validTo: number }) | undefined;
   openEngine(config: ServerConfig, reports: EngineReports): Promise<ServerEngine>;
+  /** Absent: they cannot be reloaded. */
+  readonly settings?: RunningSettings | undefined;
   /** What serves a node of a cluster for a time: see node-ports.ts. */
   readonly node?: ServedNode | undefined;
 }
@@ -172,6 +189,12 @@ export interface ReadyLine {
   readonly mongo: string | null;
 }
 
+interface OpenedParts {
+  readonly engine: ServerEngine;
+  readonly metrics: ServerMetrics;
+  readonly protection: Protection;
+}
+
 export class Server {
   readonly #parts: ServerParts;
   readonly #engine: ServerEngine;
@@ -180,31 +203,42 @@ export class Server {
   #state: "starting" | "ready" | "draining" = "starting";
   #stopped: Promise<void> | undefined;
   #backups: ScheduledBackups | undefined;
+  readonly #protection: Protection;
+  readonly #delay: EventLoopDelay;
+  #config: ServerConfig;
+  #ignoreReloads: (() => void) | undefined;
 
-  private constructor(parts: ServerParts, engine: ServerEngine, metrics: ServerMetrics) {
+  private constructor(config: ServerConfig, parts: ServerParts, opened: OpenedParts) {
+    this.#config = config;
     this.#parts = parts;
-    this.#engine = engine;
-    this.#metrics = metrics;
+    this.#engine = opened.engine;
+    this.#metrics = opened.metrics;
+    this.#protection = opened.protection;
+    this.#delay = new EventLoopDelay(parts.clock);
   }
 
   /** Opens the database and every listener that is not off. Rejects with a CronosError. */
-  static async start(config: ServerConfig, parts: ServerParts): Promise<Server> {
+  static async start(given: ServerConfig, parts: ServerParts): Promise<Server> {
     const metrics = new ServerMetrics();
     const warn = (message: string): void => parts.log.warn({}, message);
     // A start that fails has one line, which says why.
     const started: string[] = [];
     const info = (message: string): void => void started.push(message);
-    const engine = await parts.openEngine(config, { metrics, warn, info });
+    const engine = await parts.openEngine(given, { metrics, warn, info });
+    // A node of a cluster opens the database again for each role, and there may have been reloads.
+    const config = parts.settings?.config ?? given;
+    if (config !== given) engine.changeSettings(config.engine);
+    let protection: Protection;
     try {
-      if (parts.node?.leader === undefined) await protect(engine.users, config, warn);
-      else protectFollower(engine.users, config);
+      if (parts.node?.leader === undefined) protection = await protect(engine.users, config, warn);
+      else protection = protectFollower(engine.users, config);
     } catch (error) {
       await engine.close();
       throw error;
     }
     reportRefusedLogins(engine.users, { metrics, clock: parts.clock, warn });
     if (config.requiresAuth) engine.seriesAccess?.requireCredentials();
-    const server = new Server(parts, engine, metrics);
+    const server = new Server(config, parts, { engine, metrics, protection });
     try {
       await server.#listen(config);
     } catch (error) {
@@ -212,9 +246,7 @@ export class Server {
       throw error;
     }
     for (const message of started) parts.log.info({}, message);
-    server.#state = "ready";
-    server.#startBackups(config);
-    if (parts.node?.leader === undefined) engine.monitors?.recordRates(config.ratesIntervalMs);
+    server.#beReady();
     return server;
   }
 
@@ -247,6 +279,8 @@ export class Server {
     if (tls !== undefined) this.#metrics.observeCertificate(() => tls.validTo);
     const context: ListenContext = {
       config,
+      configNow: () => this.#config,
+      control: this.#control(),
       engine: this.#engine,
       metrics: this.#metrics,
       clock,
@@ -274,7 +308,51 @@ export class Server {
     }
   }
 
-  #startBackups({ dataDir, backups }: ServerConfig): void {
+  #beReady(): void {
+    const { settings } = this.#parts;
+    this.#state = "ready";
+    this.#startBackups();
+    this.#recordRates();
+    if (settings === undefined) return;
+    if (settings.config !== this.#config) this.#reloaded(settings.config);
+    this.#ignoreReloads = settings.onChange((config) => this.#reloaded(config));
+  }
+
+  #reloaded(config: ServerConfig): void {
+    const before = this.#config;
+    this.#config = config;
+    this.#engine.changeSettings(config.engine);
+    if (config.ratesIntervalMs !== before.ratesIntervalMs) this.#recordRates();
+    if (!isDeepStrictEqual(config.backups, before.backups)) this.#startBackups();
+    const { respPassword: password } = config;
+    if (password !== undefined && password !== before.respPassword) {
+      this.#protection.changePassword(password);
+    }
+  }
+
+  #control(): ServerControl {
+    const { clock, settings } = this.#parts;
+    return {
+      status: () => {
+        const [config, listeners] = [this.#config, this.#listeners];
+        const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
+        return serverStatus({ ...told, config, clock, listeners });
+      },
+      reload: () => {
+        if (settings !== undefined) return settings.reload();
+        throw new CronosError("NOT_FOUND", "The settings of this server are not in a file");
+      },
+    };
+  }
+
+  #recordRates(): void {
+    if (this.#parts.node?.leader !== undefined) return;
+    this.#engine.monitors?.recordRates(this.#config.ratesIntervalMs);
+  }
+
+  #startBackups(): void {
+    const { dataDir, backups } = this.#config;
+    if (this.#backups !== undefined) return this.#backups.change(backups);
     if (backups === undefined) return;
     const { clock, log } = this.#parts;
     const disk = new RealDisk();
@@ -296,6 +374,8 @@ export class Server {
 
   async #stop(): Promise<void> {
     this.#state = "draining";
+    this.#ignoreReloads?.();
+    this.#delay.stop();
     await Promise.all([this.#closeListeners(), this.#backups?.stop()]);
     await this.#engine.close();
   }

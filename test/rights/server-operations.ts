@@ -126,6 +126,8 @@ const channels: readonly Operation[] = [
 const server: readonly Operation[] = [
   { does: "ask how much there is", needs: "@read", http: ["GET /api/v1/stats"] },
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
+  { does: "see the settings", needs: "@admin", http: ["GET /api/v1/server"] },
+  { does: "reload the settings", needs: "@admin", http: ["POST /api/v1/reload"] },
   { does: "copy everything", needs: "@admin", http: ["GET /api/v1/backup"] },
   { does: "ask which node leads", needs: "@read", http: ["GET /api/v1/cluster"] },
   { does: "ask for its NATS servers", needs: "@read", http: ["GET /api/v1/cluster/brokers"] },

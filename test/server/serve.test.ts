@@ -181,14 +181,24 @@ test("inspect checks what serve stored: 0 when sound, 1 when not, 3 while it run
   assert.match(missing.stderr, /^cronosdb: Cannot inspect .*: No database in .*\n$/);
 });
 
-test("serve takes switches with a value and without, and ignores SIGHUP as a daemon", async () => {
-  const switches = ["--auth-enabled=true", "--insecure"];
+test("serve takes switches with a value and without, and reloads at SIGHUP", async () => {
+  const file = join(folder, "reloaded.json");
+  writeFileSync(file, '{"log-level": "warn"}');
+  const switches = ["--auth-enabled=true", "--insecure", "--config", file];
   const server = await ServerProcess.start(newDirectory(), switches);
   assert.equal((await fetch(server.url("/query?q=SHOW+DATABASES"))).status, 403);
-  const ignored = server.logged("SIGHUP is ignored");
-  server.signal("SIGHUP");
-  await ignored;
-  assert.equal((await server.stop()).code, 0);
+  const reload = async (content: string, logged: string): Promise<void> => {
+    writeFileSync(file, content);
+    const seen = server.logged(logged);
+    server.signal("SIGHUP");
+    await seen;
+  };
+  await reload('{"log-level": ', `No setting was changed: Configuration ${file}`);
+  await reload('{"log-level": "info", "tick-ms": 5}', "only with a restart: tick-ms");
+  const { code, stderr } = await server.stop();
+  assert.equal(code, 0);
+  assert.match(stderr, /"msg":"Stopping"/);
+  assert.doesNotMatch(stderr, /"msg":"Ready"/);
 });
 
 test("serve at a terminal writes for people, and ends well with the terminal", async () => {

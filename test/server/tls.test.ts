@@ -242,7 +242,7 @@ test("a renewed certificate holds for new connections; open ones go on", async (
   const before = await seen();
   assert.equal((await getHttps(server.process, "/health", { agent })).status, 200);
 
-  const refused = server.process.logged("The old certificate stays in use: Invalid tls-key");
+  const refused = server.process.logged("No setting was changed: Invalid tls-key");
   server.replace({ ...authority.issue(), key: "half" });
   server.process.signal("SIGHUP");
   await refused;

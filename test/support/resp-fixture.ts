@@ -105,7 +105,7 @@ export async function respFixture({ documentForm = "bson" as "bson" | "json" } =
       sessionCommands,
     ]),
     nodeName: "node-1",
-    documentForm,
+    documentForm: () => documentForm,
     clientsMax: 20,
     memoryBytes: () => 0,
     onFault: (fault) => faults.push(fault),

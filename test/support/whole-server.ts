@@ -2,21 +2,24 @@
 import type { TestContext } from "node:test";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { serverConfig } from "../../src/server/config/server-config.ts";
 import { listeners } from "../../src/server/listeners.ts";
+import { RunningSettings } from "../../src/server/running-settings.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 
-export async function wholeServer(t: TestContext) {
+/** `flags` may be changed later, for a reload. */
+export async function wholeServer(t: TestContext, flags: Readonly<Record<string, string>> = {}) {
   const clock = new RealClock();
   const logged: string[] = [];
   const log = (_details: object, text: string): void => void logged.push(text);
   const names = ["grpc-addr", "http-addr", "resp-addr", "admin-addr"];
-  const flags = Object.fromEntries(names.map((name) => [name, "127.0.0.1:0"]));
-  const config = serverConfig(readSettings({ flags, environment: {} }).values);
-  const server = await Server.start(config, {
+  const ports = Object.fromEntries(names.map((name) => [name, "127.0.0.1:0"]));
+  const read = () => readSettings({ flags: { ...ports, ...flags }, environment: {} }).values;
+  const settings = new RunningSettings(read(), { read, log: { info: log, warn: log } });
+  const server = await Server.start(settings.config, {
     clock,
+    settings,
     log: { info: log, warn: log, error: log },
     listeners,
     openEngine: async (_config, { warn }) => (await memoryEngine(clock, warn)).engine,

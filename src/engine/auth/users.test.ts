@@ -70,6 +70,19 @@ test("Users.requirePassword is the default user's only password", async () => {
   await shard.close();
 });
 
+test("Users.requirePassword holds against the renewal of the password before it", async () => {
+  const { shard } = await openTestShard();
+  const users = new Users(shard, new SeededRandom(1));
+  users.requirePassword("old");
+  const renewed = users.renewPasswords("default");
+  await new Promise((resolve) => setImmediate(resolve));
+  users.requirePassword("new");
+  await renewed;
+  assert.equal(await login(users, "default", "old"), undefined);
+  assert.equal(await login(users, "default", "new"), "default");
+  await shard.close();
+});
+
 test("Users: rules know passwords by themselves and by SHA-256; neither is stored", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));

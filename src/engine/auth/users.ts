@@ -316,6 +316,8 @@ export class Users {
       const hashes = given.map(({ sha256 }) => sha256);
       const passwords = await this.#passwords.reveal(state.passwords, hashes);
       const renewed = await this.#withKeys({ ...state, passwords }, state, given);
+      // requirePassword() does not wait for its turn: the old password must not come back.
+      if (this.#accounts.get(name)?.access.state !== state) return;
       if (String(renewed.passwords) === String(state.passwords) && !hasMoreKeys(renewed, state)) {
         return;
       }

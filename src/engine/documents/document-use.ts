@@ -40,16 +40,20 @@ export class DocumentUse {
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
   readonly #memory: SharedMemory | undefined;
-  readonly #stageBytesMax: number;
+  #stageBytesMax = STAGE_BYTES_MAX;
   /** Since when, monotonic ms; who waits for longest is the first. */
   readonly #unread = new Map<UnreadCursor, number>();
 
   constructor({ clock, memory, settings, metrics = noMetrics }: DocumentUseParts) {
     this.#clock = clock;
     this.#memory = memory;
-    this.#stageBytesMax = settings ? shareOfStage(settings.queryMemoryBytes) : STAGE_BYTES_MAX;
+    if (settings !== undefined) this.changeSettings(settings);
     this.metrics = metrics;
     memory?.onFull?.(() => this.#endUnread());
+  }
+
+  changeSettings({ queryMemoryBytes }: Pick<EngineSettings, "queryMemoryBytes">): void {
+    this.#stageBytesMax = shareOfStage(queryMemoryBytes);
   }
 
   get openCursors(): number {

@@ -101,6 +101,10 @@ export class DocumentsService implements Documents {
     await this.#parts.images.close();
   }
 
+  changeSettings(settings: Pick<EngineSettings, "queryMemoryBytes">): void {
+    this.#parts.use.changeSettings(settings);
+  }
+
   /** For /metrics. */
   counts(): Pick<EngineStats, "documentCursors" | "documentWatches" | "indexBuilds"> {
     const { use, builder } = this.#parts;

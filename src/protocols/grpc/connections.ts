@@ -37,6 +37,10 @@ export class Connections {
     this.#forwarded = parts.forwarded;
   }
 
+  get size(): number {
+    return this.#sockets.size;
+  }
+
   /** Accepts no new ones. */
   stop(): void {
     this.#closed ??= this.#port.close();

@@ -78,6 +78,7 @@ export interface GrpcListenOptions {
 export interface GrpcListener {
   /** "host:port" as it is bound. */
   readonly address: string;
+  connections(): number;
   /** Ends streams without an end and waits for calls in progress, with a timeout. */
   drain(): Promise<void>;
   /** Drops every connection. */
@@ -123,6 +124,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   };
   return {
     address: connections.address,
+    connections: () => connections.size,
     drain,
     async close() {
       live.drain("Server is shutting down");

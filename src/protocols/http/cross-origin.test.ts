@@ -15,7 +15,7 @@ function serve(corsOrigins?: readonly string[]): HttpOptions {
     host: "127.0.0.1",
     port: 0,
     routes,
-    ...(corsOrigins === undefined ? {} : { corsOrigins }),
+    ...(corsOrigins === undefined ? {} : { corsOrigins: () => corsOrigins }),
     backend: {
       events,
       encoded: events,

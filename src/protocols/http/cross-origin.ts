@@ -7,7 +7,7 @@
  * without credentials.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import type { FastifyInstance, FastifyReply } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 
 /** Seconds for which a browser may cache a preflight response; no browser caches it for longer. */
@@ -18,21 +18,30 @@ const readableHeaders = "Allow, Retry-After, WWW-Authenticate";
 
 /**
  * Lets pages of these origins send requests and read responses, on every path and with every
- * status.
+ * status. The origins may change while the server runs.
  */
-export function allowOrigins(server: FastifyInstance, origins: readonly string[]): void {
-  if (origins.length === 0) return;
-  server.addHook("onRequest", async ({ method, headers }, reply) => {
-    // A cached response for one origin must not be used for another.
-    reply.header("vary", "Origin");
-    const { origin } = headers;
-    if (origin === undefined || !isAllowed(origin, origins)) return;
-    const isNamed = origins.includes(origin);
-    reply.header("access-control-allow-origin", isNamed ? origin : "*");
-    reply.header("access-control-expose-headers", readableHeaders);
-    if (isNamed) reply.header("access-control-allow-credentials", "true");
-    if (method === "OPTIONS") answerPreflight(headers, reply);
+export function allowOrigins(server: FastifyInstance, origins: () => readonly string[]): void {
+  server.addHook("onRequest", (request, reply, done) => {
+    const allowed = origins();
+    if (allowed.length > 0) addHeaders(request, reply, allowed);
+    done();
   });
+}
+
+function addHeaders(
+  { method, headers }: FastifyRequest,
+  reply: FastifyReply,
+  origins: readonly string[],
+): void {
+  // A cached response for one origin must not be used for another.
+  reply.header("vary", "Origin");
+  const { origin } = headers;
+  if (origin === undefined || !isAllowed(origin, origins)) return;
+  const isNamed = origins.includes(origin);
+  reply.header("access-control-allow-origin", isNamed ? origin : "*");
+  reply.header("access-control-expose-headers", readableHeaders);
+  if (isNamed) reply.header("access-control-allow-credentials", "true");
+  if (method === "OPTIONS") answerPreflight(headers, reply);
 }
 
 function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): void {

@@ -1,7 +1,7 @@
 /**
  * On a node that follows: requests go on to the node that leads, and its answers come back, streams
- * too. Answered here are those about the node itself (/health, /metrics), and reads that may be
- * old:
+ * too. Answered here are those about the node itself (/health, /metrics, its settings), and
+ * reads that may be old:
  *
  *   GET /query?db=…&q=…&stale=true
  *
@@ -15,8 +15,8 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import { httpError, retryAfterSeconds } from "./http-errors.ts";
 
-const answeredHere =
-  /^\/(?:health|health\/ready|metrics|ping|openapi\.json|api\/v1\/cluster(?:\/\w+)?)$/;
+const answeredHere = /^\/(?:health|health\/ready|metrics|ping|openapi\.json)$/;
+const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** About one connection, and not about the request. */
 const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade", "expect"]);
@@ -54,7 +54,7 @@ function isAnsweredHere(
   hasRows: boolean,
 ): boolean {
   const [path = "", query = ""] = url.split("?", 2);
-  if (answeredHere.test(path)) return true;
+  if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
   if (!hasRows) return false;
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;

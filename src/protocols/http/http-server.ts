@@ -12,6 +12,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
+import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { authenticateHeader, requireAccess, verifyHeader } from "../../engine/auth/gate.ts";
 import { guardedSeriesKeys } from "../../engine/auth/guarded-series-keys.ts";
 import { binary, guardedEvents } from "../../engine/auth/guarded-events.ts";
@@ -84,7 +85,7 @@ export interface HttpOptions {
   /** Those of all listeners of the server; absent: this is the only one. */
   readonly clients?: Clients;
   /** Origins of web pages that may use the server from other sites; "*": all. Default none. */
-  readonly corsOrigins?: readonly string[];
+  readonly corsOrigins?: () => readonly string[];
   /** Called for faults that are not the caller's. */
   onFault(fault: CronosError, request: { readonly method: string; readonly url: string }): void;
   onResponse?(observation: HttpObservation): void;
@@ -93,6 +94,7 @@ export interface HttpOptions {
 export interface HttpListener {
   readonly host: string;
   readonly port: number;
+  connections(): number;
   /**
    * Accepts no new requests, ends subscriptions, and resolves when all requests are answered.
    * Clients that do not read their responses are disconnected after some seconds.
@@ -117,7 +119,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
     await server.close();
     patience.cancel();
   };
-  return { host: options.host, port, close };
+  return { host: options.host, port, close, connections: () => connectionsOf(server).size };
 }
 
 /** The same on a port that others have, too: the server itself listens nowhere. */
@@ -153,7 +155,11 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
     await Promise.all([closed, ...sockets.values()]);
     patience.cancel();
   };
-  return { host: port.host, port: port.port, close };
+  return { host: port.host, port: port.port, close, connections: () => sockets.size };
+}
+
+function connectionsOf(server: FastifyInstance): OpenConnections {
+  return server.getDecorator<OpenConnections>("connections");
 }
 
 /** The server without a socket; tests send requests with inject(). */
@@ -177,7 +183,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   limitBodies(server);
   readBodies(server, clock);
   answerBeforeBody(server, { clock: options.backend.clock, endless });
-  allowOrigins(server, options.corsOrigins ?? []);
+  if (options.corsOrigins !== undefined) allowOrigins(server, options.corsOrigins);
   for (const each of options.routes) server.route(fastifyRoute(each, options, endless));
   const { influx, onFault } = options;
   if (influx !== undefined) serveInflux(server, { ...influx, onFault, endless });
@@ -191,7 +197,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
 
 function fastifyRoute(
   each: Route,
-  { backend, corsOrigins = [] }: HttpOptions,
+  { backend, corsOrigins }: HttpOptions,
   endless: Set<() => void>,
 ): RouteOptions {
   const isReading = isOnlyReading(each);
@@ -212,7 +218,7 @@ function fastifyRoute(
       if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
     },
     handler: async (request, reply) => {
-      if (!isReading) refuseOtherSites(request.headers, corsOrigins);
+      if (!isReading) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
       const { "last-event-id": lastEventId } = request.headers;
       const told = {
         address: senderOf(request),
@@ -303,30 +309,17 @@ function guarded(
       return backend.brokers?.() ?? noBrokers;
     },
     transfer: async (to) => {
-      requireAccess(account, transferLeadership);
+      requireAccess(account, adminRequest("failover"));
       return backend.transfer?.(to) ?? "";
     },
     ...(backup && {
       backup: async (since) => {
-        requireAccess(account, makeBackup);
+        requireAccess(account, adminRequest("bgsave"));
         return backup(since);
       },
     }),
   };
 }
-
-const transferLeadership: AccessRequest = {
-  command: "failover",
-  categories: ["admin", "slow", "dangerous"],
-  keys: [],
-  reads: false,
-  writes: false,
-  channels: [],
-  arePatterns: false,
-  namespaces: [],
-};
-
-const makeBackup: AccessRequest = { ...transferLeadership, command: "bgsave" };
 
 const readOnly: AccessRequest = {
   command: "info",
@@ -390,6 +383,7 @@ function errorAnswers({ onFault }: HttpOptions): AnswerError {
 /** On close: ends the streams that have no end, and each connection with its answer. */
 function endOnClose(server: FastifyInstance, endless: OpenStreams): void {
   const connections = new OpenConnections(server.server);
+  server.decorate("connections", connections);
   server.addHook("preClose", async () => {
     endless.end();
     connections.endWhenIdle();

@@ -24,6 +24,10 @@ export class OpenConnections {
     });
   }
 
+  get size(): number {
+    return this.#awaited.size;
+  }
+
   /** From now on each connection ends when it has no request in progress. */
   endWhenIdle(): void {
     this.#isClosing = true;

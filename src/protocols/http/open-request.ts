@@ -127,8 +127,8 @@ class OpenRequest implements Client {
     const header = this.#request.headers.authorization;
     const isKnown = this.#isAboutEvents ? accountOf(users, header) === change.account : isOn;
     if (!change.isDeleted && isKnown && !hasLost(change, this.#needs)) return;
-    if (this.#isAboutEvents) this.end();
-    // It may be the user's own DROP USER, which is about to be answered.
+    if (this.#isAboutEvents && this.#path !== "/api/v1/reload") this.end();
+    // It may be the user's own DROP USER or new password, which is about to be answered.
     else this.#ending ??= this.#options.clock.after(ANSWER_MS, () => this.end());
   }
 

@@ -19,6 +19,7 @@ import type { Caller } from "./documents/caller.ts";
 import type { HttpDocuments } from "./documents/http-documents.ts";
 import type { Check, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
+import type { ServerControl } from "./server-control.ts";
 import type { Monitors } from "../../engine/events/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
 
@@ -68,6 +69,8 @@ export interface HttpBackend {
    * there are no files.
    */
   backup?(since?: BackupEnd): Promise<AsyncIterable<Uint8Array>>;
+  /** The process; absent: the routes run inside another program. */
+  readonly server?: ServerControl;
   /** All metrics as Prometheus text. */
   metrics(): Promise<{ readonly contentType: string; readonly text: string }>;
 }

@@ -18,6 +18,7 @@ import { publishRoutes } from "./routes/publish-routes.ts";
 import { replayRoutes } from "./routes/replay-routes.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { seriesKeyRoutes } from "./routes/series-key-routes.ts";
+import { serverRoutes } from "./routes/server-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
@@ -57,5 +58,6 @@ export const routes: readonly Route[] = [
   ...bindingRoutes,
   ...seriesKeyRoutes,
   ...operationRoutes,
+  ...serverRoutes,
   document,
 ];

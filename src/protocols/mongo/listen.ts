@@ -29,6 +29,7 @@ export interface MongoListener {
   readonly host: string;
   readonly port: number;
   readonly server: MongoServer;
+  connections(): number;
   /** Accepts nothing new; resolves when what was asked is answered and all are disconnected. */
   close(): Promise<void>;
 }
@@ -46,7 +47,8 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
     accept: (socket) => (gate === undefined ? accept(socket) : gate.take(socket)),
     acceptRelayed: accept,
   });
-  return { host: opened.host, port: opened.port, server, close };
+  const { host, port } = opened;
+  return { host, port, server, close, connections: () => connections.size };
 
   function accept(socket: ClientSocket): void {
     if (connections.size >= server.clientsMax) {

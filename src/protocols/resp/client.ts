@@ -69,7 +69,7 @@ export class ConnectedClient implements RespClient {
     this.server = server;
     this.id = identity.id;
     this.session = identity.session;
-    this.attributes = defaultSessionAttributes(server.documentForm);
+    this.attributes = defaultSessionAttributes(server.documentForm?.());
     this.connection = identity.connection;
     this.remoteAddress = identity.remoteAddress;
     this.localAddress = identity.localAddress;
@@ -192,7 +192,7 @@ export class ConnectedClient implements RespClient {
     this.tracking = undefined;
     for (const hook of this.#resetHooks.splice(0)) hook();
     this.consumes.clear();
-    Object.assign(this.attributes, defaultSessionAttributes(this.server.documentForm));
+    Object.assign(this.attributes, defaultSessionAttributes(this.server.documentForm?.()));
     this.name = "";
     this.replyMode = "on";
     this.noEvict = false;

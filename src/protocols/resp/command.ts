@@ -167,7 +167,7 @@ export interface RespServer {
   /** All clients of the server, whatever they speak. */
   readonly clients: Clients;
   /** Form of documents in replies, unless a client chooses; absent: BSON. */
-  readonly documentForm?: "bson" | "json" | undefined;
+  readonly documentForm?: (() => "bson" | "json") | undefined;
   /** What this node is called. */
   readonly nodeName: string;
   /** On a node that follows. */

@@ -35,6 +35,7 @@ export interface RespListener {
   readonly host: string;
   readonly port: number;
   readonly server: RespServer;
+  connections(): number;
   /**
    * Accepts nothing new; resolves when all commands are answered and all connections are closed.
    */
@@ -57,7 +58,7 @@ export async function listenResp(options: RespListenOptions): Promise<RespListen
   const { host, port } = opened;
   server.host = host;
   server.port = port;
-  return { host, port, server, close };
+  return { host, port, server, close, connections: () => connections.size };
 
   function accept(socket: ClientSocket): void {
     if (connections.size >= server.clientsMax) {

@@ -48,7 +48,7 @@ export class LoneCommands {
   readonly #server: ListeningServer;
 
   constructor(options: RespServerOptions) {
-    this.#server = new ListeningServer({ ...options, documentForm: "json" });
+    this.#server = new ListeningServer({ ...options, documentForm: () => "json" });
   }
 
   /** Resolves when what it wrote or saw is durable. An error reply is thrown. */

@@ -29,7 +29,7 @@ export interface RespServerOptions {
   readonly nodeName: string;
   readonly clientsMax?: number;
   /** Form of documents in replies, unless a client chooses; absent: BSON. */
-  readonly documentForm?: "bson" | "json";
+  readonly documentForm?: () => "bson" | "json";
   /** Those of all listeners of the server; absent: this is the only one. */
   readonly clients?: Clients;
   /** On a node that follows. */
@@ -57,7 +57,7 @@ export class ListeningServer implements RespServer {
   readonly cluster: (() => ClusterView) | undefined;
   readonly nodeName: string;
   readonly clientsMax: number;
-  readonly documentForm: "bson" | "json" | undefined;
+  readonly documentForm: RespServerOptions["documentForm"];
   host = "";
   port = 0;
   isClosing = false;

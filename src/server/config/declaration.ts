@@ -23,6 +23,11 @@ export interface Setting {
   readonly isSecret?: boolean;
   /** Its flag may stand without a value, and means this one then. */
   readonly unnamed?: string;
+  /**
+   * A running server takes a new value. "if on": unless that switches it on or off, which is its
+   * default. Absent: only a start does.
+   */
+  readonly reload?: "yes" | "if on";
 }
 
 export const logLevels = ["trace", "debug", "info", "warn", "error", "silent"] as const;
@@ -77,6 +82,7 @@ export const declaration = {
     default: "off",
     help: "Origins of the web pages that may use the HTTP interface from other sites",
     check: parsed(parseOrigins, "origins such as https://a.example, separated by commas, * or off"),
+    reload: "yes",
   },
   "resp-addr": {
     form: "address",
@@ -89,6 +95,7 @@ export const declaration = {
     default: "bson",
     help: "Documents in replies over RESP, unless a client chooses: bson, or json with hex ids",
     check: oneOf(["bson", "json"]),
+    reload: "yes",
   },
   "mongo-addr": {
     form: "address",
@@ -117,6 +124,7 @@ export const declaration = {
     help: "Password of the user default; safer as CRONOS_REQUIREPASS than as a flag",
     check: z.string({ error: "a text" }),
     isSecret: true,
+    reload: "if on",
   },
   "auth-enabled": {
     form: "",
@@ -131,18 +139,21 @@ export const declaration = {
       "Certificate (PEM); HTTP and gRPC then accept TLS and plain text, all others only TLS; " +
       "needs tls-key",
     check: path,
+    reload: "if on",
   },
   "tls-key": {
     form: "file",
     default: "off",
     help: "Private key (PEM) that belongs to tls-cert",
     check: path,
+    reload: "if on",
   },
   "tls-ca": {
     form: "file",
     default: "off",
     help: "CA certificates (PEM); clients that use TLS then need a certificate signed by one",
     check: path,
+    reload: "if on",
   },
   "tls-only": {
     form: "",
@@ -161,12 +172,14 @@ export const declaration = {
     default: "udp",
     help: "Database for points over UDP; they are dropped while it does not exist",
     check: path,
+    reload: "yes",
   },
   "udp-precision": {
     form: "unit",
     default: "n",
     help: "Unit of timestamps over UDP: n, u, ms, s, m or h",
     check: z.enum(["n", "u", "ms", "s", "m", "h"], { error: "n, u, ms, s, m or h" }),
+    reload: "yes",
   },
   "admin-addr": {
     form: "address",
@@ -223,6 +236,7 @@ export const declaration = {
     default: String(engine.partitionCount),
     help: "Partitions of a topic that is created by its first event",
     check: integer(1, 1024),
+    reload: "yes",
   },
   "segment-size": {
     form: "size",
@@ -273,30 +287,35 @@ export const declaration = {
     default: formatDuration(engine.ackTimeoutMs),
     help: "Time to acknowledge a delivery; after it, the event is delivered again",
     check: duration(10, day),
+    reload: "yes",
   },
   "max-retries": {
     form: "number",
     default: String(engine.maxRetries),
     help: "Deliveries after the first one before an event becomes a dead letter",
     check: integer(0, 1_000),
+    reload: "yes",
   },
   "retry-backoff": {
     form: "duration",
     default: formatDuration(engine.retryBackoffMs),
     help: "Wait before the first retry; doubles with each one, at most 1 h",
     check: duration(0, 3_600_000),
+    reload: "yes",
   },
   "max-credits": {
     form: "number",
     default: String(engine.maxCredits),
     help: "Most unacknowledged deliveries of a subscription",
     check: integer(1, 100_000),
+    reload: "yes",
   },
   "dedup-ttl": {
     form: "duration",
     default: formatDuration(engine.dedupTtlMs),
     help: "How long the id of a published event is remembered",
     check: duration(0, 10 * year),
+    reload: "yes",
   },
   "memtable-size": {
     form: "size",
@@ -321,90 +340,105 @@ export const declaration = {
     default: String(engine.seriesPerDatabaseMax),
     help: "Time series that a database may have; 0: no limit",
     check: integer(0, 1_000_000_000),
+    reload: "yes",
   },
   "max-values-per-tag": {
     form: "number",
     default: String(engine.valuesPerTagMax),
     help: "Values that a tag of a measurement may have; 0: no limit",
     check: integer(0, 1_000_000_000),
+    reload: "yes",
   },
   "query-timeout": {
     form: "duration",
     default: formatDuration(engine.queryTimeoutMs),
     help: "Longest run time of a query of time series; 0s: no limit",
     check: duration(0, 7 * day),
+    reload: "yes",
   },
   "query-max-concurrent": {
     form: "number",
     default: String(engine.queryConcurrentMax),
     help: "Queries of time series that run concurrently; 0: no limit",
     check: integer(0, 1_000_000),
+    reload: "yes",
   },
   "query-max-series": {
     form: "number",
     default: String(engine.querySeriesMax),
     help: "Series that a SELECT may read; 0: no limit",
     check: integer(0, 1_000_000_000),
+    reload: "yes",
   },
   "query-max-points": {
     form: "number",
     default: String(engine.queryPointsMax),
     help: "Points that a SELECT may read; 0: no limit",
     check: integer(0, Number.MAX_SAFE_INTEGER),
+    reload: "yes",
   },
   "query-max-buckets": {
     form: "number",
     default: String(engine.queryBucketsMax),
     help: "GROUP BY time() intervals that a SELECT may have per series; 0: no limit",
     check: integer(0, 1_000_000_000),
+    reload: "yes",
   },
   "query-max-held": {
     form: "number",
     default: String(engine.queryHeldMax),
     help: "Values that functions such as median() may hold in memory; 0: no limit",
     check: integer(0, 1_000_000_000),
+    reload: "yes",
   },
   "query-max-memory": {
     form: "size",
     default: formatSize(engine.queryMemoryBytes),
     help: "Memory that all queries of documents and time series may hold; 0: no limit",
     check: size(0, 2 ** 40),
+    reload: "yes",
   },
   "query-max-rows": {
     form: "number",
     default: String(engine.queryRowsMax),
     help: "Rows that a SELECT may return; 0: no limit",
     check: integer(0, Number.MAX_SAFE_INTEGER),
+    reload: "yes",
   },
   "rates-interval": {
     form: "duration",
     default: "10s",
     help: "How often figures of topics and groups are written to the database _server; 0: never",
     check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+    reload: "yes",
   },
   "backup-dir": {
     form: "path",
     default: "off",
     help: "Directory, for this server alone, in which it makes backups by itself",
     check: path,
+    reload: "yes",
   },
   "backup-interval": {
     form: "duration",
     default: "24h",
     help: "Time from one backup in backup-dir to the next",
     check: duration(60_000, year),
+    reload: "yes",
   },
   "backup-keep": {
     form: "number",
     default: "7",
     help: "Backups that are kept in backup-dir; older ones are removed after a new one is complete",
     check: integer(1, 100_000),
+    reload: "yes",
   },
   "log-level": {
     form: "level",
     default: "info",
     help: "Least severe messages written to standard error",
     check: oneOf(logLevels),
+    reload: "yes",
   },
 } as const satisfies Record<string, Setting>;
 

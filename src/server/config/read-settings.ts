@@ -6,7 +6,7 @@
  * Every error is an INVALID_ARGUMENT that names the source, the value and what was expected.
  * Overridden values are checked, too, because they may take effect later.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
@@ -30,7 +30,7 @@ export interface ReadSettings {
 
 /** The effective values, checked. Throws INVALID_ARGUMENT. */
 export function readSettings(sources: SettingSources): ReadSettings {
-  const file = sources.file ?? sources.environment[environmentName("config")];
+  const file = fileOf(sources);
   const layers = [
     readDefaults(),
     file === undefined ? {} : readFile(file),
@@ -41,6 +41,20 @@ export function readSettings(sources: SettingSources): ReadSettings {
   const values = Object.freeze(Object.assign({}, ...layers) as SettingValues);
   if (values.requirepass === "") rejectMissedPassword(sources.environment);
   return { values, warnings: unknownVariables(sources.environment) };
+}
+
+/** The same for a server that runs. A pipe is empty by now, or would make the server wait. */
+export function readSettingsAgain(sources: SettingSources): ReadSettings {
+  const file = fileOf(sources);
+  if (file !== undefined && statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
+    const text = `Cannot read the configuration ${file} again: it is not a regular file`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  return readSettings(sources);
+}
+
+function fileOf({ file, environment }: SettingSources): string | undefined {
+  return file ?? environment[environmentName("config")];
 }
 
 type Layer = Partial<Record<SettingName, unknown>>;

@@ -9,11 +9,15 @@ const MB = 1024 * 1024;
 
 export class QueryMemory implements HeldMemory {
   readonly #ends: (() => boolean)[] = [];
-  readonly #bytesMax: number;
+  #bytesMax = 0;
   #held = 0;
 
-  /** 0: no limit. */
   constructor(bytesMax: number) {
+    this.limitTo(bytesMax);
+  }
+
+  /** 0: no limit. Queries keep what they hold. */
+  limitTo(bytesMax: number): void {
     this.#bytesMax = bytesMax === 0 ? Number.POSITIVE_INFINITY : bytesMax;
   }
 

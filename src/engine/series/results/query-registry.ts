@@ -56,14 +56,15 @@ export interface StartedQuery {
 }
 
 export class QueryRegistry {
+  /** For the queries that begin from now on. */
+  limits: RegistryLimits;
   readonly #clock: Clock;
-  readonly #limits: RegistryLimits;
   readonly #running = new Map<number, Entry>();
   #lastId = 0;
 
   constructor(clock: Clock, limits: RegistryLimits) {
     this.#clock = clock;
-    this.#limits = limits;
+    this.limits = limits;
   }
 
   /** Oldest first. */
@@ -91,7 +92,7 @@ export class QueryRegistry {
 
   /** Registers a query. `cancelled`: the client has gone. Call `end` whatever happens. */
   start(query: QueryInfo, cancelled?: AbortSignal): StartedQuery {
-    const { concurrentMax, timeoutMs } = this.#limits;
+    const { concurrentMax, timeoutMs } = this.limits;
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
     if (isFull && !this.endUnread()) {
       const counts = `${this.#running.size}, ${concurrentMax}`;

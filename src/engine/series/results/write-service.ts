@@ -70,6 +70,10 @@ export class SeriesWriteService {
     this.#writer = new LineWriter({ ...options.models, max: options.max ?? noMaxima });
   }
 
+  changeMaxima(max: SeriesMaxima): void {
+    this.#writer.limits.changeMaxima(max);
+  }
+
   /**
    * Writes lines; resolves with what became of them once what was stored is durable. Rejects with
    * NOT_FOUND for an unknown database or policy, and with what the shard cannot do: then a part of

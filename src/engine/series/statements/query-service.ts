@@ -118,13 +118,21 @@ export class QueryService {
   readonly #options: QueryServiceOptions;
   readonly #tags: TagCache;
   readonly #turns: QueryTurns;
+  #limits: QueryLimits;
 
   constructor(options: QueryServiceOptions) {
     this.#options = options;
+    this.#limits = options.limits;
     this.#tags = new TagCache(options.models.index);
     this.registry = new QueryRegistry(options.clock, options.limits);
     this.#turns = new QueryTurns(options.clock);
     options.memory.onFull(() => this.registry.endUnread());
+  }
+
+  /** For the statements that begin from now on. */
+  changeLimits(limits: QueryLimits): void {
+    this.#limits = limits;
+    this.registry.limits = limits;
   }
 
   /** Runs the statements. Throws if too many queries run; everything else is in the events. */
@@ -333,7 +341,7 @@ export class QueryService {
 
   /** Ends the query when it answers too many rows. */
   async *#counted(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
-    const { rowsMax } = this.#options.limits;
+    const { rowsMax } = this.#limits;
     let rows = 0;
     for await (const chunk of chunks) {
       rows += chunk.rows.length;
@@ -380,7 +388,7 @@ export class QueryService {
   }
 
   #limitsOf({ chunkRows }: QueryRequest): SelectLimits {
-    const { seriesMax, pointsMax, bucketsMax, heldMax } = this.#options.limits;
+    const { seriesMax, pointsMax, bucketsMax, heldMax } = this.#limits;
     return { seriesMax, pointsMax, bucketsMax, heldMax, chunkRows };
   }
 

@@ -91,9 +91,12 @@ export class Consumers {
   #refusal: CronosError | undefined;
   /** The function of a transaction is running. */
   isInTransaction = false;
+  /** For the subscriptions that begin from now on. */
+  creditsMax: number;
 
   constructor(options: ConsumersOptions) {
     this.#options = options;
+    this.creditsMax = options.creditsMax;
     this.#dispatcher = options.dispatcher;
     this.#settler = options.settler;
   }
@@ -445,7 +448,8 @@ export class Consumers {
       namesake.subscriber.ended(reason);
     }
     const { partition, batchSize, handlers } = request;
-    const { creditsMax, clock } = this.#options;
+    const { creditsMax } = this;
+    const { clock } = this.#options;
     const credits = request.credits ?? (group.ephemeral ? PRIVATE_CREDITS : undefined);
     const member = new Member({
       id: request.id,

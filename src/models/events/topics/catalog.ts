@@ -38,7 +38,8 @@ export interface CatalogHooks {
 }
 
 export class Catalog {
-  readonly defaults: TopicSettings;
+  /** For the topics that are created from now on. */
+  defaults: TopicSettings;
   /** Those of "global". */
   readonly #topics = new Map<string, Topic>();
   /** Those of other namespaces, by the namespace's id; no empty maps. */

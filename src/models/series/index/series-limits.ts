@@ -28,7 +28,7 @@ interface Place {
 export class SeriesLimits {
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
-  readonly #max: SeriesMaxima;
+  #max: SeriesMaxima;
   /** Of each database that got a new one: how many series it has. */
   readonly #series = new Map<number, number>();
   /** By measurement and tag key: how many values there are, those of this operation included. */
@@ -40,6 +40,13 @@ export class SeriesLimits {
     this.#catalog = parts.catalog;
     this.#index = parts.index;
     this.#max = parts.max;
+  }
+
+  /** For the series that are made from now on. */
+  changeMaxima(max: SeriesMaxima): void {
+    this.#max = max;
+    // Values were counted only up to the old maximum.
+    this.clear();
   }
 
   /** Why a series cannot be made, in the words of 1.x; undefined: it can, and counts then. */

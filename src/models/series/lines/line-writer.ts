@@ -63,9 +63,9 @@ interface OpenSlice {
 }
 
 export class LineWriter implements NewKeys {
+  readonly limits: SeriesLimits;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
-  readonly #limits: SeriesLimits;
   readonly #keys = new KeyCache<MeasurementShape>();
   readonly #shapes = new Map<number, MeasurementShape>();
   readonly #fast = new FastLines(this.#keys, this);
@@ -83,7 +83,7 @@ export class LineWriter implements NewKeys {
   constructor(options: LineWriterOptions) {
     this.#catalog = options.catalog;
     this.#index = options.index;
-    this.#limits = new SeriesLimits(options);
+    this.limits = new SeriesLimits(options);
   }
 
   /**
@@ -114,7 +114,7 @@ export class LineWriter implements NewKeys {
     for (const [{ group, ids }, measurement] of this.#changed) {
       putFieldsIn(tx, group, { measurement, ids });
     }
-    this.#limits.endSlice();
+    this.limits.endSlice();
     return at;
   }
 
@@ -126,7 +126,7 @@ export class LineWriter implements NewKeys {
     this.#keys.clear();
     this.#shapes.clear();
     this.#groups = 0;
-    this.#limits.clear();
+    this.limits.clear();
   }
 
   /** Reads any line; returns where the next one starts. */
@@ -300,7 +300,7 @@ export class LineWriter implements NewKeys {
     const found = this.#index.look(tx, measurement.id, tags);
     if (typeof found === "number") return found;
     const place = { view: tx, database: source.database, measurement };
-    return this.#limits.refusal(place, found) ?? this.#index.create(tx, found);
+    return this.limits.refusal(place, found) ?? this.#index.create(tx, found);
   }
 }
 

@@ -1,0 +1,16 @@
+/** The rights of administrators, for what is no command of RESP or comes another way. */
+import type { AccessRequest } from "./access-request.ts";
+
+/** What a command about the whole server needs, such as "config|set". */
+export function adminRequest(command: string): AccessRequest {
+  return {
+    command,
+    categories: ["admin", "slow", "dangerous"],
+    keys: [],
+    reads: false,
+    writes: false,
+    channels: [],
+    arePatterns: false,
+    namespaces: [],
+  };
+}

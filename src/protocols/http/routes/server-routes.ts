@@ -1,0 +1,40 @@
+/** For administrators: the process that answers, and its settings. */
+import { CronosError } from "../../../base/errors.ts";
+import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { requireAccess } from "../../../engine/auth/gate.ts";
+import type { HttpBackend, Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import type { ServerControl } from "../server-control.ts";
+import { Reloaded, ServerStatus } from "../server-control.ts";
+
+const status = route({
+  method: "GET",
+  path: "/api/v1/server",
+  name: "getServer",
+  tag: "Operation",
+  summary: "This node: version, addresses, disk, memory, connections and settings",
+  responses: { 200: json("The node that was asked", ServerStatus) },
+  async handle(_request, backend) {
+    return ok(await controlFor("config|get", backend).status());
+  },
+});
+
+const reload = route({
+  method: "POST",
+  path: "/api/v1/reload",
+  name: "reloadSettings",
+  tag: "Operation",
+  summary: "Read the configuration file and the TLS files of this node again",
+  responses: { 200: json("What has changed, and what has not", Reloaded) },
+  async handle(_request, backend) {
+    return ok(controlFor("config|set", backend).reload());
+  },
+});
+
+export const serverRoutes: readonly Route[] = [status, reload];
+
+function controlFor(command: string, { caller, server }: HttpBackend): ServerControl {
+  if (caller?.account !== undefined) requireAccess(caller.account, adminRequest(command));
+  if (server !== undefined) return server;
+  throw new CronosError("NOT_FOUND", "The database is not in a server of its own");
+}

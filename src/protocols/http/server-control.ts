@@ -1,0 +1,52 @@
+/** What the routes about the server process ask of it, and the forms of its answers. */
+import { array, integer, number, object, optional, record, string } from "./schema.ts";
+import type { ValueOf } from "./schema.ts";
+
+export interface ServerControl {
+  status(): Promise<ServerStatus>;
+  /** Throws INVALID_ARGUMENT, and has changed nothing then. */
+  reload(): Reloaded;
+}
+
+export const ServerStatus = object(
+  {
+    version: string(),
+    node: string(),
+    startedAt: integer({ description: "Unix ms" }),
+    uptimeMs: integer(),
+    addresses: record(string(), {
+      description: "Of the listeners that are on: grpc, http, resp, udp, admin, mongo",
+    }),
+    dataDir: string(),
+    disk: optional(
+      object(
+        { freeBytes: integer(), totalBytes: integer() },
+        { description: "Of the data directory; absent if the system does not answer" },
+      ),
+    ),
+    memory: object({
+      residentBytes: integer({ description: "Includes the pages of the store that are mapped" }),
+      heapBytes: integer(),
+      totalBytes: integer({ description: "Of the machine, or the limit of the container" }),
+    }),
+    eventLoopDelay: object(
+      { meanMs: number(), maxMs: number() },
+      { description: "How long work had to wait for its turn, in the last minute" },
+    ),
+    connections: record(integer(), { description: "Open connections of each listener" }),
+    settings: record(string(), {
+      description: "Those that differ from their defaults, without passwords",
+    }),
+  },
+  { title: "Server" },
+);
+export type ServerStatus = ValueOf<typeof ServerStatus>;
+
+export const Reloaded = object(
+  {
+    changed: array(object({ setting: string(), from: string(), to: string() })),
+    needRestart: array(string(), { description: "Settings whose new value is not in effect" }),
+  },
+  { title: "Reloaded" },
+);
+export type Reloaded = ValueOf<typeof Reloaded>;

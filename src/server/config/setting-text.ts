@@ -1,0 +1,27 @@
+/** The values of settings as a user writes them, and as others may see them. */
+import { redacted } from "../../base/masked-url.ts";
+import { shownAddress } from "../../log/jetstream/nats-address.ts";
+import { declaration } from "./declaration.ts";
+import type { Setting, SettingName, SettingValues } from "./declaration.ts";
+import { formatListenAddress } from "./listen-address.ts";
+import { formatDuration, formatSize } from "./units.ts";
+
+/** Equal values have equal texts, however they were written. */
+export function settingText(name: SettingName, values: SettingValues): string {
+  const value = values[name];
+  const { form }: Setting = declaration[name];
+  if (typeof value === "object") {
+    return "port" in value ? formatListenAddress(value) : value.join(",") || "off";
+  }
+  if (typeof value !== "number") return String(value);
+  if (form === "size") return formatSize(value);
+  return form === "duration" ? formatDuration(value) : String(value);
+}
+
+/** The same without passwords. */
+export function shownSetting(name: SettingName, values: SettingValues): string {
+  const text = settingText(name, values);
+  const { isSecret = false }: Setting = declaration[name];
+  if (isSecret) return text === "" ? text : redacted;
+  return name === "cluster" ? text.split(",").map(shownAddress).join(",") : text;
+}

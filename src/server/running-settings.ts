@@ -1,0 +1,112 @@
+/**
+ * The settings of a server process, which a reload changes. They outlive the Servers of a node of a
+ * cluster, which has a new one for each role.
+ *
+ * A reload is all or nothing: everything that can fail comes before the first change. Settings that
+ * need a restart keep their value, and are reported at each reload until then.
+ */
+import { CronosError, toCronosError } from "../base/errors.ts";
+import type { Reloaded } from "../protocols/http/server-control.ts";
+import { declaration, settingNames } from "./config/declaration.ts";
+import type { Setting, SettingName, SettingValues } from "./config/declaration.ts";
+import { readSettings } from "./config/read-settings.ts";
+import { serverConfig } from "./config/server-config.ts";
+import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
+import { settingText, shownSetting } from "./config/setting-text.ts";
+
+export interface RunningSettingsParts {
+  /** Reads all sources again. Throws INVALID_ARGUMENT. */
+  read(): SettingValues;
+  /** Uses these files from now on; or throws, and keeps the old ones. */
+  reloadTls?(files: TlsFiles): void;
+  readonly log: {
+    info(details: object, text: string): void;
+    warn(details: object, text: string): void;
+  };
+}
+
+/** A certificate and its key change together, or not at all. */
+const tlsNames: readonly SettingName[] = ["tls-cert", "tls-key", "tls-ca"];
+
+export class RunningSettings {
+  readonly #parts: RunningSettingsParts;
+  readonly #defaults = readSettings({ flags: {}, environment: {} }).values;
+  readonly #listeners = new Set<(config: ServerConfig) => void>();
+  #values: SettingValues;
+  #config: ServerConfig;
+
+  /** Throws INVALID_ARGUMENT for values that do not go together. */
+  constructor(values: SettingValues, parts: RunningSettingsParts) {
+    this.#parts = parts;
+    this.#values = values;
+    this.#config = serverConfig(values);
+  }
+
+  get config(): ServerConfig {
+    return this.#config;
+  }
+
+  /** Those that differ from their defaults, without secrets. */
+  get given(): Readonly<Record<string, string>> {
+    const names = differing(this.#defaults, this.#values);
+    return Object.fromEntries(names.map((name) => [name, shownSetting(name, this.#values)]));
+  }
+
+  /** Reports each reload that has changed something; the function returned ends it. */
+  onChange(listener: (config: ServerConfig) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Logs what came of it. Throws INVALID_ARGUMENT, and has changed nothing then. */
+  reload(): Reloaded {
+    const { log } = this.#parts;
+    const before = this.#values;
+    const needRestart = this.#takeNew();
+    const changed = differing(before, this.#values).map((setting) => {
+      const [from, to] = [shownSetting(setting, before), shownSetting(setting, this.#values)];
+      return { setting, from, to };
+    });
+    // Before the listeners: one of them may make the log quiet.
+    log.info({ changed }, "The settings were reloaded");
+    if (needRestart.length > 0) {
+      log.warn({}, `These settings change only with a restart: ${needRestart.join(", ")}`);
+    }
+    if (changed.length > 0) for (const listener of this.#listeners) listener(this.#config);
+    return { changed, needRestart };
+  }
+
+  /** Returns the settings whose new values it has left out. */
+  #takeNew(): SettingName[] {
+    try {
+      const wanted = this.#parts.read();
+      // What the next start would refuse is refused now, while somebody looks.
+      serverConfig(wanted);
+      const left = differing(this.#values, wanted).filter((name) => !this.#mayChange(name, wanted));
+      const kept = Object.fromEntries(left.map((name) => [name, this.#values[name]]));
+      const values = Object.freeze({ ...wanted, ...kept });
+      const config = serverConfig(values);
+      if (config.tls !== undefined) this.#parts.reloadTls?.(config.tls);
+      [this.#values, this.#config] = [values, config];
+      return left;
+    } catch (thrown) {
+      const { code, message, details } = toCronosError(thrown);
+      const error = new CronosError(code, `No setting was changed: ${message}`, { details });
+      this.#parts.log.warn({}, error.message);
+      throw error;
+    }
+  }
+
+  #mayChange(name: SettingName, wanted: SettingValues): boolean {
+    const { reload }: Setting = declaration[name];
+    if (reload !== "if on") return reload === "yes";
+    return (tlsNames.includes(name) ? tlsNames : [name]).every((each) => {
+      const off = this.#defaults[each];
+      return (wanted[each] === off) === (this.#values[each] === off);
+    });
+  }
+}
+
+function differing(a: SettingValues, b: SettingValues): SettingName[] {
+  return settingNames.filter((name) => settingText(name, a) !== settingText(name, b));
+}

@@ -1,0 +1,61 @@
+/** What GET /api/v1/server says of this process and its machine. */
+import { totalmem } from "node:os";
+import { resolve } from "node:path";
+import { productVersion } from "../base/product-version.ts";
+import type { Clock } from "../ports/clock.ts";
+import { RealDisk } from "../ports/real-disk.ts";
+import type { ServerStatus } from "../protocols/http/server-control.ts";
+import { formatListenAddress } from "./config/listen-address.ts";
+import type { ListenAddress } from "./config/listen-address.ts";
+import type { ServerConfig } from "./config/server-config.ts";
+
+export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "settings"> {
+  readonly config: ServerConfig;
+  readonly clock: Clock;
+  /** Those that are on, by name. */
+  readonly listeners: ReadonlyMap<string, StatusOfListener>;
+}
+
+interface StatusOfListener {
+  readonly address: ListenAddress;
+  connections?(): number;
+}
+
+export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
+  const { config, clock, eventLoopDelay, settings } = parts;
+  const listeners = [...parts.listeners];
+  const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
+  const connections = listeners.flatMap(([name, listener]) => {
+    return listener.connections === undefined ? [] : [[name, listener.connections()]];
+  });
+  const uptimeMs = Math.round(process.uptime() * 1_000);
+  return {
+    version: productVersion,
+    node: config.engine.nodeId,
+    startedAt: clock.now() - uptimeMs,
+    uptimeMs,
+    addresses: Object.fromEntries(addresses) as ServerStatus["addresses"],
+    dataDir: resolve(config.dataDir),
+    ...(await diskOf(config.dataDir)),
+    memory: memory(),
+    eventLoopDelay,
+    connections: Object.fromEntries(connections) as ServerStatus["connections"],
+    settings,
+  };
+}
+
+/** Whoever asks about a server whose disk has failed needs the rest of the answer. */
+async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
+  const disk = new RealDisk();
+  return Promise.all([disk.freeBytes(path), disk.totalBytes(path)]).then(
+    ([freeBytes, totalBytes]) => ({ disk: { freeBytes, totalBytes } }),
+    () => ({}),
+  );
+}
+
+function memory(): ServerStatus["memory"] {
+  const { rss: residentBytes, heapUsed: heapBytes } = process.memoryUsage();
+  // Without a limit that is 0, or more than the machine has.
+  const totalBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  return { residentBytes, heapBytes, totalBytes };
+}
