@@ -20,6 +20,7 @@ export const alone: Readonly<Record<string, string>> = {
   "dist/test/promises/groups.test.js": "ten thousand subscribers have 20 s",
   "dist/test/server/client-failover.test.js": "clients wait 30 s for the next server",
   "dist/test/server/clients.test.js": "transactions that wait are to be seen before their limit",
+  "dist/test/server/cluster-backup.test.js": "a backup ends when its node gets another role",
   "dist/test/server/cluster.test.js": "a node that is held up for seconds does not lead any more",
   "dist/test/server/guard-rails.test.js": "limits for the time of requests, some under 100 ms",
 };

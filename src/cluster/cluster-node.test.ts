@@ -3,13 +3,14 @@ import { test } from "node:test";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { bytes, rowsOf } from "../../test/support/test-shard.ts";
+import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { Shard } from "../shard/shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { ClusterNode } from "./cluster-node.ts";
-import type { ClusterNodeOptions } from "./cluster-node.ts";
+import type { ClusterNodeOptions } from "./node-options.ts";
 import type { Role } from "./cluster-view.ts";
 
 const clock = new SimulatedClock();
@@ -88,3 +89,28 @@ test("a node that cannot lead leaves it to others", async () => {
   assert.ok(errors.includes("OUT_OF_RANGE"));
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
 });
+
+for (const holder of ["leader", "follower"]) {
+  test(`ClusterNode.holdLog() on the ${holder} keeps the log until it is released`, async () => {
+    const world = new World();
+    const leader = await world.start("a");
+    await clock.advance(2_000);
+    const follower = await world.start("b");
+    const write = async (): Promise<number> => {
+      for (let count = 0; count < 8; count++) {
+        const written = must(world.shard).execute((tx) => tx.put("k", bytes("1".repeat(11_000))));
+        await untilSettled(clock, written);
+        await clock.advance(500);
+      }
+      return world.log.firstSequence;
+    };
+    assert.ok((await write()) > 1, "The log is trimmed");
+    const held = (holder === "leader" ? leader : follower).holdLog();
+    assert.equal(held.newest, leader.index);
+    const first = await write();
+    assert.equal(await write(), first);
+    held.release();
+    assert.ok((await write()) > first);
+    await Promise.all([leader, follower].map((node) => untilSettled(clock, node.close())));
+  });
+}

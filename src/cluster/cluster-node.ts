@@ -14,31 +14,27 @@ import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
-import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Log, LogRecord } from "../log/log.ts";
-import type { Clock, Timer } from "../ports/clock.ts";
-import type { Random } from "../ports/random.ts";
-import type { DiskSpace } from "../shard/disk-reserve.ts";
+import type { Timer } from "../ports/clock.ts";
 import { Follower } from "../shard/follower.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { FollowServers, noRows } from "./follow-servers.ts";
-import type { FollowedRows } from "../shard/following-shard.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
-import type { LeadingParts } from "../shard/shard-options.ts";
-import type { BaseTree, Snapshot } from "../store/base-tree.ts";
-import type { ClientAddresses, ClusterView, NodeView, Role } from "./cluster-view.ts";
+import type { Snapshot } from "../store/base-tree.ts";
+import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
 import { copyRows, throttled } from "./copy-rows.ts";
-import type { CopyPlaceFile } from "./copy-rows.ts";
 import { nodeViews } from "./node-views.ts";
 import { LeaderLease } from "./leader-lease.ts";
+import { LogHolds } from "./log-holds.ts";
+import type { HeldLog } from "./log-holds.ts";
 import { encodeNews, Members } from "./members.ts";
 import type { News } from "./members.ts";
+import type { ClusterNodeOptions, Leader } from "./node-options.ts";
 import { answerRequest, askNode, requestOf } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
-import type { Peers } from "./peers.ts";
 import { pageOf } from "./row-pages.ts";
 import { turnMs } from "./whose-turn.ts";
 
@@ -63,46 +59,11 @@ const GIVEN_MS_MAX = 1_000;
 const TRANSFER_MS_MAX = 30_000;
 const TRANSFER_LOOK_MS = 50;
 
-/** What serves while the node leads. */
-export interface Leader {
-  /** Makes it short to lead after this one; it goes on. */
-  prepare?(): Promise<void>;
-  /** Ends it, with the shard and the log; the replica's base tree stays open. */
-  close(): Promise<void>;
-}
-
-export interface ClusterNodeOptions {
-  /** Letters, digits, "-" and "_"; no other node has it. */
-  readonly name: string;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: ShardStream;
-  /** The stream of the lease (leader-lease.ts). */
-  readonly leases: ShardStream;
-  readonly peers: Peers;
-  /** Stays open when the node is closed. */
-  readonly base: BaseTree;
-  readonly copyPlace: CopyPlaceFile;
-  readonly memtableBytesMax: number;
-  readonly disk?: DiskSpace | undefined;
-  /** Where clients reach this node. */
-  readonly addresses?: ClientAddresses;
-  readonly lead: (log: Log, parts: LeadingParts) => Promise<Leader>;
-  /** Serves what the node has while it follows. Closing it does not delay a takeover. */
-  readonly follow?: (rows: FollowedRows) => Promise<Leader>;
-  /** Given the rows when the node ends in order, for whoever has them next. */
-  readonly onRowsLeft?: (replica: Replica) => Promise<void>;
-  readonly onRole?: (role: Role) => void;
-  /** Told when a node that leads stops to answer without a lease, and when it goes on. */
-  readonly onPause?: (isPaused: boolean) => void;
-  /** Told of what went wrong; the node goes on, unless its role is "stopped" then. */
-  readonly onError?: (error: CronosError) => void;
-}
-
 export class ClusterNode {
   readonly #options: ClusterNodeOptions;
   readonly #lease: LeaderLease;
   readonly #members: Members;
+  readonly #holds = new LogHolds();
   #replica: Replica;
   #role: Role = "following";
   /** The log while this node leads. */
@@ -213,6 +174,19 @@ export class ClusterNode {
   /** What a follower has, which may be old; undefined while it has nothing whole. */
   snapshot(): Snapshot | undefined {
     return this.#replica.index < this.#wholeFrom ? undefined : this.#follower?.snapshot();
+  }
+
+  /**
+   * Keeps the log behind a record, by default behind the rows on disk, whichever node leads. Throws
+   * UNAVAILABLE while the node copies the rows.
+   */
+  holdLog(after: number = this.#options.base.appliedIndex): HeldLog {
+    const { name, log: stream } = this.#options;
+    if (this.#mustCopy) {
+      throw new CronosError("UNAVAILABLE", `Node ${name} still copies the rows of another one`);
+    }
+    const newest = Math.max(this.index, this.#members.newestIndex);
+    return { stream, wholeFrom: this.#wholeFrom, newest, release: this.#holds.add(after) };
   }
 
   /** Ends in order: another node can lead at once. */
@@ -447,7 +421,7 @@ export class ClusterNode {
         epoch,
         replica: this.#replica,
         leadership: this.#lease,
-        othersNeedFrom: () => this.#members.neededFrom,
+        othersNeedFrom: () => logIndex(this.#holds.oldest(this.#members.neededFrom - 1) + 1),
       });
       if (!this.#isClosed) this.#become("leading");
       await ended;
@@ -547,7 +521,7 @@ export class ClusterNode {
     const { index, lagMs } = this;
     const isJoining = this.#mustCopy;
     // All of the log is needed until it is known from where on.
-    const applied = isJoining ? 0 : base.appliedIndex;
+    const applied = isJoining ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#shownRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#leads };
     peers.tell(encodeNews({ node: name, index, applied, ...is, ...about }));

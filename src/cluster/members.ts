@@ -16,8 +16,9 @@ const KEPT_MS = 3_600_000;
 /** What a node tells. */
 export interface News {
   readonly node: string;
-  /** The newest record in its rows, and in its base tree. */
+  /** The newest record in its rows. */
   readonly index: number;
+  /** It needs the log behind this record: the newest in its base tree, or in a backup of that. */
   readonly applied: number;
   /** Its rows are not whole: it copies them. */
   readonly isJoining: boolean;

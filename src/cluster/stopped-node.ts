@@ -15,8 +15,8 @@ export function notStopped(dataDir: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `${dataDir} belongs to a node of a cluster that runs, or was killed: its newest writes are ` +
-      "only in the log of the cluster. Stop the node with SIGTERM, back up, and start it again; " +
-      "the other nodes go on meanwhile",
+      "only in the log of the cluster. Name the HTTP interface of any node that runs instead, " +
+      "such as http://localhost:8080",
     { details: { dataDir } },
   );
 }

@@ -8,12 +8,13 @@
  *   <path>/node      which log the rows are of (cluster/node-file.ts)
  */
 import { ClusterNode } from "../cluster/cluster-node.ts";
-import type { ClusterNodeOptions, Leader } from "../cluster/cluster-node.ts";
 import { connectNode } from "../cluster/connect-node.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import { connectPatiently } from "../cluster/connect-patiently.ts";
 import type { NodePlace } from "../cluster/connect-node.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { HeldLog } from "../cluster/log-holds.ts";
+import type { ClusterNodeOptions, Leader } from "../cluster/node-options.ts";
 import type { NodeStream } from "../cluster/node-stream.ts";
 import { NodeStreams } from "../cluster/node-streams.ts";
 import { FindingsReporter } from "../cluster/report-findings.ts";
@@ -68,6 +69,8 @@ export interface OpenNode {
   readonly view: ClusterView;
   /** See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
+  /** See ClusterNode.holdLog(). */
+  holdLog(after?: number): HeldLog;
   /** What the NATS servers are like now. Rejects without an answer. */
   report(): Promise<BrokerReport>;
   /** Connections to other nodes. */
@@ -129,22 +132,25 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       disk: space,
     });
     closers.push(() => node.close(), () => streams.finish());
-    return {
-      close,
-      streams,
-      report: () => connection.report(),
-      transfer: (to, isAwaited) => node.transfer(to, isAwaited),
-      get leader() {
-        return node.leader;
-      },
-      get view() {
-        return node.view;
-      },
-    };
+    return opened(node, { close, streams, report: () => connection.report() });
   } catch (error) {
     await close();
     throw error;
   }
+}
+
+function opened(node: ClusterNode, rest: Pick<OpenNode, "close" | "streams" | "report">): OpenNode {
+  return {
+    ...rest,
+    transfer: (to, isAwaited) => node.transfer(to, isAwaited),
+    holdLog: (after) => node.holdLog(after),
+    get leader() {
+      return node.leader;
+    },
+    get view() {
+      return node.view;
+    },
+  };
 }
 
 function spaceOf(disk: RealDisk, path: string, settings: EngineSettings): DiskSpace {

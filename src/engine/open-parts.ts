@@ -34,8 +34,7 @@ export function shardOptions(parts: EngineParts): ShardOptions {
     ...parts.leading,
     groupCommit: settings.fsyncMode !== "every_event",
     memtableBytesMax: settings.memtableBytes,
-    // The log of a cluster has its own limits.
-    logKeptBytes: parts.leading === undefined ? settings.logKeptBytes : 0,
+    logKeptBytes: settings.logKeptBytes,
     onCommit: (durationMs, operations) => metrics.observe("commit", durationMs, operations),
     onFlush: (durationMs) => {
       metrics.observe("memtableFlush", durationMs);

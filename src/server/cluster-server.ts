@@ -16,6 +16,7 @@ import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
 import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
+import { ServerBackups } from "./server-backups.ts";
 import { Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
 
@@ -37,6 +38,7 @@ export class ClusterServer {
   readonly #ports: NodePorts;
   readonly #routes: LeaderRoutes;
   readonly #node: Promise<OpenNode>;
+  readonly #backups: ServerBackups;
   #opened: OpenNode | undefined;
   #isReady = false;
   #isStopping = false;
@@ -51,6 +53,7 @@ export class ClusterServer {
       },
       () => undefined,
     );
+    this.#backups = new ServerBackups(options.config.dataDir, options.parts, this.#node);
     this.#routes = new LeaderRoutes(options.parts.clock, this.#node, this.#cluster);
   }
 
@@ -71,7 +74,7 @@ export class ClusterServer {
     this.#isStopping = true;
     const node = await this.#node;
     const closed = this.#ports.close();
-    await node.close();
+    await Promise.all([this.#backups.stop(), node.close()]);
     // A client that does not close its end would keep the port.
     this.#ports.dropConnections();
     await closed;
@@ -122,6 +125,7 @@ export class ClusterServer {
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to, false),
         brokers: async () => (await this.#node).report(),
+        backups: this.#backups,
       },
       openEngine: (_, reports) => open({ ...reports, sendPoints }),
     });
@@ -140,6 +144,7 @@ export class ClusterServer {
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),
+        backups: this.#backups,
         leader: (name) => this.#routes.to(name, { refresh, hasRows: !isEmpty }),
       },
       openEngine: async (_, reports) => (engine = open(reports)),

@@ -1,8 +1,5 @@
 /** How each listener is started. What one needs is loaded only when it is on. */
 import { must } from "../base/assert.ts";
-import { createBackup } from "../engine/backup/create-backup.ts";
-import { paced } from "../engine/backup/paced.ts";
-import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
 import type { HttpBackend } from "../protocols/http/route.ts";
@@ -207,7 +204,7 @@ async function listen(
 }
 
 function backend(context: ListenContext): HttpBackend {
-  const { config, engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
+  const { engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
   let commands: Promise<LoneCommands> | undefined;
   return {
     commands: () => (commands ??= loadCommands(context)),
@@ -225,10 +222,7 @@ function backend(context: ListenContext): HttpBackend {
     stats: engine,
     clock,
     notReady,
-    backup: async (since) => {
-      const parts = { disk: new RealDisk(), clock };
-      return paced(await createBackup(config.dataDir, parts, since), clock);
-    },
+    backup: context.backup,
     metrics: () => metrics.text(engine),
   };
 }

@@ -7,7 +7,6 @@
  * Order of stopping: the listeners finish their requests, then the database closes, so that every
  * durable write still gets its response.
  */
-import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../base/errors.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -30,10 +29,7 @@ import type { SeriesStreams } from "../engine/series/standing/series-streams.ts"
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
 import type { EngineSettings } from "../engine/settings.ts";
 import type { Session } from "../engine/sessions/session.ts";
-import { createBackup } from "../engine/backup/create-backup.ts";
-import { paced } from "../engine/backup/paced.ts";
 import type { Clock } from "../ports/clock.ts";
-import { RealDisk } from "../ports/real-disk.ts";
 import { Clients } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
@@ -50,7 +46,7 @@ import { protect, protectFollower } from "./protection.ts";
 import type { Protection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
 import type { RunningSettings } from "./running-settings.ts";
-import { ScheduledBackups } from "./scheduled-backups.ts";
+import { ServerBackups } from "./server-backups.ts";
 import { serverStatus } from "./server-status.ts";
 import type { Monitors } from "../engine/events/monitor/monitors.ts";
 
@@ -137,6 +133,7 @@ export interface ListenContext {
   readonly cluster?: (() => ClusterView) | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
+  readonly backup: ServerBackups["create"];
   notReady(): string | undefined;
 }
 
@@ -176,6 +173,8 @@ export interface ServedNode {
   /** Lets another node lead, and resolves with its name. */
   transfer?(to?: string): Promise<string>;
   brokers?(): Promise<BrokerReport>;
+  /** They are the node's: they go on when its role changes. */
+  readonly backups?: ServerBackups;
 }
 
 /** The line that says that every listener is up; null for one that is off or not there yet. */
@@ -202,7 +201,7 @@ export class Server {
   readonly #listeners = new Map<ListenerName, Listener>();
   #state: "starting" | "ready" | "draining" = "starting";
   #stopped: Promise<void> | undefined;
-  #backups: ScheduledBackups | undefined;
+  readonly #backups: ServerBackups;
   readonly #protection: Protection;
   readonly #delay: EventLoopDelay;
   #config: ServerConfig;
@@ -215,6 +214,8 @@ export class Server {
     this.#metrics = opened.metrics;
     this.#protection = opened.protection;
     this.#delay = new EventLoopDelay(parts.clock);
+    this.#backups = parts.node?.backups ?? new ServerBackups(config.dataDir, parts);
+    this.#metrics.observeBackups(() => this.#backups.counts);
   }
 
   /** Opens the database and every listener that is not off. Rejects with a CronosError. */
@@ -287,6 +288,7 @@ export class Server {
       log,
       clients: new Clients(clock, this.#engine.users),
       tls,
+      backup: this.#backups.create,
       notReady: () => this.#notReady(),
     };
     for (const name of listenerNames) {
@@ -323,7 +325,7 @@ export class Server {
     this.#config = config;
     this.#engine.changeSettings(config.engine);
     if (config.ratesIntervalMs !== before.ratesIntervalMs) this.#recordRates();
-    if (!isDeepStrictEqual(config.backups, before.backups)) this.#startBackups();
+    this.#startBackups();
     const { respPassword: password } = config;
     if (password !== undefined && password !== before.respPassword) {
       this.#protection.changePassword(password);
@@ -351,16 +353,8 @@ export class Server {
   }
 
   #startBackups(): void {
-    const { dataDir, backups } = this.#config;
-    if (this.#backups !== undefined) return this.#backups.change(backups);
-    if (backups === undefined) return;
-    const { clock, log } = this.#parts;
-    const disk = new RealDisk();
-    const create = async () => paced(await createBackup(dataDir, { disk, clock }), clock);
-    const scheduled = new ScheduledBackups(backups, { disk, clock, log, create });
-    this.#metrics.observeBackups(() => scheduled.counts);
-    this.#backups = scheduled;
-    scheduled.start();
+    const isJoining = this.#parts.node?.leader?.("http").hasRows === false;
+    if (!isJoining) this.#backups.follow(this.#config.backups);
   }
 
   #notReady(): string | undefined {
@@ -376,7 +370,8 @@ export class Server {
     this.#state = "draining";
     this.#ignoreReloads?.();
     this.#delay.stop();
-    await Promise.all([this.#closeListeners(), this.#backups?.stop()]);
+    const isOwn = this.#parts.node?.backups === undefined;
+    await Promise.all([this.#closeListeners(), isOwn && this.#backups.stop()]);
     await this.#engine.close();
   }
 

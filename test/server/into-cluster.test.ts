@@ -147,7 +147,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await ask(second, "SET more 2");
   const running = await runCommand(["backup", at("d2"), at("copy")]);
   assert.equal(running.code, 2);
-  assert.match(running.stderr, /Stop the node with SIGTERM/);
+  assert.match(running.stderr, /Name the HTTP interface/);
   assert.equal((await second.stop()).code, 0);
   const backup = await runCommand(["backup", at("d2"), at("copy")]);
   assert.equal(backup.code, 0, backup.stderr);

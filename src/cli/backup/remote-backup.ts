@@ -1,7 +1,7 @@
 /** The backup that a running server makes, over its HTTP interface. */
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { BackupEnd } from "../../engine/backup/create-backup.ts";
+import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { httpTarget, reasonOf, shownTarget } from "../http-target.ts";
 

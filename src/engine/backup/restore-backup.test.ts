@@ -123,7 +123,7 @@ test("createBackup() refuses what is no database, and a node that runs", async (
   await writeFile(`${parent}/notes/mine`, "");
   await assert.rejects(createBackup(`${parent}/notes`, parts), hasCode("NOT_FOUND"));
   await nodeFile(parts.disk, `${parent}/notes`).write({ log: "x" });
-  await assert.rejects(createBackup(`${parent}/notes`, parts), /Stop the node with SIGTERM/);
+  await assert.rejects(createBackup(`${parent}/notes`, parts), /Name the HTTP interface/);
 });
 
 test("createBackup() copies a node that was stopped", async (t) => {

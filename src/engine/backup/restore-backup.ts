@@ -12,10 +12,12 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { CopiedLog } from "../../log/segments/copied-log.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
-import type { Disk, DiskFile } from "../../ports/disk.ts";
+import { verifySegments } from "../../log/segments/verify-segments.ts";
+import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
+import { ReadBackFile } from "./read-back-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 
@@ -34,8 +36,8 @@ export interface RestoreOptions {
 }
 
 /**
- * Restores a backup of everything, and those of the log behind it. Everything was verified and is
- * on disk when it resolves.
+ * Restores a backup of everything, and those of the log behind it. Everything was verified, is
+ * on disk and was read back when it resolves.
  */
 export async function restoreBackup(
   backups: readonly NamedBackup[],
@@ -67,6 +69,19 @@ function checkCovered(at: number, { from, until }: BackupSummary): void {
   throw new CronosError("OUT_OF_RANGE", `Cannot restore the state of ${shownTime(at)}: ${range}`);
 }
 
+async function readLogBack(disk: Disk, directory: string, head: LogPosition): Promise<void> {
+  let last = 0;
+  let problem: string | undefined;
+  for await (const { problems, lastIndex } of verifySegments(disk, directory)) {
+    problem ??= problems[0]?.problem;
+    last = lastIndex;
+  }
+  if (problem === undefined && last === head.index) return;
+  const state = problem ?? `it ends with record ${last} instead of ${head.index}`;
+  const text = `The log in ${directory} reads back differently than it was written: ${state}`;
+  throw new CronosError("CORRUPTION", text, { details: { file: directory } });
+}
+
 export function shownTime(ms: number): string {
   return new Date(ms).toISOString();
 }
@@ -74,8 +89,7 @@ export function shownTime(ms: number): string {
 class RestoredDirectory implements BackupReceiver {
   readonly #to: string;
   readonly #parts: RestoreParts;
-  #file: DiskFile | undefined;
-  #fileBytes = 0;
+  #file: ReadBackFile | undefined;
   readonly #at: number;
   #log: CopiedLog | undefined;
 
@@ -89,13 +103,11 @@ class RestoredDirectory implements BackupReceiver {
     const { disk } = this.#parts;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
-    this.#file = await disk.open(`${this.#to}/${path}`, { mode: "write" });
-    this.#fileBytes = 0;
+    this.#file = await ReadBackFile.create(disk, `${this.#to}/${path}`);
   }
 
   async bytes(bytes: Uint8Array): Promise<void> {
-    await this.#file?.write([bytes], this.#fileBytes);
-    this.#fileBytes += bytes.length;
+    await this.#file?.append(bytes);
   }
 
   async log(before: LogPosition): Promise<void> {
@@ -120,6 +132,7 @@ class RestoredDirectory implements BackupReceiver {
     const log = must(this.#log);
     await log.finish();
     this.#log = undefined;
+    await readLogBack(disk, `${this.#to}/restoring`, log.head);
     await this.#removeOldRuns();
     await disk.syncDirectory(`${this.#to}/store/runs`);
     await disk.syncDirectory(`${this.#to}/store`);
@@ -135,8 +148,7 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async #endFile(): Promise<void> {
-    await this.#file?.sync();
-    await this.#file?.close();
+    await this.#file?.finish();
     this.#file = undefined;
   }
 

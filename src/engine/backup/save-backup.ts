@@ -1,6 +1,7 @@
-/** Saves a backup in one file while it arrives, and verifies it. */
+/** Saves a backup in one file while it arrives, verifies it, and reads it back. */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
+import { ReadBackFile } from "./read-back-file.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 
@@ -19,23 +20,17 @@ export async function saveBackup(
 ): Promise<BackupSummary> {
   const [path, partPath] = [`${directory}/${name}`, `${directory}/${partName}`];
   await refuseExisting(disk, path);
-  const file = await disk.open(partPath, { mode: "write" });
-  let bytes = 0;
+  const file = await ReadBackFile.create(disk, partPath);
   try {
-    await file.truncate(0);
-    const written = passedOn(chunks, async (chunk) => {
-      await file.write([chunk], bytes);
-      bytes += chunk.length;
-    });
+    const written = passedOn(chunks, (chunk) => file.append(chunk));
     const summary = await readBackup({ name: path, chunks: written });
-    await file.sync();
-    await file.close();
+    await file.finish();
     await refuseExisting(disk, path);
     await disk.rename(partPath, path);
     await disk.syncDirectory(directory);
     return summary;
   } catch (error) {
-    await file.close().catch(() => {});
+    await file.close();
     await disk.remove(partPath).catch(() => {});
     throw error;
   }

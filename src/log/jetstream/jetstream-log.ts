@@ -28,6 +28,7 @@ import { fenceSpan, writerIdBytes } from "./fence.ts";
 import { loadRuns } from "./fenced-runs.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
 import { streamCorruption } from "./message.ts";
+import type { PlacedRecord } from "./message.ts";
 import { knownMessages } from "./known-messages.ts";
 import { NatsShardStream } from "./nats-shard-stream.ts";
 import { readRecords } from "./read-records.ts";
@@ -155,7 +156,7 @@ class JetstreamLog implements Log {
   read(from: LogIndex): AsyncIterable<LogRecord> {
     this.#assertOpen();
     const { stream, clock } = this.#options;
-    return readRecords(stream, clock, { runs: this.#runs, from, to: this.head });
+    return withoutPlaces(readRecords(stream, clock, { runs: this.#runs, from, to: this.head }));
   }
 
   /** An append is answered when a quorum has the record. */
@@ -281,6 +282,10 @@ class JetstreamLog implements Log {
       { details: { bodyBytes, bodyBytesMax: this.bodyBytesMax } },
     );
   }
+}
+
+async function* withoutPlaces(records: AsyncIterable<PlacedRecord>): AsyncGenerator<LogRecord> {
+  for await (const { record } of records) yield record;
 }
 
 function isForGood({ code }: CronosError): boolean {

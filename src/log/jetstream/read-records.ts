@@ -3,7 +3,6 @@ import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { LogRecord } from "../log.ts";
 import { fetchMessages } from "./fetch-message.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
 import { recordOf, streamCorruption, successionProblem } from "./message.ts";
@@ -15,7 +14,7 @@ export async function* readRecords(
   stream: ShardStream,
   clock: Clock,
   range: { readonly runs: FencedRuns; readonly from: LogIndex; readonly to: LogIndex },
-): AsyncGenerator<LogRecord, void, undefined> {
+): AsyncGenerator<PlacedRecord, void, undefined> {
   const { runs, from, to } = range;
   // One more in front, so that the first one is verified against its predecessor, too.
   let next = logIndex(from > runs.first ? from - 1 : from);
@@ -30,7 +29,7 @@ export async function* readRecords(
       const record = recordOf(stream, message);
       const problem = placeProblem(record, { before, index: next, fence: run.sequence });
       if (problem !== undefined) throw streamCorruption(stream.name, message.sequence, problem);
-      if (record.record.index >= from) yield record.record;
+      if (record.record.index >= from) yield record;
       before = record;
       next = logIndex(next + 1);
     }

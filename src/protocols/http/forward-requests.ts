@@ -56,6 +56,8 @@ function isAnsweredHere(
   const [path = "", query = ""] = url.split("?", 2);
   if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
   if (!hasRows) return false;
+  // It ends with the log of the cluster, so it is never old, and the leader is spared the work.
+  if (path === "/api/v1/backup") return true;
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
   return method === "GET" || method === "HEAD" || path === "/query";

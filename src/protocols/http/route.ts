@@ -10,7 +10,7 @@ import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { SeriesAccess } from "../../engine/auth/series-access.ts";
 import type { Users } from "../../engine/auth/users.ts";
-import type { BackupEnd } from "../../engine/backup/create-backup.ts";
+import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { StatsSource } from "../../engine/metrics.ts";

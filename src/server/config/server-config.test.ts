@@ -28,12 +28,12 @@ test("serverConfig: TLS needs a certificate and its key", () => {
   assert.throws(() => configOf({ "tls-ca": "a" }), /together with --tls-cert and --tls-key/);
 });
 
-test("serverConfig: a server makes backups by itself, a node of a cluster does not", () => {
+test("serverConfig: a server makes backups by itself, also as a node of a cluster", () => {
   const given = { "backup-dir": "/b", "backup-interval": "1h" };
   assert.equal(configOf({}).backups, undefined);
   assert.deepEqual(configOf(given).backups, { directory: "/b", intervalMs: 3_600_000, keep: 7 });
   const node = { ...given, "node-id": "n1", cluster: "a" };
-  assert.throws(() => configOf(node), /Refused --backup-dir \/b: A node of a cluster/);
+  assert.deepEqual(configOf(node).backups, configOf(given).backups);
 });
 
 test("serverConfig: files for TLS to the cluster need the cluster, and each other", () => {

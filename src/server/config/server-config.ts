@@ -188,10 +188,6 @@ function tlsSettings(values: SettingValues): Pick<ServerConfig, "tls"> {
 function backupSchedule(values: SettingValues): Pick<ServerConfig, "backups"> {
   const { "backup-dir": directory, "backup-interval": intervalMs, "backup-keep": keep } = values;
   if (directory === "off") return {};
-  if (values.cluster !== "off" && !values.detach) {
-    const text = "A node of a cluster can be backed up only while it is stopped";
-    throw refused("backup-dir", directory, text);
-  }
   return { backups: { directory, intervalMs, keep } };
 }
 

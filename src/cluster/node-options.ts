@@ -1,0 +1,50 @@
+/** What a node of a cluster is started with. */
+import type { CronosError } from "../base/errors.ts";
+import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import type { Log } from "../log/log.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Random } from "../ports/random.ts";
+import type { DiskSpace } from "../shard/disk-reserve.ts";
+import type { FollowedRows } from "../shard/following-shard.ts";
+import type { Replica } from "../shard/replica.ts";
+import type { LeadingParts } from "../shard/shard-options.ts";
+import type { BaseTree } from "../store/base-tree.ts";
+import type { ClientAddresses, Role } from "./cluster-view.ts";
+import type { CopyPlaceFile } from "./copy-rows.ts";
+import type { Peers } from "./peers.ts";
+
+/** What serves while the node leads. */
+export interface Leader {
+  /** Makes it short to lead after this one; it goes on. */
+  prepare?(): Promise<void>;
+  /** Ends it, with the shard and the log; the replica's base tree stays open. */
+  close(): Promise<void>;
+}
+
+export interface ClusterNodeOptions {
+  /** Letters, digits, "-" and "_"; no other node has it. */
+  readonly name: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: ShardStream;
+  /** The stream of the lease (leader-lease.ts). */
+  readonly leases: ShardStream;
+  readonly peers: Peers;
+  /** Stays open when the node is closed. */
+  readonly base: BaseTree;
+  readonly copyPlace: CopyPlaceFile;
+  readonly memtableBytesMax: number;
+  readonly disk?: DiskSpace | undefined;
+  /** Where clients reach this node. */
+  readonly addresses?: ClientAddresses;
+  readonly lead: (log: Log, parts: LeadingParts) => Promise<Leader>;
+  /** Serves what the node has while it follows. Closing it does not delay a takeover. */
+  readonly follow?: (rows: FollowedRows) => Promise<Leader>;
+  /** Given the rows when the node ends in order, for whoever has them next. */
+  readonly onRowsLeft?: (replica: Replica) => Promise<void>;
+  readonly onRole?: (role: Role) => void;
+  /** Told when a node that leads stops to answer without a lease, and when it goes on. */
+  readonly onPause?: (isPaused: boolean) => void;
+  /** Told of what went wrong; the node goes on, unless its role is "stopped" then. */
+  readonly onError?: (error: CronosError) => void;
+}

@@ -1,0 +1,42 @@
+/** From what is read of a database to the bytes of its backup. */
+import { toCronosError } from "../../base/errors.ts";
+import { Slices, turn } from "../../store/runs/slices.ts";
+import { BlockEncoder, pieceBytes } from "./backup-blocks.ts";
+import type { BackupBlock } from "./backup-blocks.ts";
+
+/** What fails is told in the last block. */
+export async function* encodeBackup(
+  blocks: AsyncIterable<BackupBlock>,
+): AsyncGenerator<Uint8Array, void> {
+  const encoder = new BlockEncoder();
+  yield encoder.head();
+  try {
+    for await (const block of blocks) yield* encoder.encode(block);
+  } catch (error) {
+    yield* encoder.encode({ kind: "failed", reason: toCronosError(error).message });
+  }
+}
+
+/** The same bytes in pieces of one size. */
+export async function* packed(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  const slices = new Slices();
+  let piece = Buffer.allocUnsafeSlow(pieceBytes);
+  let filled = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + pieceBytes - filled);
+      piece.set(part, filled);
+      filled += part.length;
+      at += part.length;
+      if (filled < pieceBytes) continue;
+      yield piece;
+      piece = Buffer.allocUnsafeSlow(pieceBytes);
+      filled = 0;
+    }
+    if (slices.isDone(chunk.length)) await turn();
+  }
+  if (filled > 0) yield piece.subarray(0, filled);
+}
+

@@ -1,0 +1,58 @@
+/** The backups of a server: those that clients ask for, and those that it makes by itself. */
+import { isDeepStrictEqual } from "node:util";
+import { createBackup } from "../engine/backup/create-backup.ts";
+import type { BackupEnd } from "../engine/backup/increment.ts";
+import { paced } from "../engine/backup/paced.ts";
+import type { OpenNode } from "../engine/open-node.ts";
+import { RealDisk } from "../ports/real-disk.ts";
+import { ScheduledBackups } from "./scheduled-backups.ts";
+import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./scheduled-backups.ts";
+
+type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
+type Node = Promise<Pick<OpenNode, "holdLog">>;
+
+export class ServerBackups {
+  readonly #dataDir: string;
+  readonly #parts: Omit<ScheduledBackupParts, "create">;
+  readonly #node: Node | undefined;
+  #schedule: BackupSchedule | undefined;
+  #scheduled: ScheduledBackups | undefined;
+  #isStopped = false;
+
+  /** `node`: of a cluster, if the server is one. */
+  constructor(dataDir: string, { clock, log }: Parts, node?: Node) {
+    this.#dataDir = dataDir;
+    this.#parts = { disk: new RealDisk(), clock, log };
+    this.#node = node;
+  }
+
+  get counts(): BackupCounts {
+    return this.#scheduled?.counts ?? { lastSuccess: undefined, lastBytes: 0, errors: 0 };
+  }
+
+  readonly create = async (since?: BackupEnd): Promise<AsyncIterable<Uint8Array>> => {
+    const [dataDir, parts] = [this.#dataDir, this.#parts];
+    if (this.#node === undefined) {
+      return paced(await createBackup(dataDir, parts, since), parts.clock);
+    }
+    const { createNodeBackup } = await import("../engine/backup/node-backup.ts");
+    const { holdLog } = await this.#node;
+    return paced(createNodeBackup(dataDir, { ...parts, holdLog }, since), parts.clock);
+  };
+
+  /** Makes backups by this schedule from now on, or none. The same one again changes nothing. */
+  follow(schedule: BackupSchedule | undefined): void {
+    if (this.#isStopped || isDeepStrictEqual(schedule, this.#schedule)) return;
+    this.#schedule = schedule;
+    if (this.#scheduled !== undefined) return this.#scheduled.change(schedule);
+    if (schedule === undefined) return;
+    this.#scheduled = new ScheduledBackups(schedule, { ...this.#parts, create: this.create });
+    this.#scheduled.start();
+  }
+
+  /** Ends the backup that it makes by itself. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#scheduled?.stop();
+  }
+}
