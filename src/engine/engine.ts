@@ -66,6 +66,9 @@ import { NamespaceZMap } from "./keys/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./events/monitor/monitors.ts";
 import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
+import type { MonitorsParts } from "./events/monitor/monitors.ts";
+import { Webhooks } from "./events/webhooks/webhooks.ts";
+import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
@@ -104,6 +107,8 @@ export class Engine implements Database, StatsSource {
   readonly documentBindings: DocumentBindings;
   /** Backlogs, searches and jobs, for operators. */
   readonly monitors: Monitors;
+  /** Groups whose events are posted to a URL, once a server has started them. */
+  readonly webhooks: Webhooks;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -178,7 +183,8 @@ export class Engine implements Database, StatsSource {
     this.queries = this.#openQueries(running.shard, queryMemory);
     const { shard } = running;
     this.documentBindings = this.#openBindings(running);
-    this.monitors = this.#openMonitors(running);
+    this.monitors = new Monitors(this.#eventParts(running));
+    this.webhooks = new Webhooks(this.#eventParts(running));
     if (!(shard instanceof FollowingShard)) this.#startWork();
     this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
     this.admin = new AdminService({ ...parts, flush: () => running.shard.flush() });
@@ -192,15 +198,17 @@ export class Engine implements Database, StatsSource {
     this.monitors.start();
   }
 
-  #openMonitors(running: RunningParts): Monitors {
-    return new Monitors({
+  #eventParts(running: RunningParts): MonitorsParts & WebhooksParts {
+    return {
       ...this.#parts,
       ...running,
+      users: this.users,
       warnings: this.#warnings,
       series: (database) => this.series(database),
+      eventsOf: (namespace) => this.eventsOf(namespace),
       namespaceName: (id) => this.#namespaces.pathOf(id),
       namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
-    });
+    };
   }
 
   #openNamespaces(): NamespacesService {
@@ -536,6 +544,7 @@ export class Engine implements Database, StatsSource {
   async #close(): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
     this.#buckets.close();
+    await this.webhooks.close();
     await this.monitors.close();
     await this.documentBindings.close();
     await this.seriesWork.close();

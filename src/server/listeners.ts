@@ -210,6 +210,7 @@ function backend(context: ListenContext): HttpBackend {
     commands: () => (commands ??= loadCommands(context)),
     monitors: engine.monitors,
     server: context.control,
+    webhooks: engine.webhooks,
     ...(cluster === undefined ? {} : { cluster }),
     ...(brokers === undefined ? {} : { brokers }),
     ...(transfer === undefined ? {} : { transfer }),

@@ -7,6 +7,7 @@
  * Order of stopping: the listeners finish their requests, then the database closes, so that every
  * durable write still gets its response.
  */
+import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../base/errors.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -49,6 +50,8 @@ import type { RunningSettings } from "./running-settings.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { serverStatus } from "./server-status.ts";
 import type { Monitors } from "../engine/events/monitor/monitors.ts";
+import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
+import { webhookOutbound } from "./post-webhooks.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -66,6 +69,7 @@ export interface ServerEngine extends StatsSource {
   readonly documentBindings?: DocumentBindings;
   readonly admin?: AdminApi;
   readonly monitors?: Pick<Monitors, "of" | "recordRates">;
+  readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
   /** Keys, ordered maps and namespaces. */
   readonly data?: Pick<Database, "namespace" | "namespaces"> & DocumentsOfNamespaces;
   /** Where points go. */
@@ -315,6 +319,7 @@ export class Server {
     this.#state = "ready";
     this.#startBackups();
     this.#recordRates();
+    this.#startWebhooks();
     if (settings === undefined) return;
     if (settings.config !== this.#config) this.#reloaded(settings.config);
     this.#ignoreReloads = settings.onChange((config) => this.#reloaded(config));
@@ -325,11 +330,18 @@ export class Server {
     this.#config = config;
     this.#engine.changeSettings(config.engine);
     if (config.ratesIntervalMs !== before.ratesIntervalMs) this.#recordRates();
+    if (!isDeepStrictEqual(config.webhookHosts, before.webhookHosts)) this.#startWebhooks();
     this.#startBackups();
     const { respPassword: password } = config;
     if (password !== undefined && password !== before.respPassword) {
       this.#protection.changePassword(password);
     }
+  }
+
+  #startWebhooks(): void {
+    const { node, clock } = this.#parts;
+    if (node?.leader !== undefined) return;
+    this.#engine.webhooks?.start(webhookOutbound(this.#config.webhookHosts, clock));
   }
 
   #control(): ServerControl {

@@ -113,6 +113,7 @@ async function serveFor(t: TestContext, folder: string, block: RunnableBlock): P
     env: {
       ...process.env,
       ...(block.kind.endsWith(" secured") ? { CRONOS_REQUIREPASS: "change-me" } : {}),
+      ...(block.code.includes("/webhook") ? { CRONOS_WEBHOOK_HOSTS: "127.0.0.1" } : {}),
     },
   });
   t.after(() => stop(server));

@@ -149,6 +149,7 @@ const topics: readonly Operation[] = [
       "GET /api/v1/events",
       "GET /api/v1/timeline",
       "GET /api/v1/rates",
+      "GET /api/v1/webhooks",
       "GET /api/v1/dead-letters",
       "GET /api/v1/dead-letters/errors",
     ],
@@ -229,6 +230,11 @@ const topics: readonly Operation[] = [
     events: ["redriveDeadLetters"],
   },
   {
+    does: "give a group a webhook",
+    needs: "@event @write, reads and writes the topic",
+    http: [["PUT /api/v1/topics/{topic}/groups/hook/webhook", { url: "{sink}" }]],
+  },
+  {
     does: "manage a group",
     needs: "@event @write, writes the topic",
     http: [
@@ -237,6 +243,7 @@ const topics: readonly Operation[] = [
       "POST /api/v1/topics/{topic}/groups/{group}/resume",
       ["PUT /api/v1/topics/{topic}/groups/{group}/limits", { concurrency: 1 }],
       ["POST /api/v1/topics/{topic}/groups/{group}/seek", { position: "earliest" }],
+      "DELETE /api/v1/topics/{topic}/groups/{group}/webhook",
       "DELETE /api/v1/topics/{topic}/groups/{group}",
     ],
     grpc: [

@@ -53,6 +53,7 @@ export class RightsServer {
     const sink = createServer((_request, response) => response.writeHead(204).end());
     await once(sink.listen(0, "127.0.0.1"), "listening");
     const flags = ["--mongo-addr", "127.0.0.1:0", "--mongo-fail-points"];
+    flags.push("--webhook-hosts", "127.0.0.1");
     const process = await ServerProcess.start(directory, flags);
     const server = new RightsServer(process, directory, sink);
     try {

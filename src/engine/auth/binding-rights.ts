@@ -33,12 +33,21 @@ export function bindingRefusal(
   user: string | undefined,
   places: BoundPlaces,
 ): string | undefined {
+  return workRefusal(users, user, bindingRequests(places));
+}
+
+/** The same for any work that needs these rights. */
+export function workRefusal(
+  users: Users,
+  user: string | undefined,
+  requests: readonly AccessRequest[],
+): string | undefined {
   if (user === undefined) return undefined;
   const account = users.find(user);
   const shown = shownName(user);
   if (account === undefined) return `there is no user ${shown}`;
   if (!account.access.state.isOn) return `user ${shown} is off`;
-  for (const request of bindingRequests(places)) {
+  for (const request of requests) {
     const denial = account.access.denial(request);
     if (denial === undefined) continue;
     const object = Buffer.from(denial.object, "latin1").toString("utf8");

@@ -22,6 +22,7 @@ import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { Monitors } from "../../engine/events/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
+import type { Webhooks } from "../../engine/events/webhooks/webhooks.ts";
 
 /** What consumers of events need. */
 export type ConsumersApi = Pick<
@@ -48,6 +49,7 @@ export interface HttpBackend {
   readonly encoded: ConsumersApi;
   /** Backlogs, searches and jobs; absent: there are none. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
+  readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
   /** Commands of the Redis protocol, which are loaded when the first one comes. */
   commands?(): Promise<LoneCommands>;
   /** Buckets of documents; absent: there are none. */

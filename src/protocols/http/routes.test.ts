@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import type { FastifyInstance } from "fastify";
 import type { ApiKeyInfo } from "../../engine/auth/series-keys.ts";
 import { encoded } from "../../../test/support/documents-fixture.ts";
@@ -86,6 +86,9 @@ const samples: Readonly<Record<string, Sample>> = {
   pauseJob: { path: { id: "1" } },
   resumeJob: { path: { id: "1" } },
   stopJob: { path: { id: "1" } },
+  putWebhook: { body: { url: "https://a.example/hook", concurrency: 2 } },
+  deleteWebhook: {},
+  listWebhooks: {},
   runCommand: { body: { command: ["PING"] } },
   getHealth: {},
   getReadiness: {},
@@ -133,6 +136,9 @@ const samples: Readonly<Record<string, Sample>> = {
   getOpenApi: {},
 };
 
+const ends: (() => Promise<void>)[] = [];
+after(() => Promise.all(ends.map((end) => end())));
+
 async function backend() {
   const events = new FakeEvents();
   await events.publish({ topic: "orders", id: "old", at: 5, payload: new Uint8Array([255]) });
@@ -153,11 +159,14 @@ async function backend() {
   const transfer = async () => "n2";
   const backup = async () => Readable.from([Buffer.from("all")]);
   await engine.events.publish({ topic: "orders", id: "new", payload: "xy", meta: { a: "b" } });
-  const { monitors } = engine;
+  const { monitors, webhooks } = engine;
+  const answer = { status: 200, text: "", retryAfter: undefined };
+  webhooks.start({ refusalOf: () => undefined, post: async () => answer });
+  ends.push(() => webhooks.close());
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
   const own = { clock, notReady, metrics, transfer, backup, monitors, commands };
-  return { events, encoded: events, stats: events, seriesKeys, documents, ...own };
+  return { events, encoded: events, stats: events, seriesKeys, documents, webhooks, ...own };
 }
 
 async function serve(): Promise<FastifyInstance> {

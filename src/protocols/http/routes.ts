@@ -24,6 +24,7 @@ import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
 import { jobRoutes } from "./routes/job-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
+import { webhookRoutes } from "./routes/webhook-routes.ts";
 
 const document: Route = route({
   method: "GET",
@@ -49,6 +50,7 @@ export const routes: readonly Route[] = [
   ...topicRoutes,
   ...groupRoutes,
   ...monitorRoutes,
+  ...webhookRoutes,
   ...jobRoutes,
   ...commandRoutes,
   ...bucketRoutes,

@@ -8,6 +8,7 @@
  */
 import * as z from "zod";
 import { defaultEngineSettings, fsyncModes } from "../../engine/settings.ts";
+import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
@@ -410,6 +411,13 @@ export const declaration = {
     default: "10s",
     help: "How often figures of topics and groups are written to the database _server; 0: never",
     check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+    reload: "yes",
+  },
+  "webhook-hosts": {
+    form: "hosts",
+    default: "off",
+    help: "Hosts to which groups may post their events: a.example, *.b.example, 10.0.0.7:8080, *",
+    check: parsed(parseHosts, "hosts such as a.example or *.b.example:443, with commas, * or off"),
     reload: "yes",
   },
   "backup-dir": {

@@ -11,6 +11,7 @@ import { declaration } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import { formatListenAddress, isLoopback } from "./listen-address.ts";
+import type { AllowedHost } from "./allowed-hosts.ts";
 
 export interface ServerConfig {
   readonly dataDir: string;
@@ -44,6 +45,7 @@ export interface ServerConfig {
   readonly logLevel: SettingValues["log-level"];
   /** 0: the figures of topics and groups are not recorded. */
   readonly ratesIntervalMs: number;
+  readonly webhookHosts: readonly AllowedHost[];
   /** Absent: the server makes no backups by itself. */
   readonly backups?: BackupSchedule;
   /** Absent: the database stands alone. */
@@ -135,6 +137,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     isInsecure: values.insecure,
     logLevel: values["log-level"],
     ratesIntervalMs: values["rates-interval"],
+    webhookHosts: values["webhook-hosts"],
     ...backupSchedule(values),
     ...clusterConfig(values),
     isDetached: values.detach,

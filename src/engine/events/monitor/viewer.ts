@@ -7,7 +7,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import { ruleOf } from "../../auth/event-operations.ts";
-import { binary, requireEvents } from "../../auth/guarded-events.ts";
+import { binary, requestFor, requireEvents } from "../../auth/guarded-events.ts";
 import type { Account } from "../../auth/users.ts";
 import type { EventsApi } from "../events-api.ts";
 
@@ -22,6 +22,11 @@ export interface ViewerParts {
 
 /** Operations whose first argument is a topic; that of the others has one. */
 const byName: ReadonlySet<string> = new Set(["get", "listGroups", "listPartitions"]);
+
+function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[] {
+  if (name === "createGroup") return ["", topic];
+  return [byName.has(name) ? topic : { topic }];
+}
 
 export class Viewer {
   readonly #parts: ViewerParts;
@@ -46,8 +51,15 @@ export class Viewer {
   require(name: keyof EventsApi, topic?: string): void {
     const { account, namespace } = this.#parts;
     if (account === undefined) return;
-    const args = [byName.has(name) ? topic : { topic }];
+    const args = argumentsOf(name, topic);
     requireEvents({ account, namespace }, { name, args, topicOfDelivery: undefined });
+  }
+
+  /** Whether the operation is allowed on the topic. */
+  may(name: keyof EventsApi, topic: string): boolean {
+    const { account, namespace } = this.#parts;
+    if (account === undefined) return true;
+    return account.access.denial(requestFor(name, argumentsOf(name, topic), namespace)) === undefined;
   }
 
   /** Whether a list of the operation may have the topic. */

@@ -82,6 +82,8 @@ export interface ConsumersOptions {
 }
 
 export class Consumers {
+  /** For the consumers that the database runs itself. */
+  onGroupEnded = (): void => {};
   readonly #options: ConsumersOptions;
   readonly #dispatcher: Dispatcher;
   readonly #settler: Settler;
@@ -246,6 +248,7 @@ export class Consumers {
     for (const delivery of Array.from(this.#dispatcher.open)) {
       if (delivery.group === group) this.#dispatcher.revoke(delivery, reason);
     }
+    this.onGroupEnded();
   }
 
   /**

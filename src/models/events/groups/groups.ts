@@ -31,6 +31,7 @@ import {
   ratesPrefix,
   readJson,
   retriesPrefix,
+  webhookKey,
 } from "../topics/rows.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -213,6 +214,7 @@ export class Groups {
   remove(tx: Transaction, group: Group): void {
     const { topic, id } = group;
     tx.delete(groupKey(topic.id, group.name));
+    tx.delete(webhookKey(topic.id, group.name));
     for (const prefix of [
       positionsPrefix(topic.id, id),
       retriesPrefix(topic.id, id),

@@ -27,6 +27,7 @@
  *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
  *   21 note            topic id, generation u48, id text, time u48, u16     JSON (note-rows.ts)
  *   22 job             job id u32                                           JSON (job.ts)
+ *   23 webhook         topic id, group text                                 JSON (webhook.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -81,6 +82,7 @@ const ratePrefix = kind(19);
 const deadTimePrefix = kind(20);
 const notePrefix = kind(21);
 export const jobPrefix: Key = kind(22);
+export const webhookPrefix: Key = kind(23);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -100,6 +102,7 @@ export const perTopicPrefixes: readonly Key[] = [
   ratePrefix,
   deadTimePrefix,
   notePrefix,
+  webhookPrefix,
 ];
 
 /** Where a partition's rows of one kind start: prefix + topic id + partition. */
@@ -168,6 +171,15 @@ export function groupKey(topicId: number, group: string): Key {
 /** Name of the group with this key. */
 export function groupKeyName(key: Key): string {
   return readKeyText(key, 2 + 4).text;
+}
+
+export function webhookKey(topicId: number, group: string): Key {
+  return webhookPrefix + keyU32(topicId) + keyText(group);
+}
+
+/** The contents of a webhook's key. */
+export function readWebhookKey(key: Key): { topicId: number; name: string } {
+  return { topicId: readKeyU32(key, 2), name: groupKeyName(key) };
 }
 
 /** Prefix of the group's positions. */

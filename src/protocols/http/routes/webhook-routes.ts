@@ -1,0 +1,86 @@
+/** Webhooks: groups whose events the server posts to a URL. */
+import { CronosError } from "../../../base/errors.ts";
+import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { topicName } from "../event-json.ts";
+import type { HttpBackend, Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import { groupName } from "./group-routes.ts";
+
+const tag = "Webhooks";
+const path = "/api/v1/topics/{topic}/groups/{group}/webhook";
+const params = object({ topic: topicName, group: groupName });
+
+const Webhook = object(
+  {
+    topic: string(),
+    group: string(),
+    url: string({ description: "Without its password" }),
+    secret: optional(string({ description: "Only in the answer that has made it" })),
+    concurrency: integer(),
+    timeoutMs: integer(),
+    user: optional(string({ description: "Whose rights it has; absent: the server's" })),
+    status: string({ description: "running, or stopped: and the reason" }),
+  },
+  { title: "Webhook" },
+);
+
+const putWebhook = route({
+  method: "PUT",
+  path,
+  name: "putWebhook",
+  tag,
+  summary: "Post each due event of a group to a URL, signed; the group is created if it is new",
+  params,
+  body: object({
+    url: string({ description: "Its host must be in --webhook-hosts" }),
+    secret: optional(
+      string({ description: "whsec_ and base64; default: the present one, or a new one" }),
+    ),
+    concurrency: optional(
+      integer({ description: "Posts at a time; default 8", minimum: 1, maximum: 256 }),
+    ),
+    timeoutMs: optional(
+      integer({ description: "For each answer; default 15000", minimum: 1, maximum: 600_000 }),
+    ),
+  }),
+  responses: { 200: json("The webhook", Webhook) },
+  async handle({ params: name, body }, backend) {
+    const { webhooks, caller } = webhooksOf(backend);
+    return ok(await webhooks.put(caller, name, body));
+  },
+});
+
+const deleteWebhook = route({
+  method: "DELETE",
+  path,
+  name: "deleteWebhook",
+  tag,
+  summary: "End a webhook; the events of its group wait from then on",
+  params,
+  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  async handle({ params: name }, backend) {
+    const { webhooks, caller } = webhooksOf(backend);
+    return ok({ deleted: await webhooks.delete(caller, name) });
+  },
+});
+
+const listWebhooks = route({
+  method: "GET",
+  path: "/api/v1/webhooks",
+  name: "listWebhooks",
+  tag,
+  summary: "The webhooks of the namespace",
+  responses: { 200: json("Without their secrets", object({ webhooks: array(Webhook) })) },
+  async handle(_request, backend) {
+    const { webhooks, caller } = webhooksOf(backend);
+    return ok({ webhooks: webhooks.list(caller) });
+  },
+});
+
+export const webhookRoutes: readonly Route[] = [putWebhook, deleteWebhook, listWebhooks];
+
+function webhooksOf({ webhooks, caller }: HttpBackend) {
+  if (webhooks === undefined) throw new CronosError("NOT_FOUND", "This server has no webhooks");
+  return { webhooks, caller: caller ?? { account: undefined, namespace: globalNamespace.name } };
+}

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import { allowing, parseHosts } from "./allowed-hosts.ts";
+
+test("a host is allowed by its name, a wildcard and its port", () => {
+  const cases = [
+    ["off", "https://a.example", false],
+    ["A.example", "https://a.EXAMPLE:8443/x", true],
+    ["a.example", "https://a.example.b.example", false],
+    ["a.example", "https://a.example@b.example", false],
+    ["b.example, a.example:443", "https://a.example", true],
+    ["a.example:443", "http://a.example", false],
+    ["*.a.example", "https://x.y.a.example", true],
+    ["*.a.example", "https://xa.example", false],
+    ["*.a.example", "https://a.example", false],
+    ["bücher.example", "https://xn--bcher-kva.example", true],
+    ["[::1]:81", "http://[0:0::1]:81", true],
+    ["*", "https://a.example:1", true],
+    ["*:443", "https://a.example:1", false],
+  ] as const;
+  for (const [text, url, isAllowed] of cases) {
+    const hosts = parseHosts(text) ?? assert.fail(text);
+    assert.equal(allowing(hosts, new URL(url)) !== undefined, isAllowed, `${text} ${url}`);
+  }
+});
+
+test("what is no list of hosts is refused", () => {
+  const texts = ["", "a,", "https://a.example", "a.example/x", "a:0", "a:70000", "*a", "a.*", "*."];
+  for (const text of texts) assert.equal(parseHosts(text), undefined, text);
+});
+
+test("no text without a star allows every host", () => {
+  const parts = ["a", ".", ":", "1", "[", "]", ",", " ", "%2a", "%", "＊", "\\", "@", "ü"];
+  for (let seed = 1; seed <= 5000; seed++) {
+    const random = new SeededRandom(seed);
+    const picked = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]);
+    const hosts = parseHosts(picked.join("")) ?? [];
+    assert.equal(allowing(hosts, new URL("https://other.example")), undefined, `seed ${seed}`);
+  }
+});

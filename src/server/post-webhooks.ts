@@ -1,0 +1,133 @@
+/**
+ * Posts to the hosts that the operator allows. Users choose the URLs, so a name that only a
+ * wildcard allows must lead to a public address: else it would be a way into the server's own
+ * network. That is checked on the address that is connected to, since a name may change its
+ * answer. Redirects are not followed.
+ */
+import { lookup } from "node:dns";
+import { Agent as HttpAgent, request as httpRequest } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { BlockList, isIP } from "node:net";
+import type { LookupFunction } from "node:net";
+import { CronosError } from "../base/errors.ts";
+import { productVersion } from "../base/product-version.ts";
+import type { Outbound, Post, PostAnswer } from "../engine/events/webhooks/webhook.ts";
+import type { Clock } from "../ports/clock.ts";
+import { allowing } from "./config/allowed-hosts.ts";
+import type { AllowedHost } from "./config/allowed-hosts.ts";
+import { networkFault } from "./send-points.ts";
+
+const TEXT_BYTES_MAX = 200;
+/** A longer body is not read to its end: its connection is closed. */
+const BODY_BYTES_MAX = 64 * 1024;
+/** Below the 5 s after which many servers close an idle connection. */
+const IDLE_MS = 4000;
+
+/** IANA's special-purpose ranges, and those that carry an IPv4 address inside. */
+const notPublic = new BlockList();
+for (const range of (
+  "0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 " +
+  "192.168.0.0/16 198.18.0.0/15 224.0.0.0/3 ::/96 64:ff9b::/32 2001::/32 2002::/16 fc00::/7 " +
+  "fe80::/9 ff00::/8"
+).split(" ")) {
+  const [address = "", bits] = range.split("/");
+  notPublic.addSubnet(address, Number(bits), familyOf(address));
+}
+
+export function isPublic(address: string): boolean {
+  return !notPublic.check(address, familyOf(address));
+}
+
+/** `resolve`: for tests. */
+export function webhookOutbound(
+  hosts: readonly AllowedHost[],
+  clock: Clock,
+  resolve: typeof lookup = lookup,
+): Outbound {
+  const agentsWith = (options: { readonly lookup?: LookupFunction }) => {
+    const kept = { keepAlive: true, timeout: IDLE_MS, ...options };
+    return { http: new HttpAgent(kept), https: new HttpsAgent(kept) };
+  };
+  const [named, guarded] = [agentsWith({}), agentsWith({ lookup: publicOnly(resolve) })];
+  const isNamed = (url: URL): boolean => allowing(hosts, url)?.name === url.hostname;
+  const refusalOf = (url: URL): string | undefined => {
+    const address = url.hostname.replaceAll(/[[\]]/g, "");
+    if (allowing(hosts, url) === undefined) return `${url.host} is not in --webhook-hosts`;
+    const isInside = !isNamed(url) && isIP(address) !== 0 && !isPublic(address);
+    return isInside ? insideText(url.hostname) : undefined;
+  };
+  return {
+    refusalOf,
+    async post(post) {
+      const refusal = refusalOf(post.url);
+      if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", refusal);
+      const agents = isNamed(post.url) ? named : guarded;
+      const agent = post.url.protocol === "https:" ? agents.https : agents.http;
+      return send(post, agent, clock).catch((error: unknown) => {
+        throw new CronosError("UNAVAILABLE", `No answer: ${networkFault(error)}`, { cause: error });
+      });
+    },
+  };
+}
+
+function publicOnly(resolve: typeof lookup): LookupFunction {
+  return (name, options, answer) => {
+    resolve(name, { ...options, all: true }, (error, addresses) => {
+      const [first] = error === null ? addresses : [];
+      if (first === undefined) answer(error ?? new Error("unknown host"), "");
+      else if (!addresses.every(({ address }) => isPublic(address)))
+        answer(new Error(insideText(name)), "");
+      else if (options.all === true) answer(null, addresses);
+      else answer(null, first.address, first.family);
+    });
+  };
+}
+
+function insideText(host: string): string {
+  return `${host} is no public address: --webhook-hosts must name it without a wildcard`;
+}
+
+function familyOf(address: string): "ipv4" | "ipv6" {
+  return address.includes(":") ? "ipv6" : "ipv4";
+}
+
+async function send(post: Post, agent: HttpAgent, clock: Clock): Promise<PostAnswer> {
+  const { url, body, timeoutMs, signal } = post;
+  const headers = {
+    ...post.headers,
+    "content-type": "application/json",
+    "content-length": body.length,
+    "user-agent": `CronosDB/${productVersion}`,
+  };
+  const options = { method: "POST", headers, agent, signal };
+  const request = (url.protocol === "https:" ? httpsRequest : httpRequest)(url, options);
+  const timer = clock.after(timeoutMs, () => {
+    request.destroy(new Error(`timed out after ${timeoutMs} ms`));
+  });
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request.on("error", reject).on("response", resolve).end(body);
+    });
+    const { statusCode: status = 0, headers: told } = response;
+    return { status, text: await beginningOf(response), retryAfter: told["retry-after"] };
+  } finally {
+    timer.cancel();
+  }
+}
+
+/** The status counts even if the body breaks off. */
+async function beginningOf(response: IncomingMessage): Promise<string> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const part of response as AsyncIterable<Buffer>) {
+      if (bytes < TEXT_BYTES_MAX) parts.push(part);
+      bytes += part.length;
+      if (bytes > BODY_BYTES_MAX) break;
+    }
+  } catch {
+    // What has come is all there is.
+  }
+  return Buffer.concat(parts).toString("utf8", 0, TEXT_BYTES_MAX);
+}
