@@ -232,7 +232,7 @@ const topics: readonly Operation[] = [
   {
     does: "give a group a webhook",
     needs: "@event @write, reads and writes the topic",
-    http: [["PUT /api/v1/topics/{topic}/groups/hook/webhook", { url: "{sink}" }]],
+    http: [["PUT /api/v1/topics/{topic}/groups/{group=hook}/webhook", { url: "{sink}" }]],
   },
   {
     does: "manage a group",

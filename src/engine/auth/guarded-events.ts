@@ -133,7 +133,12 @@ export function replayRequests(topic: string, namespace: string): readonly Acces
   return [requestFor("replay", [{ topic }], namespace)];
 }
 
-export function requestFor(name: string, args: readonly unknown[], namespace: string): AccessRequest {
+/** What an operation of EventsApi needs. */
+export function requestFor(
+  name: string,
+  args: readonly unknown[],
+  namespace: string,
+): AccessRequest {
   const { command, categories, rules, amountsTo, topics, does, isForAll } = ruleOf(name, args);
   const keys = topics(args).map(binary);
   const writes = categories.includes("write");

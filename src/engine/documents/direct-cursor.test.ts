@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { DirectCursor } from "./direct-cursor.ts";
 
 test("batches of a direct plan are of one state, whatever is written in between", async () => {
   const { engine, documents, session, insert, cursor, remove } = await documentsDatabase();
@@ -39,5 +40,18 @@ test("a batch of a direct plan ends with its bytes, its count and the limit", as
   const byId = cursor({ filter: documentOf({ _id: 3 }) });
   assert.equal((await byId.next(5, 1_000_000)).length, 1);
   assert.equal(byId.isExhausted, true);
+  await engine.close();
+});
+
+test("a direct cursor that was ended for others does not seem to be at its end", async () => {
+  const { engine, session, insert, cursor } = await documentsDatabase();
+  await insert(...numbered(10));
+  await session.settled();
+  const reading = cursor({ filter: documentOf({ _id: { $gte: 1 } }) });
+  assert.ok(reading instanceof DirectCursor);
+  await reading.next(2, 1_000);
+  reading.endWith(new Error("Ended for others"));
+  assert.equal(reading.isExhausted, false);
+  assert.throws(() => void reading.next(2, 1_000), /Ended for others/);
   await engine.close();
 });

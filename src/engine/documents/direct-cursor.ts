@@ -4,6 +4,7 @@
  * of that. Where that cannot be, step-reader.ts knows how to go on: it finds them again if the
  * plan may be out of date, or more is left and some of what was seen is not durable yet.
  */
+import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { bufferOf } from "../../models/documents/catalog.ts";
 import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
@@ -57,6 +58,8 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   #isDone = false;
   /** Its client may ask for more. */
   #isUnread = false;
+  /** Why it has failed or was ended for others: what is missing must not look like its end. */
+  #reason: Error | undefined;
 
   constructor(parts: DirectCursorParts) {
     const { bucketId, limit = Number.POSITIVE_INFINITY } = parts;
@@ -66,10 +69,11 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   }
 
   get isExhausted(): boolean {
-    return this.#other?.isExhausted ?? this.#isDone;
+    return this.#reason === undefined && (this.#other?.isExhausted ?? this.#isDone);
   }
 
   next(count: number, bytesMax: number): Soon<readonly Buffer[]> {
+    if (this.#reason !== undefined) throw this.#reason;
     if (this.isExhausted || count <= 0) return [];
     if (this.#other !== undefined) return this.#other.next(count, bytesMax);
     const { session, shard, isOfNow, isInside } = this.#parts;
@@ -85,7 +89,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
       if (session.isAtomic) while (!this.#isDone && !this.#read(session.view(), room));
       return isFull || session.isAtomic ? this.#end(room) : this.#readOn(room);
     } catch (error) {
-      this.close();
+      this.endWith(toCronosError(error));
       throw error;
     }
   }
@@ -101,7 +105,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
       do await new Promise<void>((resolve) => clock.soon(resolve));
       while (!this.#isDone && !this.#read(this.#snapshot ?? session.view(), room));
     } catch (error) {
-      this.close();
+      this.endWith(toCronosError(error));
       throw error;
     }
     return this.#end(room);
@@ -151,8 +155,9 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     return this.#isDone || batch.length >= count;
   }
 
-  endWith(): void {
+  endWith(reason: Error): void {
     this.close();
+    this.#reason = reason;
   }
 
   close(): void {

@@ -59,7 +59,8 @@ export class Viewer {
   may(name: keyof EventsApi, topic: string): boolean {
     const { account, namespace } = this.#parts;
     if (account === undefined) return true;
-    return account.access.denial(requestFor(name, argumentsOf(name, topic), namespace)) === undefined;
+    const request = requestFor(name, argumentsOf(name, topic), namespace);
+    return account.access.denial(request) === undefined;
   }
 
   /** Whether a list of the operation may have the topic. */
