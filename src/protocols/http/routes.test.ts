@@ -18,6 +18,7 @@ import { HttpDocuments } from "./documents/http-documents.ts";
 import { createServer } from "./http-server.ts";
 import { routes } from "./routes.ts";
 import { loneCommands } from "../../../test/support/lone-commands.ts";
+import type { ServerControl } from "./server-control.ts";
 
 interface Sample {
   readonly path?: Readonly<Record<string, string>>;
@@ -94,6 +95,8 @@ const samples: Readonly<Record<string, Sample>> = {
   getReadiness: {},
   getMetrics: {},
   getStats: {},
+  getServer: {},
+  reloadSettings: {},
   getBackup: {},
   getCluster: {},
   getClusterBrokers: {},
@@ -136,6 +139,22 @@ const samples: Readonly<Record<string, Sample>> = {
   getOpenApi: {},
 };
 
+const control: ServerControl = {
+  status: async () => ({
+    version: "1.0.0",
+    node: "n1",
+    startedAt: 1,
+    uptimeMs: 2,
+    addresses: { http: "127.0.0.1:8080" },
+    dataDir: "data",
+    memory: { residentBytes: 3, heapBytes: 2, totalBytes: 4 },
+    eventLoopDelay: { meanMs: 0.5, maxMs: 1 },
+    connections: { http: 1 },
+    settings: {},
+  }),
+  reload: () => ({ changed: [{ setting: "a", from: "1", to: "2" }], needRestart: ["b"] }),
+};
+
 const ends: (() => Promise<void>)[] = [];
 after(() => Promise.all(ends.map((end) => end())));
 
@@ -165,7 +184,7 @@ async function backend() {
   ends.push(() => webhooks.close());
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
-  const own = { clock, notReady, metrics, transfer, backup, monitors, commands };
+  const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
   return { events, encoded: events, stats: events, seriesKeys, documents, webhooks, ...own };
 }
 
