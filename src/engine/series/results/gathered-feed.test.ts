@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { GatheredFeed } from "./gathered-feed.ts";
+import { GATHERED_BYTES_MAX, GatheredFeed } from "./gathered-feed.ts";
 import { SeriesFeed } from "./series-feed.ts";
 import type { Fed } from "./series-feed.ts";
 
@@ -39,4 +39,16 @@ test("GatheredFeed gives what waits as one, which counts as read when it is done
   assert.equal((await last).done, true);
   await points.close();
   await shard.close();
+});
+
+test("GatheredFeed gives few writes together when they have long strings", async () => {
+  const { shard, clock } = await openTestShard();
+  const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  const reader = new GatheredFeed(new SeriesFeed(shard).read(), clock);
+  const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(GATHERED_BYTES_MAX / 64) } };
+  const batch = seriesBatch(Array.from({ length: 32 }, () => point));
+  for (let writes = 0; writes < 3; writes++) await shard.execute((tx) => points.write(tx, batch));
+  await turn();
+  const { value }: IteratorResult<Fed, undefined> = await reader.next();
+  assert.equal(value?.kind === "points" && value.batches.length, 2);
 });

@@ -7,8 +7,9 @@ import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Fed, FedPlace, FeedReading } from "./series-feed.ts";
 
-/** Rows that are given together, unless one write has more. */
+/** No further write is given together with those that have so many rows, or so much memory. */
 export const GATHERED_ROWS_MAX = 10_000;
+export const GATHERED_BYTES_MAX = 2 * 1024 * 1024;
 
 type Next = Promise<IteratorResult<Fed>>;
 
@@ -51,13 +52,15 @@ export class GatheredFeed implements FeedReading {
     if (first.value.kind === "gap") return first;
     const writes = [first.value];
     let rows = rowsOf(first.value);
+    let { bytes } = first.value;
     const soon = this.#soon();
-    while (rows < GATHERED_ROWS_MAX) {
+    while (rows < GATHERED_ROWS_MAX && bytes < GATHERED_BYTES_MAX) {
       const more = await Promise.race([this.#ask(), soon]);
       if (more === undefined || more.done === true || more.value.kind === "gap") break;
       this.#next = undefined;
       writes.push(more.value);
       rows += rowsOf(more.value);
+      bytes += more.value.bytes;
     }
     return { done: false, value: writes.length === 1 ? first.value : joined(writes) };
   }
@@ -106,5 +109,6 @@ function joined(writes: readonly Points[]): Points {
     index: logIndex(Math.max(...writes.map(({ index }) => index))),
     batches: writes.flatMap(({ batches }) => batches),
     places: [...places.values()],
+    bytes: writes.reduce((sum, { bytes }) => sum + bytes, 0),
   };
 }

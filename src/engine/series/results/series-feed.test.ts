@@ -6,7 +6,7 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { QUEUED_ROWS_MAX, SeriesFeed } from "./series-feed.ts";
+import { QUEUED_BYTES_MAX, SeriesFeed } from "./series-feed.ts";
 import type { Fed } from "./series-feed.ts";
 
 interface Fixture extends TestShard {
@@ -65,7 +65,7 @@ test("read() from the past gives what was written then, and goes on with what co
 test("a reader that falls behind takes the rest from the log, in order", async () => {
   const { feed, write } = await fixture();
   const slow = feed.read();
-  const many = Math.ceil(QUEUED_ROWS_MAX / 4);
+  const many = 50_000;
   const times = [1, 2, 3, 4, 5, 6, 7, 8];
   for (const time of times) {
     await write(time, many);
@@ -74,6 +74,23 @@ test("a reader that falls behind takes the rest from the log, in order", async (
   assert.deepEqual(await take(slow, times.length), times);
   await write(9);
   assert.deepEqual(await take(slow, 1), [9]);
+});
+
+test("a reader gives up its queue by the size of what waits, also of few rows", async (t) => {
+  const { feed, points, shard } = await fixture();
+  const fromLog = t.mock.method(feed, "records");
+  const slow = feed.read();
+  const text = "x".repeat(QUEUED_BYTES_MAX / 256);
+  const write = async (time: bigint): Promise<void> => {
+    const point = { seriesId: 1, time, fields: { 0: text } };
+    const batch = seriesBatch(Array.from({ length: 100 }, () => point));
+    await shard.execute((tx) => points.write(tx, batch));
+    await turn();
+  };
+  for (const time of [1n, 2n]) await write(time);
+  assert.deepEqual([await take(slow, 1), fromLog.mock.callCount()], [[1], 0]);
+  for (const time of [3n, 4n]) await write(time);
+  assert.deepEqual([await take(slow, 3), fromLog.mock.callCount()], [[2, 3, 4], 1]);
 });
 
 test("what was trimmed is read from what is stored, and is a gap once it is sealed", async () => {

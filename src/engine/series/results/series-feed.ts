@@ -30,6 +30,8 @@ export type Fed =
       readonly batches: readonly WriteBatch[];
       /** Whose points these are, each once. */
       readonly places: readonly FedPlace[];
+      /** About what they take in memory. */
+      readonly bytes: number;
     }
   | { readonly kind: "gap"; readonly index: LogIndex };
 
@@ -49,8 +51,12 @@ export interface FeedReading extends AsyncIterableIterator<Fed> {
   readonly isUpToDate: boolean;
 }
 
-/** Rows that wait for a reader at most; one more, and it reads the log by itself. */
-export const QUEUED_ROWS_MAX = 200_000;
+/** Memory of the writes that wait for a reader at most; beyond, it reads the log by itself. */
+export const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+/** What the arrays of a WriteBatch take for a row and for a value, and a string beside its text. */
+const ROW_BYTES = 28;
+const VALUE_BYTES = 11;
+const TEXT_BYTES = 24;
 
 /** Whether a write can have something for a reader. */
 export type MayHave = (batches: readonly WriteBatch[]) => boolean;
@@ -168,7 +174,7 @@ class FeedReader implements FeedReading {
   readonly #feed: SeriesFeed;
   /** What waits, oldest first, while the reader is live. */
   #queue: Fed[] = [];
-  #queuedRows = 0;
+  #queuedBytes = 0;
   #isLive = false;
   #hasEnded = false;
   #failure: unknown;
@@ -241,12 +247,12 @@ class FeedReader implements FeedReading {
       if (this.#queue.length === 0) this.#last = fed.index;
       return;
     }
-    if (fed.kind === "points") this.#queuedRows += rowsOf(fed);
+    if (fed.kind === "points") this.#queuedBytes += fed.bytes;
     this.#queue.push(fed);
-    if (this.#queuedRows > QUEUED_ROWS_MAX && this.#queue.length > 1) {
+    if (this.#queuedBytes > QUEUED_BYTES_MAX && this.#queue.length > 1) {
       // The queue is dropped: the reader continues in the log, which has the same writes.
       this.#queue = [];
-      this.#queuedRows = 0;
+      this.#queuedBytes = 0;
       this.#leave();
     }
     this.#wake?.();
@@ -271,7 +277,7 @@ class FeedReader implements FeedReading {
 
   #give(fed: Fed): Fed {
     this.#last = fed.index;
-    if (fed.kind === "points") this.#queuedRows -= rowsOf(fed);
+    if (fed.kind === "points") this.#queuedBytes -= fed.bytes;
     return fed;
   }
 
@@ -312,8 +318,9 @@ class FeedReader implements FeedReading {
   }
 }
 
-function rowsOf(fed: FedPoints): number {
-  return fed.batches.reduce((rows, batch) => rows + batch.rows, 0);
+function bytesOf({ rows, values, texts }: WriteBatch): number {
+  const ofTexts = texts.reduce((bytes, text) => bytes + TEXT_BYTES + text.length, 0);
+  return rows * ROW_BYTES + values.length * VALUE_BYTES + ofTexts;
 }
 
 function pointsOf(record: LogRecord): Fed | undefined {
@@ -329,7 +336,8 @@ function pointsOf(record: LogRecord): Fed | undefined {
 }
 
 function fedOf(index: LogIndex, batches: readonly WriteBatch[]): FedPoints {
-  return { kind: "points", index, batches, places: placesIn(batches) };
+  const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
+  return { kind: "points", index, batches, places: placesIn(batches), bytes };
 }
 
 /** Whose points the batches have, each once. */
