@@ -8,11 +8,8 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
-import {
-  HOUR_NS_BIG,
-  TIME_MIN,
-  windowStartOf,
-} from "../../../models/series/catalog/series-time.ts";
+import { wholeFrom } from "../../../models/series/catalog/retention-policy.ts";
+import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 /** Whether points of a measurement in a retention policy are read. */
 export type Reads = (policyId: number, measurementId: number) => boolean;
@@ -84,10 +81,7 @@ export function keptFrom(
     const found = catalog.database(database === "" ? place.database : database);
     const name = database === "" && policy === "" ? place.policy : policy;
     const rules = found && catalog.policy(found, name);
-    if (rules === undefined || rules.duration === 0n) continue;
-    // Whole windows are removed.
-    const hour = windowStartOf(now - rules.duration, rules.windowHours);
-    const first = BigInt(hour) * HOUR_NS_BIG;
+    const first = rules === undefined ? TIME_MIN : wholeFrom(rules, now);
     if (first > kept) kept = first;
   }
   return kept;

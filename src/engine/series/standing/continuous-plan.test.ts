@@ -104,6 +104,29 @@ test("a continuous query that writes into what it reads computes each group once
   await db.engine.close();
 });
 
+test("with RESAMPLE it includes its own result as often as InfluxDB does", async () => {
+  const db = await openSeriesEngine();
+  // The sums at which influxd 1.6.7 stays.
+  const cases = {
+    "FOR 6s": 6,
+    "FOR 5s": 4,
+    "EVERY 1s": 4,
+    "EVERY 2s FOR 4s": 4,
+    "EVERY 1s FOR 4s": 8,
+    "EVERY 4s FOR 10s": 4,
+  };
+  for (const [at, resample] of Object.keys(cases).entries()) {
+    const body = `BEGIN SELECT sum(v) AS v INTO m${at} FROM m${at} GROUP BY time(2s) END`;
+    await db.ask(`CREATE CONTINUOUS QUERY q${at} ON db RESAMPLE ${resample} ${body}`);
+    await db.write(`m${at},host=a v=2 1`);
+  }
+  for (let seconds = 0; seconds < 14; seconds++) await db.pass(1000);
+  for (const [at, [resample, sum]] of Object.entries(cases).entries()) {
+    assert.deepEqual(await rowsOf(db, `m${at}`), [`0  ${sum}`, "1 a 2"], resample);
+  }
+  await db.engine.close();
+});
+
 test("difference() and moving_average() follow a late point into the next groups", async () => {
   const db = await openSeriesEngine();
   const select = "difference(sum(v)) AS d, moving_average(sum(v), 3) AS m";
@@ -139,6 +162,25 @@ test("a group keeps its result when retention has removed a part of its points",
   const totals = await db.ask("SELECT * FROM db.autogen.totals");
   assert.match(totals, new RegExp(`"values":\\[\\[${db.at(first)},2\\]\\]`));
   assert.match(db.warnings.join(), /left out points: groups keep their results when retention/);
+  await db.engine.close();
+});
+
+test("it keeps it when the policy is made longer afterwards; whole groups follow", async () => {
+  const db = await openSeriesEngine();
+  const hour = 3600;
+  const rule = "DURATION 2h REPLICATION 1 SHARD DURATION 1h DEFAULT";
+  await db.ask(`CREATE RETENTION POLICY raw ON db ${rule}`);
+  const groups = `time(2h, ${(db.engine.clock.now() / 1000) % (2 * hour)}s) FILL(none)`;
+  const select = `SELECT count(v) INTO db.autogen.totals FROM cpu GROUP BY ${groups}`;
+  await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
+  await db.write("cpu v=1 1", "cpu v=1 2", "cpu v=1 3", `cpu v=1 ${hour}`, `cpu v=1 ${2 * hour}`);
+  for (let halves = 0; halves < 7; halves++) await db.pass(30 * minuteMs + 1000);
+  assert.deepEqual(await rowsOf(db, "cpu"), ["3600 1", "7200 1"]);
+  await db.ask("ALTER RETENTION POLICY raw ON db DURATION INF");
+  await db.pass(hour * 1000);
+  await db.write(`cpu v=1 ${hour + 1}`, `cpu v=1 ${2 * hour + 1}`);
+  await db.pass(10_000);
+  assert.deepEqual(await rowsOf(db, "db.autogen.totals"), ["0 4", "7200 2"]);
   await db.engine.close();
 });
 

@@ -117,7 +117,10 @@ function isStillDoomed(window: DoomedWindow, parts: DropParts): boolean {
 }
 
 /** The window's policy as it is now, if it was not dropped. */
-function policyNow({ at, database }: DoomedWindow, parts: DropParts): RetentionPolicy | undefined {
+export function policyNow(
+  { at, database }: DoomedWindow,
+  parts: DropParts,
+): RetentionPolicy | undefined {
   const now = parts.models.catalog.database(database.name);
   return now?.id === database.id ? now.policies.find(({ id }) => id === at.policyId) : undefined;
 }

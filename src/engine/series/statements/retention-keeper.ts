@@ -9,7 +9,7 @@ import type { RetentionPolicy } from "../../../models/series/catalog/retention-p
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { dropWindow } from "./drop-window.ts";
+import { dropWindow, policyNow } from "./drop-window.ts";
 import type { DoomedWindow } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
@@ -86,8 +86,23 @@ export class RetentionKeeper {
     if (expired.length > 0) await storage.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
+      await this.#noteCut(each);
       await dropWindow(each, this.#options);
     }
+  }
+
+  /**
+   * Before the first point goes. Continuous queries must know of it even when the policy is made
+   * longer afterwards: they would compute a total again from the rest of its points.
+   */
+  #noteCut(window: DoomedWindow): Promise<void> {
+    const { shard, models } = this.#options;
+    return shard.execute((tx) => {
+      tx.useReserve();
+      const policy = policyNow(window, this.#options);
+      if (policy === undefined || !window.isDoomed(policy)) return;
+      models.catalog.noteCut(tx, policy.id, endOf(policy, window.at.startHour));
+    });
   }
 
   #expired(): DoomedWindow[] {
@@ -110,8 +125,11 @@ export class RetentionKeeper {
   }
 
   #isExpired(policy: RetentionPolicy, startHour: number): boolean {
-    const end = BigInt(startHour + policy.windowHours) * HOUR_NS_BIG;
-    const expiry = expiryOf(policy, end);
+    const expiry = expiryOf(policy, endOf(policy, startHour));
     return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * NS_PER_MS;
   }
+}
+
+function endOf({ windowHours }: RetentionPolicy, startHour: number): bigint {
+  return BigInt(startHour + windowHours) * HOUR_NS_BIG;
 }

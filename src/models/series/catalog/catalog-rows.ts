@@ -45,6 +45,8 @@ export interface PolicyRow {
   readonly windowHours: number;
   /** While a policy that was made shorter still keeps points as long as before. */
   readonly grace?: { readonly duration: string; readonly until: string };
+  /** Absent in rows of older releases. */
+  readonly cutBefore?: string;
 }
 
 export interface DatabaseRow {

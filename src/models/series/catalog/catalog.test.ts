@@ -5,7 +5,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { Catalog } from "./catalog.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { Measurement } from "./measurement.ts";
-import { HOUR_NS_BIG as hour } from "./series-time.ts";
+import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
 
 async function openCatalog(): Promise<{
   readonly catalog: Catalog;
@@ -27,6 +27,7 @@ test("Catalog.createDatabase gives the default policy, and again what is there",
       shardDuration: 168n * hour,
       replication: 1,
       windowHours: 168,
+      cutBefore: TIME_MIN,
     },
   ]);
   assert.equal(run((tx) => catalog.createDatabase(tx, "db")), created);

@@ -204,6 +204,19 @@ export class Catalog implements DerivedState {
     });
   }
 
+  /** Notes that the policy, if it is still there, removes points before a time, ns. */
+  noteCut(tx: Transaction, policyId: number, cutBefore: bigint): void {
+    const isBehind = (policy: RetentionPolicy): boolean => {
+      return policy.id === policyId && (policy.cutBefore ?? cutBefore - 1n) < cutBefore;
+    };
+    const database = this.databases.find(({ policies }) => policies.some(isBehind));
+    if (database === undefined) return;
+    const policies = database.policies.map((each) => {
+      return isBehind(each) ? { ...each, cutBefore } : each;
+    });
+    this.#putDatabase(tx, { ...database, policies });
+  }
+
   /**
    * DROP RETENTION POLICY; returns what was dropped; undefined: it was not there. The default
    * policy is still called so: errors name it, and it is the default again when it is made again.

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { alteredPolicy, matchesPolicy, newPolicy } from "./retention-policy.ts";
-import { policyOfRow, rowOfPolicy } from "./retention-policy.ts";
-import { HOUR_NS_BIG as hour } from "./series-time.ts";
+import { policyOfRow, rowOfPolicy, wholeFrom } from "./retention-policy.ts";
+import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
 
 const policy = { id: 3, ...newPolicy({ name: "p", duration: 48n * hour }) };
 
@@ -26,4 +26,18 @@ test("policyOfRow gives back what rowOfPolicy made", () => {
   for (const each of [policy, alteredPolicy(policy, { duration: 24n * hour }, 5n)]) {
     assert.deepEqual(policyOfRow(rowOfPolicy(each)), each);
   }
+});
+
+test("a policy of an older release is taken to have removed what had expired", () => {
+  const { cutBefore: _, ...row } = rowOfPolicy(policy);
+  const now = 100n * 24n * hour;
+  const cutAfterAlter = (before: typeof row): bigint => {
+    const longer = alteredPolicy(policyOfRow(before), { duration: 0n }, now);
+    return wholeFrom(policyOfRow(rowOfPolicy(longer)), now);
+  };
+  assert.equal(cutAfterAlter(row), now - 48n * hour);
+  const grace = { duration: String(96n * hour), until: String(now + 1n) };
+  assert.equal(cutAfterAlter({ ...row, grace }), now - 96n * hour);
+  // A newer one knows that it has removed nothing.
+  assert.equal(cutAfterAlter(rowOfPolicy(policy)), TIME_MIN);
 });

@@ -10,7 +10,7 @@ import type { PolicyRow } from "./catalog-rows.ts";
 import { graceAfter } from "./retention-grace.ts";
 import type { KeptPolicy } from "./retention-grace.ts";
 import { seriesError } from "./series-error.ts";
-import { HOUR_NS_BIG, WINDOW_HOURS_MAX } from "./series-time.ts";
+import { HOUR_NS_BIG, TIME_MIN, WINDOW_HOURS_MAX, windowStartOf } from "./series-time.ts";
 
 /** Name of the policy that a database gets automatically. */
 export const autogenName = "autogen";
@@ -28,6 +28,11 @@ export interface RetentionPolicy extends KeptPolicy {
   readonly replication: number;
   /** Length of storage's windows. */
   readonly windowHours: number;
+  /**
+   * The end of the newest window that it removed, ns; TIME_MIN: none. Absent: it is from a release
+   * that did not note this, and has been neither altered nor applied since.
+   */
+  readonly cutBefore?: bigint;
 }
 
 /** What CREATE RETENTION POLICY may say; the rest has defaults. */
@@ -51,7 +56,7 @@ export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   const shardDuration = normalShardDuration(spec.shardDuration, duration);
   if (duration > 0n && duration < shardDuration) throw incompatibleDurations();
   const windowHours = Math.min(WINDOW_HOURS_MAX, Number(shardDuration / HOUR));
-  return { name, duration, shardDuration, replication, windowHours };
+  return { name, duration, shardDuration, replication, windowHours, cutBefore: TIME_MIN };
 }
 
 /** The policy after ALTER RETENTION POLICY at `now`, ns. Throws as 1.x words it. */
@@ -71,7 +76,30 @@ export function alteredPolicy(
       ? policy.shardDuration
       : normalShardDuration(spec.shardDuration, duration);
   const grace = graceAfter(policy, duration, now);
-  return { ...policy, duration, shardDuration, replication, grace };
+  const cutBefore = policy.cutBefore ?? assumedCut(policy, now);
+  return { ...policy, duration, shardDuration, replication, grace, cutBefore };
+}
+
+/** The time from which on the policy has removed no points, and is not about to at `now`. */
+export function wholeFrom(policy: RetentionPolicy, now: bigint): bigint {
+  const { duration, windowHours, cutBefore = TIME_MIN } = policy;
+  const due = expiredBefore({ duration, windowHours }, now);
+  return due > cutBefore ? due : cutBefore;
+}
+
+/** Without a note of what was removed: all that may have been. */
+function assumedCut({ duration, grace, windowHours }: RetentionPolicy, now: bigint): bigint {
+  const kept = grace !== undefined && grace.until > now ? grace.duration : duration;
+  return expiredBefore({ duration: kept, windowHours }, now);
+}
+
+/** Only whole windows are removed. */
+function expiredBefore(
+  { duration, windowHours }: Pick<RetentionPolicy, "duration" | "windowHours">,
+  now: bigint,
+): bigint {
+  if (duration === 0n) return TIME_MIN;
+  return BigInt(windowStartOf(now - duration, windowHours)) * HOUR;
 }
 
 /** Whether an existing policy matches `spec`, for CREATE DATABASE … WITH. */
@@ -120,7 +148,7 @@ function incompatibleDurations(): Error {
   );
 }
 
-export function policyOfRow({ grace, ...row }: PolicyRow): RetentionPolicy {
+export function policyOfRow({ grace, cutBefore, ...row }: PolicyRow): RetentionPolicy {
   return {
     ...row,
     duration: BigInt(row.duration),
@@ -128,14 +156,16 @@ export function policyOfRow({ grace, ...row }: PolicyRow): RetentionPolicy {
     ...(grace && {
       grace: { duration: BigInt(grace.duration), until: BigInt(grace.until) },
     }),
+    ...(cutBefore !== undefined && { cutBefore: BigInt(cutBefore) }),
   };
 }
 
-export function rowOfPolicy({ grace, ...policy }: RetentionPolicy): PolicyRow {
+export function rowOfPolicy({ grace, cutBefore, ...policy }: RetentionPolicy): PolicyRow {
   return {
     ...policy,
     duration: String(policy.duration),
     shardDuration: String(policy.shardDuration),
     ...(grace && { grace: { duration: String(grace.duration), until: String(grace.until) } }),
+    ...(cutBefore !== undefined && { cutBefore: String(cutBefore) }),
   };
 }
