@@ -6,7 +6,7 @@
 import type { SelectStatement } from "./ast.ts";
 import { HeldPart } from "./held-memory.ts";
 import type { SelectContext, SeriesChunk, Value } from "./result.ts";
-import { compileSelect } from "./select/compile/compile.ts";
+import { compileFor } from "./select/compile/compile.ts";
 import type { Group } from "./select/plan/groups.ts";
 import { Pacer } from "./select/plan/pacer.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
@@ -22,7 +22,7 @@ export async function* executeSelect(
   statement: SelectStatement,
   given: SelectContext,
 ): AsyncGenerator<SeriesChunk> {
-  const compiled = compileSelect(statement, given.now);
+  const compiled = compileFor(statement, given);
   const warnings = new Set<string>();
   const memory = new HeldPart(given.memory);
   const context = { ...given, memory, warn: (message: string) => warnings.add(message) };
@@ -35,6 +35,10 @@ export async function* executeSelect(
   try {
     const run = prepareSelect(compiled, settings, []);
     for (const group of await settings.pacer.run(run.planGroups())) {
+      if (given.wants?.(group) === false) {
+        if (settings.pacer.isDue()) await settings.pacer.pause();
+        continue;
+      }
       for await (const chunk of groupChunks(run, group, context)) {
         hasRows = true;
         yield chunk;
@@ -67,7 +71,9 @@ async function* groupChunks(
     ...zone,
   });
   let kept: (readonly Value[])[] = [];
-  for await (const rows of run.rows(group)) {
+  const { seamless } = context;
+  const wanted = seamless && { from: seamless.from, to: seamless.to - 1n, isAscending: true };
+  for await (const rows of run.rows(group, wanted)) {
     for (const row of rows) {
       if (kept.length === chunkRows) {
         yield chunk(kept, true);

@@ -33,6 +33,18 @@ export interface SeriesChunk {
   readonly timeZone?: string;
 }
 
+/** A series of a result, without its rows. */
+export type NamedGroup = Pick<SeriesChunk, "name" | "tags">;
+
+/** The part of a result that is computed, as it is in the whole (seams.ts). */
+export interface SeamlessSpan {
+  /** Borders of windows; `to` is not included. */
+  readonly from: bigint;
+  readonly to: bigint;
+  /** The longest silence of a series that is bridged. */
+  readonly gapNs: bigint;
+}
+
 /** 0: no limit. */
 export interface SelectLimits {
   readonly seriesMax: number;
@@ -59,6 +71,10 @@ export interface SelectContext {
   readonly fewSeries?: number;
   /** Values of all parts that are held then. */
   readonly pagedValues?: number;
+  /** Which groups are computed; absent: all. */
+  readonly wants?: ((group: NamedGroup) => boolean) | undefined;
+  /** For a SELECT with GROUP BY time; absent: it reads what its condition says. */
+  readonly seamless?: SeamlessSpan | undefined;
   /** Aborted: the query ends with the reason as its error. */
   readonly signal: AbortSignal;
   /** Lets other work run. */

@@ -7,6 +7,7 @@ import type { Call, Expression, Field, SelectStatement } from "../../ast.ts";
 import { isTop } from "../../functions/function-facts.ts";
 import { isMathFunction, mathArity } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
+import type { SelectContext } from "../../result.ts";
 import { checkCall } from "./check-call.ts";
 import type { CallState } from "./check-call.ts";
 import { compileInterval } from "./compile-interval.ts";
@@ -33,6 +34,25 @@ export interface CompiledSelect {
   readonly hasPlainColumns: boolean;
   /** By its statement. */
   readonly subqueries: ReadonlyMap<SelectStatement, CompiledSelect>;
+}
+
+/** A seamless SELECT may read from any time: its fields have their types of the last gap on. */
+export function compileFor(
+  statement: SelectStatement,
+  { now, seamless }: Pick<SelectContext, "now" | "seamless">,
+): CompiledSelect {
+  const compiled = compileSelect(statement, now);
+  if (seamless === undefined) return compiled;
+  const lately = { from: seamless.from - seamless.gapNs, to: undefined };
+  return withTypesOf(compiled, intersectRanges(compiled.range, lately));
+}
+
+function withTypesOf(compiled: CompiledSelect, typeRange: TimeRange): CompiledSelect {
+  const subqueries = new Map<SelectStatement, CompiledSelect>();
+  for (const [statement, inner] of compiled.subqueries) {
+    subqueries.set(statement, withTypesOf(inner, typeRange));
+  }
+  return { ...compiled, typeRange, subqueries };
 }
 
 export function compileSelect(

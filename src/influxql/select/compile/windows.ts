@@ -24,10 +24,26 @@ export interface TimeWindow {
 
 /** No clock was ever put forward or back by more. */
 const CHANGE_NS_MAX = 10_800_000_000_000n;
+const LONGEST_MONTH_NS = 2_678_400_000_000_000n;
+/** In the mean of 400 years. */
+const MEAN_MONTH_NS = 2_629_746_000_000_000n;
 
 /** Whether windows are all of one length: no zone, no months. */
 export function isUniform(interval: TimeInterval): boolean {
   return interval.months === 0 && interval.zone === undefined;
+}
+
+/** The length of a window, with months of 31 days. */
+export function longestNs({ months, ns }: TimeInterval): bigint {
+  return months > 0 ? BigInt(months) * LONGEST_MONTH_NS : ns;
+}
+
+/** How many windows after the one that starts at `from` the one at `to` is. */
+export function windowsBetween(interval: TimeInterval, from: bigint, to: bigint): number {
+  if (isUniform(interval)) return Number((to - from) / interval.ns);
+  // Months, and windows of a zone, are less than half a window off an even grid.
+  const meanNs = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
+  return Math.round(Number(to - from) / Number(meanNs));
 }
 
 /** The window of `interval` (which is one) that `time` lies in. */
@@ -100,9 +116,7 @@ function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
 /** How many windows of the interval there are from one instant to another, both included. */
 export function windowCount(interval: TimeInterval, from: bigint, to: bigint): number {
   if (to < from) return 0;
-  // A month in the mean of 400 years.
-  const length =
-    interval.months > 0 ? BigInt(interval.months) * 2_629_746_000_000_000n : interval.ns;
+  const length = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
   const first = floorDivide(from - interval.offsetNs, length);
   return Number(floorDivide(to - interval.offsetNs, length) - first) + 1;
 }

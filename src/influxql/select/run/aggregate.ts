@@ -18,16 +18,15 @@ import type { Folding, WindowScan } from "./fold-points.ts";
 import { foldStreams } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
 import { makePointFunction } from "./make-point-function.ts";
-import { readPoints } from "./merge-points.ts";
+import { readValues } from "./merge-points.ts";
 import type { Pacer, PausedWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { Points } from "../plan/points.ts";
-import { has, valueAt } from "../plan/points.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { typeOf } from "../compile/types.ts";
-import { windowOf } from "../compile/windows.ts";
+import { longestNs, windowOf } from "../compile/windows.ts";
 import type { TimeInterval } from "../compile/windows.ts";
 
 export interface AggregateSettings {
@@ -92,14 +91,21 @@ export class Aggregation {
 
   /** Results of the plan's calls, in their order. */
   async compute(group: Group, pacer: Pacer): Promise<CallSeries[]> {
+    this.reset();
     for (const scan of this.#scans) {
-      scan.buckets.reset();
-      for (const { accumulator } of scan.leaves) accumulator.reset();
       await foldStreams(group.streams, scan, { pacer, tieSlots: this.#settings.tieSlots });
     }
     const results: CallSeries[] = [];
     for (const node of this.#nodes) results.push(await this.#evaluate(node, group, pacer));
     return results;
+  }
+
+  /** Lets go of what it holds of the last group. */
+  reset(): void {
+    for (const scan of this.#scans) {
+      scan.buckets.reset();
+      for (const { accumulator } of scan.leaves) accumulator.reset();
+    }
   }
 
   #makeNode(call: Call, bounds: TimeBounds): CallNode {
@@ -164,9 +170,7 @@ export class Aggregation {
   #extend(bounds: TimeBounds): TimeBounds {
     const { interval } = this.#settings.plan.compiled;
     if (interval === undefined) return bounds;
-    // A month is 31 days at most.
-    const length =
-      interval.months > 0 ? BigInt(interval.months) * 2_678_400_000_000_000n : interval.ns;
+    const length = longestNs(interval);
     if (!bounds.isAscending) return { ...bounds, to: bounds.to + length };
     return this.#settings.hasStart ? { ...bounds, from: bounds.from - length } : bounds;
   }
@@ -188,25 +192,13 @@ export class Aggregation {
       case "transformation": {
         const input = await this.#evaluate(node.input, group, pacer);
         if (input === emptySeries) return input;
-        return pacer.run(transformSeries(input, this.#makeFunction(node.call)));
+        return pacer.run(transformSeries(input, pointFunctionOf(node.call, this.#settings)));
       }
     }
   }
 
-  #makeFunction(call: Call): PointFunction {
-    const { plan, bounds } = this.#settings;
-    const { interval, range } = plan.compiled;
-    const first = call.args[0];
-    return makePointFunction(call, {
-      isAscending: bounds.isAscending,
-      isInteger: first !== undefined && typeOf(first, plan.typeOfReference) === "integer",
-      interval,
-      from: range.from,
-    });
-  }
-
   async #runOverPoints(node: PointLeaf, group: Group, pacer: Pacer): Promise<CallSeries> {
-    const made = this.#makeFunction(node.call);
+    const made = pointFunctionOf(node.call, this.#settings);
     const times: bigint[] = [];
     const values: Value[] = [];
     const emit = (time: bigint, value: FieldValue): void => {
@@ -214,15 +206,9 @@ export class Aggregation {
       values.push(value);
     };
     const { bounds } = this.#settings;
-    const options = { bounds, pacer, rowsWanted: Infinity, tieSlots: [], driving: [node.slot] };
-    for await (const block of readPoints(group.streams, options)) {
-      for (const [i, points] of block.points.entries()) {
-        const row = block.rows[i] ?? 0;
-        const column = points.column(node.slot);
-        if (column === undefined || !has(column, row)) continue;
-        made.push(points.time(row), valueAt(column, row), emit);
-      }
-    }
+    await readValues(group.streams, { slot: node.slot, bounds, pacer }, (time, value) => {
+      made.push(time, value, emit);
+    });
     const rest = made.end?.(emit);
     if (rest !== undefined) await pacer.run(rest);
     return { times, values, points: [], rows: [] };
@@ -265,6 +251,17 @@ export class Aggregation {
     });
     return filled;
   }
+}
+
+export function pointFunctionOf(call: Call, { plan, bounds }: AggregateSettings): PointFunction {
+  const { interval, range } = plan.compiled;
+  const first = call.args[0];
+  return makePointFunction(call, {
+    isAscending: bounds.isAscending,
+    isInteger: first !== undefined && typeOf(first, plan.typeOfReference) === "integer",
+    interval,
+    from: range.from,
+  });
 }
 
 /** All windows from the start (or the first point) to the end, in the order of the result. */

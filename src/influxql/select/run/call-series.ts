@@ -68,19 +68,37 @@ export interface FillOptions {
 }
 
 /** Fills the nulls of values on a whole grid of windows, in the order of the result. */
-export function fillValues(values: Value[], { fill, isCount, type }: FillOptions): void {
+export function fillValues(values: Value[], options: FillOptions): void {
+  const { fill, isCount, type } = options;
   const mode = fill?.mode ?? "null";
   if (mode === "null" && !isCount) return;
   if (mode === "linear") {
     fillLinear(values, type);
     return;
   }
-  const constant = fill?.mode === "number" ? fillNumber(fill.value, type) : isCount ? 0 : null;
+  const constant = fillConstant(options);
   let before: Value = null;
   for (const [i, value] of values.entries()) {
     if (value !== null) before = value;
     else values[i] = mode === "previous" ? before : constant;
   }
+}
+
+/** The value of all empty windows; null: they have none, or not the same. */
+export function fillConstant({ fill, isCount, type }: FillOptions): Value {
+  if (fill?.mode === "number") return fillNumber(fill.value, type);
+  return isCount && (fill?.mode ?? "null") === "null" ? 0 : null;
+}
+
+/** What FILL(linear) puts `at` windows after one value, when the next is `steps` after it. */
+export function valueBetween(
+  from: Value,
+  to: Value,
+  { at, steps, type }: { readonly at: number; readonly steps: number; readonly type: ColumnType },
+): Value {
+  if (!isNumber(from) || !isNumber(to)) return null;
+  const filled = ((Number(to) - Number(from)) / steps) * at + Number(from);
+  return type === "integer" ? truncateToInt(filled) : filled;
 }
 
 function isNumber(value: Value): value is number | bigint {
@@ -92,12 +110,8 @@ function fillLinear(values: Value[], type: ColumnType): void {
   for (const [i, value] of values.entries()) {
     if (value === null) continue;
     const from = before === -1 ? null : (values[before] ?? null);
-    if (isNumber(from) && isNumber(value)) {
-      const slope = (Number(value) - Number(from)) / (i - before);
-      for (let at = before + 1; at < i; at++) {
-        const filled = slope * (at - before) + Number(from);
-        values[at] = type === "integer" ? truncateToInt(filled) : filled;
-      }
+    for (let at = before + 1; at < i; at++) {
+      values[at] = valueBetween(from, value, { at: at - before, steps: i - before, type });
     }
     before = i;
   }

@@ -85,16 +85,16 @@ export class JoinSource implements RowSource {
     }));
   }
 
-  #rows({ groups }: MatchedGroup, { isAscending }: TimeBounds): AsyncIterable<Row> {
+  #rows({ groups }: MatchedGroup, bounds: TimeBounds): AsyncIterable<Row> {
     const sides = this.#sides.map(({ run }, side): JoinSide => {
       const group = groups[side];
       return {
-        rows: group === undefined ? noRows() : run.rows(group),
+        rows: group === undefined ? noRows() : run.rows(group, bounds),
         width: run.plan.columns.length - 1,
       };
     });
     const { type, toleranceNs } = this.#options;
-    return joinRows(sides, { type, toleranceNs, isAscending });
+    return joinRows(sides, { type, toleranceNs, isAscending: bounds.isAscending });
   }
 }
 
@@ -134,11 +134,12 @@ export class MergeSource implements RowSource {
     }));
   }
 
-  async *#rows({ groups }: MatchedGroup, { isAscending }: TimeBounds): AsyncGenerator<Row> {
+  async *#rows({ groups }: MatchedGroup, bounds: TimeBounds): AsyncGenerator<Row> {
+    const { isAscending } = bounds;
     const readers = this.#sides.map(({ run, alias }, side) => {
       const group = groups[side];
       const places = this.columnNames.map((name) => run.plan.columns.indexOf(name, 1));
-      const rows = group === undefined ? noRows() : run.rows(group);
+      const rows = group === undefined ? noRows() : run.rows(group, bounds);
       return { reader: new RowReader(rows), places, alias: group?.name ?? alias };
     });
     for (;;) {

@@ -3,6 +3,8 @@
  * are returned in blocks of parallel arrays, so that a row costs no promise.
  */
 import { must } from "../../../base/assert.ts";
+import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import type { EmitPoint } from "../../functions/point-function.ts";
 import { HeldPart } from "../../held-memory.ts";
 import type { HeldMemory } from "../../held-memory.ts";
 import type { Stream } from "../plan/groups.ts";
@@ -10,6 +12,7 @@ import type { List } from "../plan/list.ts";
 import { storedOrder } from "../plan/list.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import { PagedCursors } from "../plan/paged-cursors.ts";
+import { has, valueAt } from "../plan/points.ts";
 import type { Points } from "../plan/points.ts";
 import type { StreamCursors } from "../plan/stream-cursors.ts";
 import { OpenCursors } from "../plan/stream-cursors.ts";
@@ -50,6 +53,35 @@ export async function* readPoints(
 ): AsyncGenerator<RowBlock> {
   if (!areUnordered(streams)) yield* mergePoints(streams, options);
   else for (const stream of streams) yield* mergePoints([stream], options);
+}
+
+/** Gives the values that the points have in one slot. */
+export async function readValues(
+  streams: List<Stream>,
+  { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },
+  take: EmitPoint,
+): Promise<void> {
+  const options = { bounds, pacer, rowsWanted: Infinity, tieSlots: [], driving: [slot] };
+  for await (const block of readPoints(streams, options)) {
+    for (const [i, points] of block.points.entries()) {
+      const row = block.rows[i] ?? 0;
+      const column = points.column(slot);
+      if (column !== undefined && has(column, row)) take(points.time(row), valueAt(column, row));
+    }
+  }
+}
+
+/** A time that a stream has a point at, and none before; undefined: there is no point. */
+export async function someFirstTime(
+  streams: List<Stream>,
+  bounds: TimeBounds,
+): Promise<bigint | undefined> {
+  for (const stream of streams) {
+    for await (const points of stream.read({ ...bounds, takesFew: true })) {
+      return timeAt(points.startHour, points.firstOffset);
+    }
+  }
+  return undefined;
 }
 
 function areUnordered(streams: List<Stream>): boolean {

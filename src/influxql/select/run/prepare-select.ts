@@ -41,7 +41,9 @@ export function prepareSelect(
   };
   const plan = planSelect(compiled, { context, outerDimensions: dimensions, makeRowSource });
   warnOfPlan(plan, context);
-  return new SelectRun(plan, settings);
+  const run = new SelectRun(plan, settings);
+  settings.onPrepared?.(run);
+  return run;
 }
 
 interface Scope {

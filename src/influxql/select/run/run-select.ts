@@ -3,7 +3,7 @@
  * query itself and for its subqueries.
  */
 import type { Call, SelectStatement } from "../../ast.ts";
-import { TIME_MAX, TIME_MIN, timeAt } from "../../../models/series/catalog/series-time.ts";
+import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import { factsOf, isTop } from "../../functions/function-facts.ts";
 import type { SelectContext, Value } from "../../result.ts";
@@ -19,15 +19,17 @@ import { planGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
 import type { List } from "../plan/list.ts";
 import { mapList, pickFrom, reversedList } from "../plan/list.ts";
-import { readPoints } from "./merge-points.ts";
+import { readPoints, someFirstTime } from "./merge-points.ts";
 import type { Pacer, PausedWork } from "../plan/pacer.ts";
 import type { SelectPlan, Slot } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { RowBuilder, slotOf, startRows } from "./row-builder.ts";
 import { RowFilter } from "./row-filter.ts";
+import { SeamlessCalls } from "./seamless-calls.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { typeOf } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
+import type { TimeWindow } from "../compile/windows.ts";
 
 export type Rows = readonly (readonly Value[])[];
 
@@ -37,6 +39,8 @@ export interface RunSettings {
   readonly context: SelectContext;
   readonly pacer: Pacer;
   readonly countPoints: (count: number) => void;
+  /** Is given the run of the query and those of its subqueries, inner ones first. */
+  readonly onPrepared?: (run: SelectRun) => void;
 }
 
 export class SelectRun {
@@ -45,6 +49,7 @@ export class SelectRun {
   readonly #slots: readonly Slot[];
   readonly #bounds: TimeBounds;
   #aggregation: Aggregation | undefined;
+  #seamless: SeamlessCalls | undefined;
   #builder: RowBuilder | undefined;
   #rawSlots: RawSlots | undefined;
 
@@ -59,10 +64,14 @@ export class SelectRun {
   /** The groups in the order of the result; none if nothing can come of the query. */
   *planGroups(): PausedWork<List<Group>> {
     const { plan } = this;
-    const { context, countPoints } = this.#settings;
+    const { context, countPoints, pacer } = this.#settings;
     const { statement, isRaw, hasPlainColumns, isAscending } = plan.compiled;
     if (this.#bounds.from > this.#bounds.to || !this.#hasKnownColumns()) return [];
-    if (!isRaw) this.#aggregation = new Aggregation(this.#aggregateSettings());
+    const { interval } = plan.compiled;
+    const gapNs = context.seamless?.gapNs;
+    if (!isRaw && interval !== undefined && gapNs !== undefined) {
+      this.#seamless = new SeamlessCalls({ ...this.#aggregateSettings(), interval, gapNs, pacer });
+    } else if (!isRaw) this.#aggregation = new Aggregation(this.#aggregateSettings());
     const groups = yield* planGroups(plan, {
       context,
       slots: this.#slots,
@@ -124,10 +133,17 @@ export class SelectRun {
     };
   }
 
-  /** The rows of a group, some at a time; each starts with the time. */
-  async *rows(group: Group): AsyncGenerator<Rows> {
-    const filter = new RowFilter(this.plan, this.#settings.context.memory);
-    const source = this.plan.compiled.isRaw ? this.#rawRows(group) : this.#computedRows(group);
+  /**
+   * The rows of a group, some at a time; each starts with the time. A seamless SELECT gives only
+   * those of the windows that are wanted.
+   */
+  async *rows(group: Group, wanted?: TimeBounds): AsyncGenerator<Rows> {
+    const { memory, seamless } = this.#settings.context;
+    const bounds = seamless && wanted ? this.#within(wanted) : this.#bounds;
+    if (bounds.from > bounds.to) return;
+    const filter = new RowFilter(this.plan, memory);
+    const { isRaw } = this.plan.compiled;
+    const source = isRaw ? this.#rawRows(group, bounds) : this.#computedRows(group, bounds);
     try {
       for await (const rows of source) {
         const kept = filter.take(rows);
@@ -141,14 +157,26 @@ export class SelectRun {
     }
   }
 
-  async *#rawRows(group: Group): AsyncGenerator<Rows> {
+  /** Of a seamless SELECT: the windows whose rows depend on the group's points in a span. */
+  async reach(group: Group, span: TimeWindow): Promise<TimeWindow> {
+    const bounds = this.#within({ from: span.start, to: span.end - 1n });
+    if (this.#seamless === undefined || bounds.from > bounds.to) return span;
+    return this.#seamless.reach(group, bounds);
+  }
+
+  #within({ from, to }: Pick<TimeBounds, "from" | "to">): TimeBounds {
+    const all = this.#bounds;
+    return { ...all, from: from > all.from ? from : all.from, to: to < all.to ? to : all.to };
+  }
+
+  async *#rawRows(group: Group, bounds: TimeBounds): AsyncGenerator<Rows> {
     const builder = (this.#builder ??= new RowBuilder(this.plan, this.#slots));
     const state = startRows();
     const { driving, ties } = (this.#rawSlots ??= rawSlots(this.#slots, this.plan));
     const { keepsSeriesOrder, pacer } = this.#settings;
     const wanted = rowsWanted(this.plan.compiled.statement) ?? Infinity;
     const options = {
-      bounds: { ...this.#bounds, takesFew: wanted <= FEW_ROWS },
+      bounds: { ...bounds, takesFew: wanted <= FEW_ROWS },
       pacer,
       rowsWanted: wanted,
       tieSlots: keepsSeriesOrder === true ? undefined : ties,
@@ -166,8 +194,13 @@ export class SelectRun {
     }
   }
 
-  async *#computedRows(group: Group): AsyncGenerator<Rows> {
+  async *#computedRows(group: Group, all: TimeBounds): AsyncGenerator<Rows> {
     const { pacer } = this.#settings;
+    if (this.#seamless !== undefined) {
+      if (pacer.isDue()) await pacer.pause();
+      yield* this.#joinCalls(await this.#seamless.compute(group, all));
+      return;
+    }
     for await (const bounds of this.#firstBounds(group)) {
       const part = new Aggregation({ ...this.#aggregateSettings(), bounds });
       const found = await part.compute(group, pacer);
@@ -193,7 +226,7 @@ export class SelectRun {
     if (plan.calls.some((call) => call.args[0]?.kind === "call")) return;
     const all = this.#bounds;
     const first = all.isAscending
-      ? (plan.compiled.range.from ?? (await someFirstTime(group, all)))
+      ? (plan.compiled.range.from ?? (await someFirstTime(group.streams, all)))
       : all.to;
     if (first === undefined) return;
     const length = interval.ns * BigInt(wanted);
@@ -226,6 +259,8 @@ export class SelectRun {
     const missing = plan.calls.map((call) =>
       missingValue(fill, typeOf(call, plan.typeOfReference)),
     );
+    // Seamless calls are filled already.
+    const keepsLast = fill?.mode === "previous" && this.#seamless === undefined;
     const places = series.map(() => 0);
     const { isAscending } = this.#bounds;
     let rows: Value[][] = [];
@@ -240,7 +275,7 @@ export class SelectRun {
           if (points[place] !== undefined) state.points = points[place];
           state.row = ownRows[place] ?? 0;
           places[call] = place + 1;
-        } else if (fill?.mode !== "previous") state.values[call] = missing[call] ?? null;
+        } else if (!keepsLast) state.values[call] = missing[call] ?? null;
       }
       rows.push(builder.build(time, state));
       if (rows.length < ROWS_PER_STEP) continue;
@@ -268,16 +303,6 @@ const LONGEST_TRY = 512n;
 function rowsWanted({ limit, offset, having, orderBy }: SelectStatement): number | undefined {
   const isByTime = orderBy.every(({ name }) => name.toLowerCase() === "time");
   return limit === 0 || having !== undefined || !isByTime ? undefined : limit + offset;
-}
-
-/** A time that the group has a point at, and none of that stream before; undefined: no point. */
-async function someFirstTime(group: Group, bounds: TimeBounds): Promise<bigint | undefined> {
-  for (const stream of group.streams) {
-    for await (const points of stream.read({ ...bounds, takesFew: true })) {
-      return timeAt(points.startHour, points.firstOffset);
-    }
-  }
-  return undefined;
 }
 
 function nextTime(

@@ -49,7 +49,7 @@ export class SubquerySource implements RowSource {
       isUnordered,
       tieColumns,
       async *batches(bounds) {
-        for await (const rows of run.rows(group)) yield* rowBatches(rows, types, bounds);
+        for await (const rows of run.rows(group, bounds)) yield* rowBatches(rows, types, bounds);
       },
     }));
   }

@@ -1,0 +1,148 @@
+/** Timelines (timeline.ts) with values for empty windows: FILL. */
+import type { FieldValue } from "../../functions/point-function.ts";
+import type { ColumnType } from "../../result.ts";
+import { windowOf, windowsBetween } from "../compile/windows.ts";
+import type { TimeWindow } from "../compile/windows.ts";
+import { valueBetween } from "./call-series.ts";
+import { borderAfter, borderBefore, spanOfBoth, valuesAfter, valuesBefore } from "./timeline.ts";
+import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+
+/** Windows that are filled between two checks for a pause. */
+const STEP = 1024;
+
+/** Every window has a value, also those of a series that is not there: see whileAlive(). */
+export function filledWith(input: Timeline, value: FieldValue, scope: TimelineScope): Timeline {
+  return {
+    read: async (span, take) => {
+      const values = await valuesIn(input, span);
+      await fillSpan(span, { values, fill: () => ({ value }), take }, scope);
+    },
+    mayHave: async () => true,
+    reach: (span) => input.reach(span),
+  };
+}
+
+export function filledWithPrevious(input: Timeline, scope: TimelineScope): Timeline {
+  const { gapNs } = scope;
+  const fill: Filling["fill"] = (time, before) => {
+    return before !== undefined && time - before.time <= gapNs ? before : undefined;
+  };
+  return {
+    read: async (span, take) => {
+      await fillSpan(span, { values: await withBefore(input, span, scope), fill, take }, scope);
+    },
+    mayHave: (span) => mayHaveSinceGap(input, span, scope),
+    reach: async (span) => upToNext(input, await input.reach(span), scope),
+  };
+}
+
+export function filledLinearly(input: Timeline, type: ColumnType, scope: TimelineScope): Timeline {
+  const { interval, gapNs } = scope;
+  const fill: Filling["fill"] = (time, before, after) => {
+    if (before === undefined || after === undefined) return undefined;
+    if (after.time - before.time > gapNs) return undefined;
+    const at = windowsBetween(interval, before.time, time);
+    const steps = windowsBetween(interval, before.time, after.time);
+    const value = valueBetween(before.value, after.value, { at, steps, type });
+    return value === null ? undefined : { value };
+  };
+  return {
+    read: async (span, take) => {
+      const values = await withBefore(input, span, scope);
+      const last = values.at(-1);
+      if (last === undefined) return;
+      if (borderAfter(last.time, scope) < span.end) {
+        values.push(...(await valuesAfter(input, { edge: span.end, count: 1 }, scope)));
+      }
+      await fillSpan(span, { values, fill, take }, scope);
+    },
+    mayHave: (span) => mayHaveSinceGap(input, span, scope),
+    reach: async (span) => {
+      const { start, end } = await upToNext(input, await input.reach(span), scope);
+      const [before] = await valuesBefore(input, { edge: start, count: 1 }, scope);
+      return { start: before === undefined ? start : borderAfter(before.time, scope), end };
+    },
+  };
+}
+
+/** The values of `line` from the first value of `signs` until a gap after each one. */
+export function whileAlive(line: Timeline, signs: Timeline, scope: TimelineScope): Timeline {
+  const alive = filledWithPrevious(signs, scope);
+  return {
+    read: async (span, take) => {
+      const times = new Set<bigint>();
+      await alive.read(span, ({ time }) => times.add(time));
+      await line.read(span, (value) => {
+        if (times.has(value.time)) take(value);
+      });
+    },
+    mayHave: (span) => alive.mayHave(span),
+    reach: async (span) => spanOfBoth(await line.reach(span), await alive.reach(span)),
+  };
+}
+
+interface Filling {
+  /** Those of the span, and those next to it. */
+  readonly values: readonly TimedValue[];
+  readonly fill: (
+    time: bigint,
+    before?: TimedValue,
+    after?: TimedValue,
+  ) => Omit<TimedValue, "time"> | undefined;
+  readonly take: (value: TimedValue) => void;
+}
+
+async function fillSpan(
+  span: TimeWindow,
+  { values, fill, take }: Filling,
+  { interval, pacer }: TimelineScope,
+): Promise<void> {
+  let at = values.filter(({ time }) => time < span.start).length;
+  for (let time = span.start, count = 1; time < span.end; count++) {
+    const { end } = windowOf(interval, time);
+    const first = at;
+    for (let own = values[at]; own !== undefined && own.time < end; own = values[++at]) take(own);
+    const filled = at > first ? undefined : fill(time, values[at - 1], values[at]);
+    if (filled !== undefined) take({ ...filled, time });
+    if (end <= time) return;
+    time = end;
+    if (count % STEP === 0 && pacer.isDue()) await pacer.pause();
+  }
+}
+
+async function valuesIn(input: Timeline, span: TimeWindow): Promise<TimedValue[]> {
+  const values: TimedValue[] = [];
+  await input.read(span, (value) => values.push(value));
+  return values;
+}
+
+/** The values of the span, and the one before if its first window is empty. */
+async function withBefore(
+  input: Timeline,
+  span: TimeWindow,
+  scope: TimelineScope,
+): Promise<TimedValue[]> {
+  const values = await valuesIn(input, span);
+  if (values[0]?.time === span.start) return values;
+  return (await valuesBefore(input, { edge: span.start, count: 1 }, scope)).concat(values);
+}
+
+async function mayHaveSinceGap(
+  input: Timeline,
+  span: TimeWindow,
+  scope: TimelineScope,
+): Promise<boolean> {
+  if (await input.mayHave(span)) return true;
+  return input.mayHave({ start: borderBefore(span.start - scope.gapNs, scope), end: span.start });
+}
+
+/** The span with the empty windows after it. */
+async function upToNext(
+  input: Timeline,
+  { start, end }: TimeWindow,
+  scope: TimelineScope,
+): Promise<TimeWindow> {
+  const [next] = await valuesAfter(input, { edge: end, count: 1 }, scope);
+  if (next !== undefined) return { start, end: borderBefore(next.time, scope) };
+  return { start, end: borderAfter(end + scope.gapNs, scope) };
+}

@@ -1,0 +1,212 @@
+/**
+ * Computes the calls of a SELECT for one group and one span as they are over all time (seams.ts):
+ * makes a timeline of each. The functions of windows at their bottom are computed together, by an
+ * Aggregation without FILL.
+ */
+import type { Call } from "../../ast.ts";
+import { factsOf } from "../../functions/function-facts.ts";
+import { memoryOf } from "../../functions/function-memory.ts";
+import type { PointFunction } from "../../functions/point-function.ts";
+import type { Value } from "../../result.ts";
+import type { TimeBounds } from "../compile/time-bounds.ts";
+import { typeOf } from "../compile/types.ts";
+import { windowOf } from "../compile/windows.ts";
+import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
+import type { Group } from "../plan/groups.ts";
+import type { Pacer } from "../plan/pacer.ts";
+import { Aggregation, pointFunctionOf } from "./aggregate.ts";
+import type { AggregateSettings } from "./aggregate.ts";
+import { emptySeries, fillConstant } from "./call-series.ts";
+import type { CallSeries } from "./call-series.ts";
+import { filledLinearly, filledWith, filledWithPrevious, whileAlive } from "./filled-timeline.ts";
+import { readValues, someFirstTime } from "./merge-points.ts";
+import { readOnceAround, spanOfBoth } from "./timeline.ts";
+import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+import { transformed } from "./transformed-timeline.ts";
+
+/** Aggregations that are kept for the next groups, most of which read the same spans. */
+const AGGREGATIONS_MAX = 64;
+
+export interface SeamlessSettings extends AggregateSettings {
+  readonly interval: TimeInterval;
+  readonly gapNs: bigint;
+  readonly pacer: Pacer;
+}
+
+/** What is read of a group. */
+interface GroupReads {
+  readonly group: Group;
+  /** The span that is asked for. */
+  readonly wanted: TimeWindow;
+  /** By span: the results of the functions of windows. */
+  readonly windows: Map<string, Promise<readonly CallSeries[]>>;
+}
+
+export class SeamlessCalls {
+  readonly #settings: SeamlessSettings;
+  readonly #scope: TimelineScope;
+  /** The functions of windows. */
+  readonly #leaves: readonly Call[];
+  readonly #aggregations = new Map<string, Aggregation>();
+
+  constructor(settings: SeamlessSettings) {
+    const { plan, interval, gapNs, pacer, bounds } = settings;
+    this.#settings = settings;
+    this.#scope = { interval, gapNs, pacer, range: this.#windowsOf(bounds) };
+    this.#leaves = plan.calls.flatMap((call) => leafOf(call) ?? []);
+  }
+
+  /** Results of the plan's calls in the windows of the bounds. */
+  async compute(group: Group, bounds: TimeBounds): Promise<CallSeries[]> {
+    const span = this.#windowsOf(bounds);
+    const results: CallSeries[] = [];
+    for (const line of this.#timelines(group, span)) {
+      const values: TimedValue[] = [];
+      if (await line.mayHave(span)) await line.read(span, (value) => values.push(value));
+      results.push(values.length === 0 ? emptySeries : seriesOf(values));
+    }
+    return results;
+  }
+
+  /** The windows whose results depend on the points within the bounds. */
+  async reach(group: Group, bounds: TimeBounds): Promise<TimeWindow> {
+    const span = this.#windowsOf(bounds);
+    let all = span;
+    for (const line of this.#timelines(group, span)) all = spanOfBoth(all, await line.reach(span));
+    return all;
+  }
+
+  #windowsOf({ from, to }: TimeBounds): TimeWindow {
+    const { interval } = this.#settings;
+    return { start: windowOf(interval, from).start, end: windowOf(interval, to).end };
+  }
+
+  #timelines(group: Group, wanted: TimeWindow): Timeline[] {
+    const { plan, fill } = this.#settings;
+    const reads: GroupReads = { group, wanted, windows: new Map() };
+    // Beside other calls FILL(previous) also fills the rows that a function of points lacks.
+    const fillsRows = fill?.mode === "previous" && plan.calls.length > 1 && this.#leaves.length > 0;
+    return plan.calls.map((call) => {
+      const line = this.#timeline(call, reads);
+      const leaf = leafOf(call);
+      if (fillsRows && leaf !== call) return filledWithPrevious(line, this.#scope);
+      if (leaf === undefined || this.#constantOf(leaf) === null) return line;
+      return whileAlive(line, this.#ofWindows(leaf, reads), this.#scope);
+    });
+  }
+
+  #timeline(call: Call, reads: GroupReads): Timeline {
+    const memory = memoryOf(call);
+    if (memory === undefined) return this.#filled(call, this.#ofWindows(call, reads));
+    const [inner] = call.args;
+    const input =
+      inner?.kind === "call" ? this.#timeline(inner, reads) : this.#ofPoints(call, reads);
+    const make = (): PointFunction => pointFunctionOf(call, this.#settings);
+    return transformed(input, { ...memory, make }, this.#scope);
+  }
+
+  #filled(leaf: Call, line: Timeline): Timeline {
+    const { plan, fill } = this.#settings;
+    if (factsOf(leaf).returnsRows === true) return line;
+    if (fill?.mode === "previous") return filledWithPrevious(line, this.#scope);
+    if (fill?.mode === "linear") {
+      return filledLinearly(line, typeOf(leaf, plan.typeOfReference), this.#scope);
+    }
+    const constant = this.#constantOf(leaf);
+    return constant === null ? line : filledWith(line, constant, this.#scope);
+  }
+
+  /** The value of all its empty windows; null: they have none, or not the same. */
+  #constantOf(leaf: Call): Value {
+    const { plan, fill } = this.#settings;
+    if (factsOf(leaf).returnsRows === true) return null;
+    const type = typeOf(leaf, plan.typeOfReference);
+    return fillConstant({ fill, isCount: leaf.name === "count", type });
+  }
+
+  #ofWindows(leaf: Call, reads: GroupReads): Timeline {
+    const resultsIn = async (span: TimeWindow): Promise<CallSeries> => {
+      return (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptySeries;
+    };
+    return {
+      read: async (span, take) => {
+        const { times, values, points, rows } = await resultsIn(span);
+        for (const [at, time] of times.entries()) {
+          const value = values[at] ?? null;
+          if (value !== null) take({ time, value, points: points[at], row: rows[at] });
+        }
+      },
+      mayHave: async (span) => {
+        // That one is read anyway.
+        if (span === reads.wanted) return (await resultsIn(span)).times.length > 0;
+        return this.#mayHavePoints(reads.group, span);
+      },
+      reach: async (span) => span,
+    };
+  }
+
+  #ofPoints(call: Call, { group, wanted }: GroupReads): Timeline {
+    const { slotOf, pacer } = this.#settings;
+    const line: Timeline = {
+      read: (span, take) => {
+        const options = { slot: slotOf(call), bounds: this.#boundsOf(span), pacer };
+        return readValues(group.streams, options, (time, value) => take({ time, value }));
+      },
+      mayHave: (span) => this.#mayHavePoints(group, span),
+      reach: async (span) => span,
+    };
+    return readOnceAround(line, wanted, this.#scope);
+  }
+
+  async #mayHavePoints(group: Group, span: TimeWindow): Promise<boolean> {
+    if (span.start >= span.end) return false;
+    // To ask a subquery is to compute it.
+    if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
+    return (await someFirstTime(group.streams, this.#boundsOf(span))) !== undefined;
+  }
+
+  #aggregate(span: TimeWindow, { group, windows }: GroupReads): Promise<readonly CallSeries[]> {
+    const key = `${span.start} ${span.end}`;
+    let results = windows.get(key);
+    if (results === undefined) {
+      const aggregation = this.#aggregations.get(key) ?? this.#addAggregation(key, span);
+      results = aggregation.compute(group, this.#settings.pacer).finally(() => aggregation.reset());
+      windows.set(key, results);
+    }
+    return results;
+  }
+
+  #addAggregation(key: string, span: TimeWindow): Aggregation {
+    const aggregation = new Aggregation({
+      ...this.#settings,
+      plan: { ...this.#settings.plan, calls: this.#leaves },
+      fill: { mode: "none" },
+      bounds: this.#boundsOf(span),
+      hasStart: true,
+    });
+    if (this.#aggregations.size >= AGGREGATIONS_MAX) this.#aggregations.clear();
+    this.#aggregations.set(key, aggregation);
+    return aggregation;
+  }
+
+  #boundsOf({ start, end }: TimeWindow): TimeBounds {
+    const { from, to } = this.#settings.bounds;
+    return { from: start > from ? start : from, to: end <= to ? end - 1n : to, isAscending: true };
+  }
+}
+
+/** The function of windows at the bottom of a call; undefined: it reads points one by one. */
+function leafOf(call: Call): Call | undefined {
+  if (memoryOf(call) === undefined) return call;
+  const [inner] = call.args;
+  return inner?.kind === "call" ? leafOf(inner) : undefined;
+}
+
+function seriesOf(values: readonly TimedValue[]): CallSeries {
+  return {
+    times: values.map(({ time }) => time),
+    values: values.map(({ value }) => value),
+    points: values.map(({ points }) => points),
+    rows: values.map(({ row }) => row ?? 0),
+  };
+}

@@ -1,0 +1,79 @@
+/** The timeline (timeline.ts) of a function of points, such as difference() or integral(). */
+import type { FunctionMemory } from "../../functions/function-memory.ts";
+import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
+import { periodOf } from "../../seams.ts";
+import { windowOf } from "../compile/windows.ts";
+import type { TimeWindow } from "../compile/windows.ts";
+import { finishWork } from "../plan/pacer.ts";
+import { borderAfter, borderBefore, valuesAfter, valuesBefore } from "./timeline.ts";
+import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
+
+export interface TimelineFunction extends FunctionMemory {
+  readonly make: () => PointFunction;
+}
+
+export function transformed(
+  input: Timeline,
+  { make, before: count, looksAhead, isEndless }: TimelineFunction,
+  scope: TimelineScope,
+): Timeline {
+  const compute = async (span: TimeWindow, emit: EmitPoint): Promise<void> => {
+    const { push, end } = anewAfterGaps(make, emit, scope.gapNs);
+    (await valuesBefore(input, { edge: span.start, count }, scope)).forEach(push);
+    await input.read(span, push);
+    if (looksAhead) (await valuesAfter(input, { edge: span.end, count: 1 }, scope)).forEach(push);
+    end();
+  };
+  return {
+    read: async (span, take) => {
+      for (let from = span.start; from < span.end; ) {
+        const whole = isEndless ? periodAt(from, scope) : span;
+        const [first, end] = [from, whole.end < span.end ? whole.end : span.end];
+        await compute({ start: whole.start, end }, (time, value) => {
+          if (time >= first && time < end) take({ time, value });
+        });
+        from = end;
+      }
+    },
+    mayHave: (span) => input.mayHave(span),
+    reach: async (span) => {
+      const { start, end } = await input.reach(span);
+      const last = (await valuesAfter(input, { edge: end, count }, scope)).at(-1);
+      const to = last === undefined ? end : borderAfter(last.time, scope);
+      const [first] = looksAhead ? await valuesBefore(input, { edge: start, count }, scope) : [];
+      return {
+        start: first === undefined ? start : borderBefore(first.time, scope),
+        end: isEndless ? periodAt(borderBefore(to - 1n, scope), scope).end : to,
+      };
+    },
+  };
+}
+
+/** The windows that start in the same period as the one that starts at `time`. */
+function periodAt(time: bigint, scope: TimelineScope): TimeWindow {
+  const { start, end } = windowOf(periodOf(scope.interval), time);
+  const first = start <= scope.range.start ? scope.range.start : borderAfter(start - 1n, scope);
+  return { start: first, end: borderAfter(end - 1n, scope) };
+}
+
+function anewAfterGaps(
+  make: () => PointFunction,
+  emit: EmitPoint,
+  gapNs: bigint,
+): { readonly push: (value: TimedValue) => void; readonly end: () => void } {
+  let made = make();
+  let last: bigint | undefined;
+  const end = (): void => {
+    const rest = made.end?.(emit);
+    if (rest !== undefined) finishWork(rest);
+  };
+  const push = ({ time, value }: TimedValue): void => {
+    if (last !== undefined && time - last > gapNs) {
+      end();
+      made = make();
+    }
+    last = time;
+    made.push(time, value, emit);
+  };
+  return { push, end };
+}
