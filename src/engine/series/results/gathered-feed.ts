@@ -5,7 +5,7 @@
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Fed, FedPlace, FeedReading } from "./series-feed.ts";
+import type { Fed, FedPlace, FedPoints, FeedReading } from "./series-feed.ts";
 
 /** No further write is given together with those that have so many rows, or so much memory. */
 export const GATHERED_ROWS_MAX = 10_000;
@@ -93,13 +93,11 @@ export class GatheredFeed implements FeedReading {
   }
 }
 
-type Points = Fed & { readonly kind: "points" };
-
-function rowsOf({ batches }: Points): number {
+function rowsOf({ batches }: FedPoints): number {
   return batches.reduce((rows, batch) => rows + batch.rows, 0);
 }
 
-function joined(writes: readonly Points[]): Points {
+function joined(writes: readonly FedPoints[]): FedPoints {
   const places = new Map<string, FedPlace>();
   for (const write of writes) {
     for (const at of write.places) places.set(`${at.policyId} ${at.measurementId}`, at);
@@ -108,6 +106,7 @@ function joined(writes: readonly Points[]): Points {
     kind: "points",
     index: logIndex(Math.max(...writes.map(({ index }) => index))),
     batches: writes.flatMap(({ batches }) => batches),
+    removals: writes.flatMap(({ removals }) => removals),
     places: [...places.values()],
     bytes: writes.reduce((sum, { bytes }) => sum + bytes, 0),
   };

@@ -1,6 +1,6 @@
 /** SELECT … INTO: rows of a result become points, as line protocol, and are written. */
 import type { Expression, SelectStatement, Target } from "../../../influxql/ast.ts";
-import type { SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { NamedGroup, SeriesChunk, Value } from "../../../influxql/result.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
 import { isTop } from "../../../influxql/functions/function-facts.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -99,7 +99,7 @@ function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
 }
 
 /** The measurement that rows of a chunk are written to. */
-export function nameOf({ name, tags }: SeriesChunk, target: Target): string {
+export function nameOf({ name, tags }: NamedGroup, target: Target): string {
   const { splitBy } = target;
   if (target.isSameName) return name;
   if (splitBy === undefined) return target.name;

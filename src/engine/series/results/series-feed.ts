@@ -16,7 +16,9 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
-import { chunkPrefix } from "../../../models/series/catalog/rows.ts";
+import { chunkPrefix, removalKey } from "../../../models/series/catalog/rows.ts";
+import { readRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
 import { readSealed } from "../../../models/series/points/sealer.ts";
 import { writeAfter } from "../../../models/series/points/stored-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -28,6 +30,8 @@ export type Fed =
       readonly kind: "points";
       readonly index: LogIndex;
       readonly batches: readonly WriteBatch[];
+      /** Results that continuous queries took back. */
+      readonly removals: readonly Removal[];
       /** Whose points these are, each once. */
       readonly places: readonly FedPlace[];
       /** About what they take in memory. */
@@ -61,7 +65,7 @@ const TEXT_BYTES = 24;
 /** Whether a write can have something for a reader. */
 export type MayHave = (batches: readonly WriteBatch[]) => boolean;
 
-type FedPoints = Fed & { readonly kind: "points" };
+export type FedPoints = Fed & { readonly kind: "points" };
 type Source = Pick<Shard, "observe" | "durableIndex" | "durable" | "holdLog">;
 
 export class SeriesFeed {
@@ -325,24 +329,38 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
 
 function pointsOf(record: LogRecord): Fed | undefined {
   const batches: WriteBatch[] = [];
+  const removals: Removal[] = [];
   decodeMutations(record.body, {
     put: (key, value) => {
       if (key.startsWith(chunkPrefix)) batches.push(decodeChunk(value));
+      else if (key === removalKey) removals.push(readRemoval(value));
     },
     delete: () => {},
     deleteRange: () => {},
   });
-  return batches.length === 0 ? undefined : fedOf(record.index, batches);
+  if (batches.length + removals.length === 0) return undefined;
+  return fedOf(record.index, batches, removals);
 }
 
-function fedOf(index: LogIndex, batches: readonly WriteBatch[]): FedPoints {
-  const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
-  return { kind: "points", index, batches, places: placesIn(batches), bytes };
+function fedOf(
+  index: LogIndex,
+  batches: readonly WriteBatch[],
+  removals: readonly Removal[] = [],
+): FedPoints {
+  let bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
+  for (const { seriesIds } of removals) bytes += seriesIds.length * ROW_BYTES;
+  return { kind: "points", index, batches, removals, places: placesIn(batches, removals), bytes };
 }
 
-/** Whose points the batches have, each once. */
-export function placesIn(batches: readonly WriteBatch[]): FedPlace[] {
+/** Whose points these are, each once. */
+export function placesIn(
+  batches: readonly WriteBatch[],
+  removals: readonly Removal[] = [],
+): FedPlace[] {
   const places = new Map<string, FedPlace>();
+  for (const { policyId, measurementId } of removals) {
+    places.set(`${policyId} ${measurementId}`, { policyId, measurementId });
+  }
   for (const { policyId, rows, measurementIds } of batches) {
     let last = -1;
     for (let row = 0; row < rows; row++) {

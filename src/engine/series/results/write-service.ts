@@ -50,12 +50,18 @@ export interface WriteLines {
   readonly isStrict?: boolean;
 }
 
+export type WatchWrite = (
+  lines: Uint8Array,
+  at: { readonly databaseId: number; readonly policy: string },
+) => void;
+
 export class SeriesWriteService {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #models: SeriesModels;
   readonly #writer: LineWriter;
   readonly #batch = new BatchBuilder();
+  #watcher: WatchWrite | undefined;
 
   constructor(options: {
     readonly shard: Shard;
@@ -87,8 +93,14 @@ export class SeriesWriteService {
     });
   }
 
+  /** Shows what is given to write() to somebody, comments included; in place of any before. */
+  watch(watcher: WatchWrite): void {
+    this.#watcher = watcher;
+  }
+
   async #write(request: WriteLines): Promise<WriteReport> {
     const source = this.#source(request);
+    this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
     const { isStrict = false } = request;
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];

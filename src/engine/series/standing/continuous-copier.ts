@@ -11,14 +11,13 @@ import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
-import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { stoppedError } from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { GatheredFeed } from "../results/gathered-feed.ts";
-import type { SeriesFeed } from "../results/series-feed.ts";
+import type { FedPoints, SeriesFeed } from "../results/series-feed.ts";
 import { LagWarnings } from "../results/standing-report.ts";
 import type { ShowDefined, StandingState } from "../results/standing-report.ts";
 import type { Reads } from "../results/statement-places.ts";
@@ -30,7 +29,7 @@ const RETRY_MS = 1000;
 /** A query as it copies. Each of its functions resolves with what the target rejected. */
 export interface CopyPlan {
   readonly reads: Reads;
-  readonly copy: (batches: readonly WriteBatch[]) => Promise<string | undefined>;
+  readonly copy: (fed: FedPoints) => Promise<string | undefined>;
   readonly copySpan: (span: TimeSpan) => Promise<string | undefined>;
   /** The spans of BACKFILL, oldest first. */
   readonly past: () => AsyncIterable<TimeSpan>;
@@ -183,7 +182,7 @@ class CopyingQuery {
       if (this.query.content.done === "") await this.#copyPast();
       for await (const fed of this.#reader) {
         if (fed.kind === "gap") warn(`${title} missed points: it was behind for too long`);
-        else await this.#insist(() => this.#plan.copy(fed.batches));
+        else await this.#insist(() => this.#plan.copy(fed));
         if (this.#isStopped) return;
         lag.look(this.#reader.lagMs);
         this.#keepSoon();

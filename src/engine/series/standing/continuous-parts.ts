@@ -3,30 +3,33 @@ import type { SelectStatement, Target } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
+import type { SelectRunner } from "./select-runner.ts";
 
-/** Points of one time, which are removed from a measurement. */
-export interface RemovedPoints {
+/** Some points of a series. */
+export interface SeriesTimes {
+  readonly tags: SeriesChunk["tags"];
+  readonly times: ReadonlySet<bigint>;
+}
+
+/** Points of a measurement that a query writes to. */
+export interface TargetPoints {
   readonly target: Target;
   readonly name: string;
-  readonly time: bigint;
-  readonly series: readonly SeriesChunk["tags"][];
+  readonly series: readonly SeriesTimes[];
 }
 
 export interface ContinuousParts {
   readonly catalog: Catalog;
-  /** Runs a SELECT over what is stored. */
-  readonly select: (
-    statement: SelectStatement,
-    place: StatementPlace,
-  ) => AsyncIterable<SeriesChunk>;
+  readonly runner: Pick<SelectRunner, "stored" | "batches" | "plan" | "groupsOf" | "reach">;
   readonly write: (request: {
     readonly database: string;
     readonly policy: string;
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
+  /** Those of the points that are stored. */
+  readonly find: (points: TargetPoints) => readonly SeriesTimes[];
   /** Removes points; those that are written after the call stay. */
-  readonly remove: (points: RemovedPoints) => Promise<void>;
+  readonly remove: (points: TargetPoints) => Promise<void>;
   /** ns since 1970. */
   readonly now: () => bigint;
   /** The statements of all continuous queries. */

@@ -3,31 +3,29 @@
  * does.
  */
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
-import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
+import { periodOf, seamsOf } from "../../../influxql/seams.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { isUniform, windowOf } from "../../../influxql/select/compile/windows.ts";
+import { isUniform, longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
+import { maxOf, minOf } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { comesBack } from "./copy-circles.ts";
-import { groupWriter } from "./group-writer.ts";
+import { runGroups } from "./continuous-run.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
 import type { LateReads } from "./late-groups.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { Rejection } from "./rejection.ts";
 import { fieldsRead } from "./statement-fields.ts";
 import { windowsBefore } from "./windows-before.ts";
-import { writeInto } from "../results/into.ts";
-import { withinSpan } from "./statement-span.ts";
 import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
 import type { Reads, StatementPlace } from "../results/statement-places.ts";
 
 const DAY_NS = 86_400_000_000_000n;
-/** At most. */
-const DAYS_OF_MONTH = 31n;
 
 /** A query as it is run. */
 export interface ContinuousPlan extends LateReads {
@@ -39,10 +37,17 @@ export interface ContinuousPlan extends LateReads {
    */
   readonly wholePart: (span: TimeSpan, known: bigint) => TimeSpan | undefined;
   /**
-   * Computes a span and writes the result durably; resolves with what could not be written. Groups
-   * that were computed before may have results that they no longer have.
+   * Computes the whole part of a span, and the groups that depend on it, and writes the result
+   * durably; resolves with what could not be written.
    */
-  readonly run: (span: TimeSpan, isAgain: boolean) => Promise<Rejection | undefined>;
+  readonly run: (span: TimeSpan, state: RunState) => Promise<Rejection | undefined>;
+}
+
+export interface RunState {
+  /** Groups before it were computed already: they may change, and lose their results. */
+  readonly known: bigint;
+  /** Points of its sources that were taken back. */
+  readonly removals: readonly Removal[];
 }
 
 /** Reads the statement of a row. Throws if it cannot be run as things are. */
@@ -54,19 +59,24 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
   const interval = intervalOf(select, parts.now());
-  const before = windowsBefore(select);
-  const rowsOf = (groups: TimeSpan): AsyncIterable<SeriesChunk> => {
-    // The executor reads one window before the span by itself.
-    const from = before > 1n ? windowsBack(interval, groups.from, before - 1n) : groups.from;
-    const rows = parts.select(withinSpan(select, { from, to: groups.to }), place);
-    return from < groups.from ? rowsFrom(rows, groups.from) : rows;
-  };
   let isCircle: boolean | undefined;
   const comesBackToIt = (): boolean => (isCircle ??= comesBack(select, parts.queries()));
-  const write = groupWriter(select, { place, interval, rowsOf, parts });
-  const run: ContinuousPlan["run"] = async (span, isAgain) => {
-    const groups = groupsOver(interval, span, parts.now());
-    const message = groups && (await write(groups, isAgain && !comesBackToIt()));
+  /** The start of the first group that may be written. */
+  const firstWhole = (known: bigint): bigint => {
+    const kept = keptFrom(select, place, { catalog: parts.catalog, now: parts.now() });
+    return minOf(firstWithout(select, interval, kept), known);
+  };
+  const run: ContinuousPlan["run"] = async (wanted, { known, removals }) => {
+    const span = groupsOver(interval, wanted, parts.now());
+    if (span === undefined) return undefined;
+    const first = firstWhole(known);
+    const from = first === TIME_MIN ? first : windowOf(interval, first - 1n).end;
+    const open = { from, to: maxOf(span.to, windowOf(interval, known).start) };
+    // What comes back to it is computed when the schedule says, and no more.
+    const request = comesBackToIt()
+      ? { span, open: { from: maxOf(from, span.from), to: span.to }, known: TIME_MIN, removals }
+      : { span, open, known, removals };
+    const message = await runGroups(select, request, { place, interval, parts });
     if (message === undefined) return undefined;
     const rejection = rejectionOf(message, select.into);
     return { ...rejection, canPass: rejection.canPass && !comesBackToIt() };
@@ -78,12 +88,7 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
   return {
     intervals: continuousIntervals(statement, interval),
     readsPoint: pointReads(select, place, { catalog: parts.catalog, comesBackToIt }),
-    groupsAfter: interval.months > 0 ? before * DAYS_OF_MONTH * BigInt(interval.months) : before,
-    wholePart: (span, known) => {
-      const kept = keptFrom(select, place, { catalog: parts.catalog, now: parts.now() });
-      const first = windowsOn(interval, kept, before);
-      return wholePart(interval, span, first < known ? first : known);
-    },
+    wholePart: (span, known) => wholePart(interval, span, firstWhole(known)),
     firstPast,
     run,
   };
@@ -118,8 +123,10 @@ function pointReads(
     if (!reads(batch.policyId, measurementId)) return false;
     if (names === undefined) return true;
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
-    const end = batch.fieldStart[row + 1] as number;
-    for (let at = batch.fieldStart[row] as number; at < end; at++) {
+    const [start, end] = [batch.fieldStart[row] as number, batch.fieldStart[row + 1] as number];
+    // A removed point, which may have had any field.
+    if (start === end) return true;
+    for (let at = start; at < end; at++) {
       if (names.has(fields[batch.fieldIds[at] as number]?.name ?? "")) return true;
     }
     return false;
@@ -156,40 +163,14 @@ function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeS
   return from < span.to ? { from, to: span.to } : undefined;
 }
 
-/** The start of the window that is so many before the one at `time`. */
-function windowsBack(interval: TimeInterval, time: bigint, count: bigint): bigint {
-  return windowOf(interval, time - count * longestNs(interval)).start;
-}
-
-function longestNs({ months, ns }: TimeInterval): bigint {
-  return months > 0 ? BigInt(months) * DAYS_OF_MONTH * DAY_NS : ns;
-}
-
-/** Where the first group begins that needs nothing before `time`, with `count` windows before. */
-function windowsOn(interval: TimeInterval, time: bigint, count: bigint): bigint {
-  if (count === 0n || time === TIME_MIN) return time;
-  const first = windowOf(interval, time - 1n).end;
-  return windowOf(interval, first + count * longestNs(interval)).start;
-}
-
-/** Rows of windows before the first one, which only its functions needed, are left out. */
-async function* rowsFrom(
-  chunks: AsyncIterable<SeriesChunk>,
-  from: bigint,
-): AsyncGenerator<SeriesChunk> {
-  for await (const chunk of chunks) {
-    yield { ...chunk, rows: chunk.rows.filter(([time]) => (time as bigint) >= from) };
-  }
-}
-
-/** Writes the rows of a SELECT … INTO; resolves with what could not be written. */
-export async function writeRows(
-  select: SelectStatement,
-  rows: AsyncIterable<SeriesChunk>,
-  parts: Pick<ContinuousParts, "write">,
-): Promise<string | undefined> {
-  const { message } = await writeInto(rows, select, parts.write);
-  return message === undefined ? undefined : rejectionOf(message, select.into).message;
+/** From when on groups need no point before `time`, if every window has points. */
+function firstWithout(select: SelectStatement, interval: TimeInterval, time: bigint): bigint {
+  if (time === TIME_MIN) return time;
+  const count = windowsBefore(select);
+  const whole = windowOf(interval, time - 1n).end;
+  const first = windowOf(interval, whole + count * longestNs(interval)).start;
+  if (seamsOf(select)?.isEndless !== true) return first;
+  return windowOf(periodOf(interval), first - 1n).end;
 }
 
 /** The time of the oldest point of the sources; now, if there is none. */
@@ -214,7 +195,7 @@ export async function firstTime(
     soffset: 0,
   };
   let first = parts.now();
-  for await (const { rows } of parts.select(oldest, place)) {
+  for await (const { rows } of parts.runner.stored(oldest, place)) {
     for (const [time] of rows) if (typeof time === "bigint" && time < first) first = time;
   }
   return first;

@@ -1,44 +1,78 @@
 /**
  * No point uncounted: continuous queries against the same SELECT asked by hand, while points are on
- * their way for a while, come late or are corrected, and the process or the machine dies.
+ * their way for a while, come late or are corrected, series are sparse, and the process or the
+ * machine dies.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedNode } from "../../../../test/support/simulated-node.ts";
 import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
 import { turn } from "../../../../test/support/test-shard.ts";
+import { must } from "../../../base/assert.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { Engine } from "../../engine.ts";
 import { localAsker } from "../results/query-asker.ts";
 
 const GROUP_MS = 10_000;
+const HOUR_MS = 3_600_000;
 const HOSTS = 4;
-const STEPS = rounds(12, 100);
+const STEPS = rounds(20, 60);
 
-/** Name of the target and the column in it, what is selected, what the schedule says. */
-const queries = [
-  { name: "counts", select: "count(v)", from: "cpu", where: "", resample: "" },
-  { name: "sums", select: "sum(v)", from: "cpu", where: "", resample: "RESAMPLE EVERY 5s FOR 15s" },
-  { name: "steps", select: "difference(sum(v))", from: "cpu", where: "", resample: "" },
-  { name: "averages", select: "moving_average(sum(v), 3)", from: "cpu", where: "", resample: "" },
-  { name: "high", select: "count(v)", from: "cpu", where: "AND v > 5", resample: "" },
-  { name: "again", select: "sum(counts)", from: "counts", where: "", resample: "" },
-] as const;
+interface Query {
+  /** Of the target and of the column in it. */
+  readonly name: string;
+  readonly select: string;
+  /** Default: cpu. */
+  readonly from?: string;
+  readonly where?: string;
+  /** Default: none. */
+  readonly fill?: string;
+  readonly resample?: string;
+  /** It has no GROUP BY time. */
+  readonly copies?: true;
+}
 
-type Query = (typeof queries)[number];
+const overlapping = "RESAMPLE EVERY 5s FOR 15s";
+const rates = "(SELECT non_negative_difference(v) AS d FROM cpu GROUP BY host)";
+const queries: readonly Query[] = [
+  { name: "counts", select: "count(v)" },
+  { name: "sums", select: "sum(v)", resample: overlapping },
+  { name: "steps", select: "difference(sum(v))" },
+  { name: "slopes", select: "derivative(max(v))", where: "v > 3", resample: overlapping },
+  { name: "averages", select: "moving_average(sum(v), 3)" },
+  { name: "totals", select: "cumulative_sum(sum(v))", where: "v > 2" },
+  { name: "areas", select: "integral(v)", where: "v > 1" },
+  { name: "held", select: "max(v)", where: "v > 5", fill: "previous" },
+  { name: "lines", select: "mean(v)", where: "v > 3", fill: "linear" },
+  { name: "rises", select: "sum(d)", from: rates },
+  { name: "high", select: "count(v)", where: "v > 5" },
+  { name: "copied", select: "v", where: "v > 5", copies: true },
+  // Chains.
+  { name: "again", select: "sum(high)", from: "high", resample: overlapping },
+  { name: "later", select: "difference(sum(copied))", from: "copied" },
+  { name: "twice", select: "again", from: "again", copies: true },
+];
+
+/** Its SELECT, with a target or for some time. */
+function selectOf(query: Query, { into = "", range = "" }): string {
+  const { name, select, from = "cpu", where = "", fill = "none", copies } = query;
+  const conditions = [range, where].filter((part) => part !== "").join(" AND ");
+  const groups = copies ? "host" : `time(${GROUP_MS}ms), host FILL(${fill})`;
+  const source = `${from} ${conditions && `WHERE ${conditions}`}`;
+  return `SELECT ${select} AS ${name} ${into} FROM ${source} GROUP BY ${groups}`;
+}
 
 class World {
   readonly node: SimulatedNode;
   engine: Engine;
   readonly start: number;
-  /** The first group that has no points yet. */
-  #next: number;
+  /** Hosts and times that were written to. */
+  readonly #written: (readonly [host: number, time: number])[] = [];
 
   constructor(node: SimulatedNode, engine: Engine) {
     this.node = node;
     this.engine = engine;
-    this.start = Math.ceil(node.clock.now() / 60_000) * 60_000;
-    this.#next = this.start;
+    this.start = Math.ceil(node.clock.now() / HOUR_MS) * HOUR_MS;
   }
 
   async ask(text: string): Promise<(readonly unknown[])[]> {
@@ -66,18 +100,18 @@ class World {
     written.catch(() => {});
   }
 
+  /** The higher the number of a host, the more of its groups are empty. */
   point(time: number): string {
     const { random } = this.node;
-    return `cpu,host=${random.below(HOSTS)} v=${random.below(10)} ${time}`;
+    const host = Math.min(random.below(HOSTS), random.below(HOSTS));
+    this.#written.push([host, time]);
+    return `cpu,host=${host} v=${random.below(10)} ${time}`;
   }
 
-  /** Every host has a point in every group, so that each group has one before it. */
-  writeNewGroups(): void {
-    const lines: string[] = [];
-    for (; this.#next < this.node.clock.now(); this.#next += GROUP_MS) {
-      for (let host = 0; host < HOSTS; host++) lines.push(`cpu,host=${host} v=1 ${this.#next}`);
-    }
-    if (lines.length > 0) this.write(lines);
+  correction(): string {
+    const { random } = this.node;
+    const [host, time] = must(this.#written[random.below(this.#written.length)]);
+    return `cpu,host=${host} v=${random.below(10)} ${time}`;
   }
 
   async pass(ms: number): Promise<void> {
@@ -89,33 +123,24 @@ class World {
     const { random } = this.node;
     this.node.die(random.below(2) === 0 ? "kill" : "power loss", random.below(60_000));
     this.engine = await this.node.open();
-    // The last writes may be lost: those of a minute that the machine was down too.
-    this.#next = Math.max(this.start, this.#next - 12 * GROUP_MS);
   }
 
-  async check({ name, select, from, where }: Query, end: number): Promise<void> {
-    const kept = new Map((await this.ask(`SELECT ${name} FROM ${name} GROUP BY host`)).map(entry));
-    const asked = new Map<string, unknown>();
-    for (let group = this.start + 2 * GROUP_MS; group < end; group += GROUP_MS) {
-      const range = `time >= ${group - 2 * GROUP_MS}ms AND time < ${group + GROUP_MS}ms`;
-      const asks = `SELECT ${select} FROM ${from} WHERE ${range} ${where}`;
-      const rows = await this.ask(`${asks} GROUP BY time(${GROUP_MS}ms), host FILL(none)`);
-      for (const row of rows) {
-        const [key, value] = entry(row);
-        if (row[1] === BigInt(group) * 1_000_000n) asked.set(key, value);
-      }
-    }
-    for (const [key, value] of asked) assert.equal(kept.get(key), value, `${name} ${key}`);
-    const first = BigInt(this.start + 2 * GROUP_MS) * 1_000_000n;
-    for (const key of kept.keys()) {
-      const isExpected = asked.has(key) || BigInt(key.split(" ")[1] ?? "") < first;
-      assert.ok(isExpected, `${name} has ${key}`);
-    }
+  /** Against one SELECT over all the time; an hour is the period of cumulative_sum(). */
+  async check(query: Query, end: number): Promise<void> {
+    const { name } = query;
+    assert.ok(end <= this.start + HOUR_MS);
+    const range = `time >= ${this.start}ms AND time < ${end}ms`;
+    const kept = await this.ask(`SELECT ${name} FROM ${name} WHERE ${range} GROUP BY host`);
+    const asked = await this.ask(selectOf(query, { range }));
+    assert.deepEqual(textsOf(kept), textsOf(asked), name);
   }
 }
 
-function entry([host, time, value]: readonly unknown[]): [string, unknown] {
-  return [`${String(host)} ${String(time)}`, value];
+/** Sums of floats depend a little on where they begin. */
+function textsOf(rows: readonly (readonly unknown[])[]): string[] {
+  return rows.flatMap(([host, time, value]) => {
+    return value === null ? [] : [`${String(host)} ${String(time)} ${Number(value).toFixed(6)}`];
+  });
 }
 
 async function run(seed: number): Promise<void> {
@@ -124,31 +149,31 @@ async function run(seed: number): Promise<void> {
   const world = new World(node, await node.open());
   await world.pass(world.start - node.clock.now());
   await world.ask("CREATE DATABASE db");
-  for (const { name, select, from, where, resample } of queries) {
-    const all = where.replace("AND", "WHERE");
-    const body = `SELECT ${select} AS ${name} INTO ${name} FROM ${from} ${all}`;
-    const query = `BEGIN ${body} GROUP BY time(10s), host FILL(none) END`;
-    await world.ask(`CREATE CONTINUOUS QUERY ${name} ON db ${resample} ${query}`);
+  for (const query of queries) {
+    const { name, resample = "" } = query;
+    const body = selectOf(query, { into: `INTO ${name}` });
+    await world.ask(`CREATE CONTINUOUS QUERY ${name} ON db ${resample} BEGIN ${body} END`);
   }
+  await world.pass(200);
   for (let step = 0; step < STEPS; step++) {
-    world.writeNewGroups();
     const now = node.clock.now();
     // On their way for up to 200 ms.
-    const lines = Array.from({ length: 3 }, () => world.point(now - random.below(200)));
-    // Late, or a correction of one that is there.
-    if (random.below(4) === 0) {
-      const groups = Math.floor((now - world.start) / GROUP_MS);
-      lines.push(world.point(world.start + random.below(groups + 1) * GROUP_MS));
+    const lines = Array.from({ length: 2 }, () => world.point(now - random.below(200)));
+    if (random.below(3) === 0) {
+      // Late, and often at the start of a group.
+      const time = world.start + random.below(now - world.start);
+      lines.push(world.point(random.below(2) === 0 ? time : time - (time % GROUP_MS)));
     }
+    for (let count = random.below(3); count > 0; count--) lines.push(world.correction());
     world.write(lines);
     if (random.below(12) === 0) await world.restart();
     // Often to just after the end of a group.
     const toEnd = GROUP_MS - (node.clock.now() % GROUP_MS);
     await world.pass(random.below(2) === 0 ? toEnd + random.below(3) : random.below(3000));
   }
-  world.writeNewGroups();
-  await world.pass(60_000);
-  const end = Math.floor((node.clock.now() - 50_000) / GROUP_MS) * GROUP_MS;
+  const end = Math.floor(node.clock.now() / GROUP_MS + 2) * GROUP_MS;
+  // Each link of a chain takes its time.
+  for (let passes = 0; passes < 8; passes++) await world.pass(GROUP_MS);
   for (const query of queries) await world.check(query, end);
   await world.engine.close();
 }

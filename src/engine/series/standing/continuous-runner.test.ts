@@ -6,6 +6,8 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
+import { noteRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import {
@@ -27,6 +29,8 @@ class Fixture {
   /** Minutes since 12:00 of the spans that were computed. */
   readonly runs: string[] = [];
   readonly warnings: string[] = [];
+  /** Those that the last run was given. */
+  removals: readonly Removal[] = [];
   failure: Error | undefined;
   firstPast: bigint | undefined;
   /** Runs end when it resolves. */
@@ -47,10 +51,10 @@ class Fixture {
       plan: (_, text) => ({
         intervals: { interval: BigInt(text) * 60_000_000_000n, offset: 0n, every: 0n, for: 0n },
         readsPoint: ({ measurementIds }, row) => measurementIds[row] === SOURCE,
-        groupsAfter: 0n,
         wholePart: (span) => span,
         firstPast: async () => this.firstPast,
-        run: async ({ from, to }) => {
+        run: async ({ from, to }, { removals }) => {
+          this.removals = removals;
           if (this.failure !== undefined) throw this.failure;
           await this.slow;
           this.runs.push(`${minuteOf(from)}-${minuteOf(to)}`);
@@ -228,4 +232,23 @@ test("ContinuousRunner logs once that it cannot write its rows", async (t) => {
   for (let runs = 0; runs < 3; runs++) await each.pass(minuteMs);
   const behind = 'Continuous query "q" is 60 s behind';
   assert.deepEqual(each.warnings, ["Continuous queries: no room", behind]);
+});
+
+test("ContinuousRunner is told again after a crash of points that were taken back", async () => {
+  const before = await Fixture.open();
+  await before.define("q", 1);
+  await before.pass(5 * minuteMs + 29_500);
+  const time = BigInt(start + 2 * minuteMs) * 1_000_000n;
+  const removal = { policyId: 1, measurementId: SOURCE, time, seriesIds: [7] };
+  await before.parts.shard.execute((tx) => noteRemoval(tx, removal));
+  await before.pass(0);
+  // A run of the schedule writes the row before late points have their turn.
+  await before.pass(500);
+  await before.close();
+  const after = await Fixture.open(before.parts);
+  await after.pass(0);
+  await after.pass(LATE_DELAY_MS);
+  assert.deepEqual([after.taken(), after.removals], [["2-3"], [removal]]);
+  await after.pass(minuteMs);
+  assert.deepEqual([after.taken(), after.removals], [["6-7"], []]);
 });

@@ -14,27 +14,32 @@
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
-import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import {
   groupsTouched,
   lateBefore,
+  maxOf,
   mergeSpans,
+  minOf,
   nextRun,
   spanOfRun,
   spanSince,
 } from "./continuous-schedule.ts";
-import type { ContinuousPlan } from "./continuous-plan.ts";
+import type { ContinuousPlan, RunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { FeedReading, SeriesFeed } from "../results/series-feed.ts";
+import type { SeriesFeed } from "../results/series-feed.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import { LagWarnings } from "../results/standing-report.ts";
 import type { ShowDefined, StandingState } from "../results/standing-report.ts";
-import { LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
+import { firstSecond, LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
+import { LateRemovals } from "./late-removals.ts";
+import { LateWatch } from "./late-watch.ts";
 import type { Rejection } from "./rejection.ts";
 import { RejectedGroups } from "./rejected-groups.ts";
 
@@ -49,11 +54,8 @@ export const RETRY_MS = 10_000;
 export const REJECTED_RETRY_MS = 60_000;
 /** Groups that one run computes at most: those after have to wait for other queries. */
 export const RUN_GROUPS_MAX = 10_000n;
-/** How soon rows record how far late points were looked for, after the log was held for them. */
-const SEEN_MS = 1000;
 const KEPT = "groups keep their results when retention has removed some of their points";
 const NS_PER_MS = 1_000_000n;
-const NS_PER_S = 1_000_000_000n;
 
 export interface ContinuousRunnerOptions {
   readonly shard: Shard;
@@ -100,6 +102,8 @@ interface QueryRuns {
 export class ContinuousRunner {
   readonly #options: ContinuousRunnerOptions;
   readonly #late = new LateGroups();
+  readonly #removals = new LateRemovals();
+  readonly #watch: LateWatch;
   readonly #rejected = new RejectedGroups();
   readonly #runs = new Map<string, QueryRuns>();
   #timer: Timer | undefined;
@@ -109,9 +113,6 @@ export class ContinuousRunner {
   #restEnd = 0;
   /** What was last logged of background work, until a row is written again. */
   #problem: string | undefined;
-  #reader: FeedReading | undefined;
-  #release: (() => void) | undefined;
-  #seenTimer: Timer | undefined;
   /** Asked for with each write. */
   #known: { readonly version: number; readonly queries: readonly Row[] } | undefined;
   /** Runs follow each other. */
@@ -120,6 +121,16 @@ export class ContinuousRunner {
 
   constructor(options: ContinuousRunnerOptions) {
     this.#options = options;
+    this.#watch = new LateWatch({
+      ...options,
+      // One that computed nothing yet has nothing that could be late.
+      kept: () => this.#queries().flatMap(({ content }) => (content.done ? [content.seen] : [])),
+      keep: () => this.#keepSeen(),
+      note: ({ batches, removals, index }) => {
+        for (const batch of batches) this.#noteLate(batch, index);
+        for (const removal of removals) this.#noteLate(batchOfRemoval(removal), index, removal);
+      },
+    });
     for (const query of this.#queries()) {
       this.#late.add(keyOf(query), readSpans(query.content.late));
     }
@@ -136,10 +147,11 @@ export class ContinuousRunner {
     const queries = this.#queries();
     const keys = new Set(queries.map(keyOf));
     this.#late.keepOnly(keys);
+    this.#removals.keepOnly(keys);
     this.#rejected.keepOnly(keys);
     for (const key of this.#runs.keys()) if (!keys.has(key)) this.#runs.delete(key);
-    if (queries.length > 0 && this.#reader === undefined) this.#follow();
-    if (queries.length === 0) this.#stopFollowing();
+    if (queries.length > 0) this.#watch.start();
+    else this.#watch.stop();
     if (!this.#late.isEmpty) this.#armLate();
     // What was altered may be the target.
     this.#rejectedTimer?.cancel();
@@ -164,7 +176,7 @@ export class ContinuousRunner {
       if (wanted === undefined) return;
       const part = plan.wholePart(wanted, wanted.to);
       if (part === undefined) throw new CronosError("INVALID_ARGUMENT", KEPT);
-      const rejection = await plan.run(part, true);
+      const rejection = await plan.run(part, this.#runState(query, part.to));
       this.#noteRejection(query, part, rejection);
       if (rejection !== undefined) throw new CronosError("INVALID_ARGUMENT", rejection.message);
     });
@@ -203,8 +215,7 @@ export class ContinuousRunner {
     this.#timer?.cancel();
     this.#lateTimer?.cancel();
     this.#rejectedTimer?.cancel();
-    this.#seenTimer?.cancel();
-    this.#stopFollowing();
+    this.#watch.stop();
     await this.#running;
   }
 
@@ -336,59 +347,13 @@ export class ContinuousRunner {
       // All late points up to `seen` are in `late`, and what the target rejected.
       const key = keyOf(query);
       const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
-      definitions.put(tx, { ...query, content: { ...content, ...change, seen: this.#seen, late } });
+      const seen = this.#removals.settledUpTo(key, this.#watch.seen);
+      definitions.put(tx, { ...query, content: { ...content, ...change, seen, late } });
     });
     this.#problem = undefined;
   }
 
-  /** Looks for late points in everything that is written. */
-  #follow(): void {
-    const { feed, shard, clock, warn } = this.#options;
-    const reader = feed.read(this.#firstUnseen());
-    this.#reader = reader;
-    this.#release = shard.holdLog(() => {
-      const first = this.#firstUnseen();
-      // The rows are written before the log calls this again.
-      if (first <= this.#seen) this.#seenTimer ??= clock.after(SEEN_MS, () => this.#keepSeen());
-      return first;
-    });
-    void (async () => {
-      try {
-        for await (const fed of reader) {
-          if (fed.kind === "points") {
-            for (const batch of fed.batches) this.#noteLate(batch, fed.index);
-          } else warn("Continuous queries missed late points: RUN CONTINUOUS QUERY includes them");
-        }
-      } catch (error) {
-        const { message } = toCronosError(error);
-        warn(`Continuous queries no longer include late points: ${message}`);
-      }
-    })();
-  }
-
-  #stopFollowing(): void {
-    void this.#reader?.return?.();
-    this.#reader = undefined;
-    this.#release?.();
-  }
-
-  /** The last record that was looked at for late points. */
-  get #seen(): LogIndex {
-    return this.#reader?.position ?? this.#options.shard.durableIndex;
-  }
-
-  /** Where to look for late points after a restart. */
-  #firstUnseen(): LogIndex {
-    let seen: number = this.#seen;
-    for (const { content } of this.#queries()) {
-      // One that computed nothing yet has nothing that could be late.
-      if (content.done !== "") seen = Math.min(seen, content.seen);
-    }
-    return logIndex(seen + 1);
-  }
-
   #keepSeen(): void {
-    this.#seenTimer = undefined;
     void this.#inBackground(async () => {
       for (const { databaseId, name, content } of this.#queries()) {
         if (content.done !== "") await this.#keep({ databaseId, name }, {});
@@ -396,11 +361,13 @@ export class ContinuousRunner {
     });
   }
 
-  #noteLate(batch: WriteBatch, index: LogIndex): void {
+  /** `removal`: the points of the batch were not written but taken back. */
+  #noteLate(batch: WriteBatch, index: LogIndex, removal?: Removal): void {
     const first = firstSecond(batch);
     for (const query of this.#queries()) {
       const { ran, done } = query.content;
-      const { underWay, counted } = this.#runs.get(keyOf(query)) ?? {};
+      const key = keyOf(query);
+      const { underWay, counted } = this.#runs.get(key) ?? {};
       const upTo = underWay?.done ?? (done === "" ? undefined : BigInt(done));
       if (upTo === undefined || first >= upTo) continue;
       try {
@@ -409,9 +376,13 @@ export class ContinuousRunner {
         // While what is past is computed the next run continues after what is done.
         let before = at === undefined ? upTo : lateBefore(plan.intervals, { ran: at, done: upTo });
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
-        const spans = lateSpans(batch, plan, before);
-        this.#late.add(keyOf(query), spans);
+        // Runs of the schedule do not find groups that have no point left.
+        const spans = lateSpans(batch, plan, removal === undefined ? before : upTo);
         if (spans.length === 0) continue;
+        this.#late.add(key, spans);
+        if (removal !== undefined && !this.#removals.add(key, removal, index)) {
+          this.#tell(query, "keeps results of points that were taken back: there are too many");
+        }
         this.#runsOf(query).lateSince ??= this.#options.clock.now();
         this.#armLate();
       } catch {
@@ -441,7 +412,9 @@ export class ContinuousRunner {
       const spans = [...this.#late.take(keyOf(query))];
       if (spans.length === 0) continue;
       const taken = clock.now();
+      const { length: removals } = this.#removals.of(keyOf(query));
       await this.#guarded(query, () => this.#runSpans(query, content, spans));
+      if (spans.length === 0) this.#removals.settle(keyOf(query), removals);
       hasFailed ||= spans.length > 0;
       const runs = this.#runsOf(query);
       if (spans.length > 0) runs.lateSince ??= taken;
@@ -509,6 +482,12 @@ export class ContinuousRunner {
     return this.#options.plan(databaseId, text);
   }
 
+  #runState(query: Query, known: bigint): RunState {
+    const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
+    const removals = this.#removals.of(keyOf(query));
+    return { known: done === "" ? known : maxOf(known, BigInt(done)), removals };
+  }
+
   /** Resolves with whether the target accepted everything. */
   async #compute(
     query: Query,
@@ -516,7 +495,7 @@ export class ContinuousRunner {
     { span, known }: { readonly span: TimeSpan; readonly known: bigint },
   ): Promise<boolean> {
     const part = plan.wholePart(span, known);
-    const rejection = part && (await plan.run(part, part.from < known));
+    const rejection = await plan.run(span, this.#runState(query, known));
     this.#noteRejection(query, span, rejection);
     const kept = part?.from === span.from ? undefined : `left out points: ${KEPT}`;
     if (rejection !== undefined) this.#tell(query, `could not write all: ${rejection.message}`);
@@ -572,15 +551,4 @@ export function stoppedError(refusal: string): CronosError {
 
 function keyOf({ databaseId, name }: Query): string {
   return `${databaseId} ${name}`;
-}
-
-function minOf(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
-}
-
-/** The earliest time of a batch, ns, or a little before it. */
-function firstSecond({ seconds, rows }: WriteBatch): bigint {
-  let first = Number.POSITIVE_INFINITY;
-  for (let row = 0; row < rows; row++) first = Math.min(first, seconds[row] as number);
-  return rows === 0 ? 0n : BigInt(first) * NS_PER_S;
 }

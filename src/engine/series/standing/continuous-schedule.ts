@@ -7,6 +7,7 @@
  * interval), at times that are multiples of it, and computes all groups that end in the last `for`
  * (RESAMPLE FOR; default: the longer of interval and every).
  */
+import { must } from "../../../base/assert.ts";
 
 /** The intervals of a continuous query, ns; `every` and `for` 0: not said. */
 export interface ContinuousIntervals {
@@ -89,6 +90,23 @@ export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
     else if (span.to > last.to) merged[merged.length - 1] = { from: last.from, to: span.to };
   }
   return merged;
+}
+
+/** The shortest span that has all the times; there is at least one. */
+export function spanAround(times: Iterable<bigint>): TimeSpan {
+  let span: TimeSpan | undefined;
+  for (const time of times) {
+    span = { from: minOf(span?.from ?? time, time), to: maxOf(span?.to ?? time, time + 1n) };
+  }
+  return must(span);
+}
+
+export function minOf(a: bigint, b: bigint): bigint {
+  return a < b ? a : b;
+}
+
+export function maxOf(a: bigint, b: bigint): bigint {
+  return a > b ? a : b;
 }
 
 function lookBack(intervals: ContinuousIntervals): bigint {

@@ -2,44 +2,50 @@
  * The plan of a continuous query without GROUP BY time, from its statement: what it reads and
  * copies.
  */
+import { must } from "../../../base/assert.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
-import type { SeriesChunk } from "../../../influxql/result.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { TIME_MAX } from "../../../models/series/catalog/series-time.ts";
-import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { CopyPlan } from "./continuous-copier.ts";
-import { firstTime, writeRows } from "./continuous-plan.ts";
+import { firstTime } from "./continuous-plan.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
+import { rejectionOf } from "./rejection.ts";
+import { DoubtedCopies } from "./stale-copies.ts";
+import { fieldTester } from "./statement-fields.ts";
 import { withinSpan } from "./statement-span.ts";
+import { widened } from "./widened.ts";
+import { writeInto } from "../results/into.ts";
+import type { FedPoints } from "../results/series-feed.ts";
 import { statementReads } from "../results/statement-places.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 
 /** What is past is copied in such spans: others have their turn between them. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
-export interface CopyParts extends ContinuousParts {
-  /** Runs a SELECT over written points alone. */
-  readonly selectFrom: (
-    statement: SelectStatement,
-    place: StatementPlace,
-    batches: readonly WriteBatch[],
-  ) => AsyncIterable<SeriesChunk>;
-}
-
 /** Reads the statement of a row. Throws if it cannot be run as things are. */
-export function copyPlan(text: string, parts: CopyParts): CopyPlan {
+export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
+  const reads = statementReads(select, place, parts.catalog);
+  const told = (message: string | undefined): string | undefined => {
+    return message === undefined ? undefined : rejectionOf(message, select.into).message;
+  };
   return {
-    reads: statementReads(select, place, parts.catalog),
-    copy: (batches) => writeRows(select, parts.selectFrom(select, place, batches), parts),
-    copySpan: (span) => writeRows(select, parts.select(withinSpan(select, span), place), parts),
+    reads,
+    copy: async ({ batches, removals }) => {
+      const read = removals.filter(({ policyId, measurementId }) => reads(policyId, measurementId));
+      return told(await copyWrites(select, { batches, removals: read }, { place, parts }));
+    },
+    copySpan: async (span) => {
+      const rows = parts.runner.stored(withinSpan(select, span), place);
+      return told((await writeInto(rows, select, parts.write)).message);
+    },
     async *past() {
       if (backfill === undefined) return;
       const now = parts.now();
@@ -47,6 +53,30 @@ export function copyPlan(text: string, parts: CopyParts): CopyPlan {
       yield* spansFrom(first, now);
     },
   };
+}
+
+/** Resolves with what the target rejected. */
+async function copyWrites(
+  select: SelectStatement,
+  { batches, removals }: Pick<FedPoints, "batches" | "removals">,
+  { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+): Promise<string | undefined> {
+  const { runner } = parts;
+  const { points, canLose } = widened(select, fieldTester(select, { place, parts }));
+  const doubted = new DoubtedCopies(must(select.into));
+  if (canLose) {
+    for await (const chunk of runner.batches(points, place, batches)) {
+      doubted.add(chunk, chunk.rows.map(([time]) => time as bigint));
+    }
+  }
+  const rows = doubted.without(runner.batches(select, place, batches));
+  const { message } = await writeInto(rows, select, parts.write);
+  for (const removal of removals) {
+    const groups = await runner.groupsOf(points, place, [removal]);
+    for (const group of groups) doubted.add(group, [removal.time]);
+  }
+  const settled = await doubted.settle(select, { place, parts });
+  return message ?? settled;
 }
 
 /** From `first` on, to the end of time. */

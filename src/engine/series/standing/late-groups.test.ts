@@ -8,7 +8,7 @@ const second = 1_000_000_000n;
 const intervals = { interval: 10n * second, offset: 0n, every: 0n, for: 0n };
 const span = (from: bigint, to: bigint) => ({ from: from * second, to: to * second });
 
-test("lateSpans() gives groups of points that are read, and those that depend on them", () => {
+test("lateSpans() gives groups of points that are read", () => {
   const point = (time: bigint, measurementId = 1) => {
     return { seriesId: 1, measurementId, time: time * second, fields: { 0: 1 } };
   };
@@ -16,12 +16,8 @@ test("lateSpans() gives groups of points that are read, and those that depend on
   const reads = {
     intervals,
     readsPoint: ({ measurementIds }: typeof batch, row: number) => measurementIds[row] === 1,
-    groupsAfter: 0n,
   };
   assert.deepEqual(lateSpans(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
-  const after = { ...reads, groupsAfter: 1n };
-  assert.deepEqual(lateSpans(batch, after, 90n * second), [span(10n, 50n)]);
-  assert.deepEqual(lateSpans(batch, after, 40n * second), [span(10n, 40n)]);
 });
 
 test("LateGroups keeps few spans, and gives them once", () => {

@@ -16,8 +16,6 @@ export interface LateReads {
   readonly intervals: ContinuousIntervals;
   /** Whether it reads the point in this row. */
   readonly readsPoint: (batch: WriteBatch, row: number) => boolean;
-  /** So many groups after that of a point are computed from it too, as by difference(). */
-  readonly groupsAfter: bigint;
 }
 
 export class LateGroups {
@@ -61,9 +59,9 @@ export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
   return stored.map(([from, to]) => ({ from: BigInt(from), to: BigInt(to) }));
 }
 
-/** The groups before `before` that need points of the batch. */
+/** The groups before `before` that have points of the batch. */
 export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): TimeSpan[] {
-  const { intervals, groupsAfter } = reads;
+  const { intervals } = reads;
   const lastSecond = Number(before / NS_PER_S) + 1;
   const spans: TimeSpan[] = [];
   let known: TimeSpan = { from: 0n, to: 0n };
@@ -73,13 +71,14 @@ export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): 
     const time = BigInt(second) * NS_PER_S + BigInt(batch.nanos[row] as number);
     if (time >= before || (time >= known.from && time < known.to)) continue;
     known = groupsTouched(intervals, { from: time, to: time + 1n });
-    // Groups from `before` on are computed anyway.
-    const last = minOf(known.to + groupsAfter * intervals.interval, before);
-    spans.push({ from: known.from, to: last > known.to ? last : known.to });
+    spans.push(known);
   }
   return mergeSpans(spans);
 }
 
-function minOf(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
+/** The earliest time of a batch, ns, or a little before it. */
+export function firstSecond({ seconds, rows }: WriteBatch): bigint {
+  let first = Number.POSITIVE_INFINITY;
+  for (let row = 0; row < rows; row++) first = Math.min(first, seconds[row] as number);
+  return rows === 0 ? 0n : BigInt(first) * NS_PER_S;
 }

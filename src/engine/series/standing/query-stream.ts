@@ -18,7 +18,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { FilledWindows } from "./filled-windows.ts";
-import type { Fed, SeriesFeed } from "../results/series-feed.ts";
+import type { Fed, FedPoints, SeriesFeed } from "../results/series-feed.ts";
 
 /** Late points wait so long for others of their window. */
 export const LATE_WAIT_MS = 50;
@@ -164,7 +164,7 @@ class WindowStream {
         if (result.value.kind === "gap") {
           if (this.#next !== undefined) await this.#filled?.begin(spanOf(this.#next));
           yield { kind: "gap", token: this.#token() };
-        } else for (const batch of result.value.batches) this.#note(batch);
+        } else this.#note(result.value);
       }
     }
   }
@@ -229,22 +229,31 @@ class WindowStream {
     return undefined;
   }
 
-  #note(batch: WriteBatch): void {
-    const now = this.#clock.now();
-    let window: StreamWindow | undefined;
-    for (let row = 0; row < batch.rows; row++) {
-      if (!this.#source.reads(batch.policyId, batch.measurementIds[row] as number)) continue;
-      const seconds = BigInt(batch.seconds[row] as number);
-      const time = seconds * NS_PER_S + BigInt(batch.nanos[row] as number);
-      if (window !== undefined && time >= window.start && time < window.end) continue;
-      window = this.#windowOf(time);
-      if (this.#open.has(window.start)) continue;
-      if (this.#next !== undefined && window.start >= this.#next.start) continue;
-      const end = Number(window.end / 1_000_000n) + 1;
-      const isFull = this.#open.size >= OPEN_WINDOWS_MAX;
-      const at = end > now && !isFull ? end : now + LATE_WAIT_MS;
-      this.#open.set(window.start, { ...window, at, since: this.#last });
+  #note({ batches, removals }: FedPoints): void {
+    const { reads } = this.#source;
+    for (const { policyId, measurementId, time } of removals) {
+      if (reads(policyId, measurementId)) this.#touch(this.#windowOf(time));
     }
+    let window: StreamWindow | undefined;
+    for (const batch of batches) {
+      for (let row = 0; row < batch.rows; row++) {
+        if (!reads(batch.policyId, batch.measurementIds[row] as number)) continue;
+        const seconds = BigInt(batch.seconds[row] as number);
+        const time = seconds * NS_PER_S + BigInt(batch.nanos[row] as number);
+        if (window !== undefined && time >= window.start && time < window.end) continue;
+        this.#touch((window = this.#windowOf(time)));
+      }
+    }
+  }
+
+  #touch(window: StreamWindow): void {
+    if (this.#open.has(window.start)) return;
+    if (this.#next !== undefined && window.start >= this.#next.start) return;
+    const now = this.#clock.now();
+    const end = Number(window.end / 1_000_000n) + 1;
+    const isFull = this.#open.size >= OPEN_WINDOWS_MAX;
+    const at = end > now && !isFull ? end : now + LATE_WAIT_MS;
+    this.#open.set(window.start, { ...window, at, since: this.#last });
   }
 
   /** Nothing before the windows that are open has to be read again. */

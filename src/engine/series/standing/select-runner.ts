@@ -4,14 +4,24 @@
  */
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planAlone } from "../../../influxql/plan-alone.ts";
+import { listGroups, reachOf } from "../../../influxql/survey-select.ts";
+import type { Reach } from "../../../influxql/survey-select.ts";
 import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
-import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
+import type {
+  NamedGroup,
+  SeamlessSpan,
+  SelectContext,
+  SelectLimits,
+  SeriesChunk,
+} from "../../../influxql/result.ts";
 import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -59,17 +69,41 @@ export class SelectRunner {
   async *stored(
     statement: SelectStatement,
     place: StatementPlace,
-    signal?: AbortSignal,
+    options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
-    const { shard, models } = this.#options;
-    const [snapshot, points] = [shard.snapshot(), models.storage.view()];
-    const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
+    const data = this.#storedData();
     try {
-      yield* executeSelect(statement, this.#context(data, place, signal));
+      yield* executeSelect(statement, { ...this.#context(data, place), ...options });
     } finally {
       data.release();
     }
     return undefined;
+  }
+
+  /** The windows whose results depend on the points that the groups have, or had, in the span. */
+  async reach(
+    statement: SelectStatement,
+    place: StatementPlace,
+    { seamless, groups }: { seamless: SeamlessSpan; groups: readonly NamedGroup[] },
+  ): Promise<Reach> {
+    const data = this.#storedData();
+    try {
+      const span = { start: seamless.from, end: seamless.to };
+      const context = { ...this.#context(data, place), seamless };
+      return await reachOf(statement, context, { span, groups });
+    } finally {
+      data.release();
+    }
+  }
+
+  /** The groups that removed points were in. */
+  groupsOf(
+    statement: SelectStatement,
+    place: StatementPlace,
+    removals: readonly Removal[],
+  ): Promise<NamedGroup[]> {
+    const data = this.#batchData(removals.map(batchOfRemoval));
+    return listGroups(statement, this.#context(data, place));
   }
 
   /** Warnings about a statement that is run later. */
@@ -83,14 +117,18 @@ export class SelectRunner {
   }
 
   #withContext<T>(place: StatementPlace, use: (context: SelectContext) => T): T {
-    const { shard, models } = this.#options;
-    const [snapshot, points] = [shard.snapshot(), models.storage.view()];
-    const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
+    const data = this.#storedData();
     try {
       return use(this.#context(data, place));
     } finally {
       data.release();
     }
+  }
+
+  #storedData(): StoredSelectData {
+    const { shard, models } = this.#options;
+    const [snapshot, points] = [shard.snapshot(), models.storage.view()];
+    return new StoredSelectData({ models, tags: this.#tags, snapshot, points });
   }
 
   /** Over the points of these batches, which are durable; without functions. */
@@ -167,11 +205,7 @@ export class SelectRunner {
     return new BatchSelectData(stored, batches);
   }
 
-  #context(
-    data: SelectData,
-    { database, policy }: StatementPlace,
-    signal = new AbortController().signal,
-  ): SelectContext {
+  #context(data: SelectData, { database, policy }: StatementPlace): SelectContext {
     const { clock, random, queryMemory } = this.#options;
     return {
       data,
@@ -180,7 +214,7 @@ export class SelectRunner {
       now: BigInt(clock.now()) * NS_PER_MS,
       limits,
       memory: queryMemory,
-      signal,
+      signal: new AbortController().signal,
       pause: () => new Promise((resolve) => clock.soon(resolve)),
       clock: () => clock.monotonic(),
       random: () => random.next(),

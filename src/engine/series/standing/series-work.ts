@@ -26,8 +26,7 @@ import type { ContinuousParts } from "./continuous-parts.ts";
 import { ContinuousRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { copyPlan } from "./copy-plan.ts";
-import type { CopyParts } from "./copy-plan.ts";
-import { removePoints } from "./remove-points.ts";
+import { findPoints, removePoints } from "./remove-points.ts";
 import { SelectRunner } from "./select-runner.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
@@ -96,6 +95,7 @@ export class SeriesWork {
     });
     this.#copier = this.#openCopier();
     this.#subscriptions = this.#openSubscriptions();
+    options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
     this.#bindings = this.#openBindings();
   }
 
@@ -215,8 +215,9 @@ export class SeriesWork {
     const { models, writes } = this.#options;
     return {
       catalog: models.catalog,
-      select: (statement, place) => this.#runner.stored(statement, place),
+      runner: this.#runner,
       write: (request) => writes.write(request),
+      find: (points) => findPoints(points, this.#options),
       remove: (points) => removePoints(points, this.#options),
       now: () => this.#now(),
       queries: () => this.#continuousSelects(),
@@ -233,13 +234,12 @@ export class SeriesWork {
 
   #openCopier(): ContinuousCopier {
     const { shard, clock, models, warn } = this.#options;
-    const selectFrom: CopyParts["selectFrom"] = (...query) => this.#runner.batches(...query);
     return new ContinuousCopier({
       shard,
       clock,
       feed: this.#feed,
       definitions: models.continuousQueries,
-      plan: (text) => copyPlan(text, { ...this.#parts(), selectFrom }),
+      plan: (text) => copyPlan(text, this.#parts()),
       refusal: (query) => this.users.refusal("continuous query", query),
       shown: (each) => this.#shown(each),
       warn,
@@ -247,12 +247,13 @@ export class SeriesWork {
   }
 
   #openSubscriptions(): SubscriptionSender | undefined {
-    const { shard, clock, models, sendPoints, warn } = this.#options;
+    const { shard, clock, random, models, sendPoints, warn } = this.#options;
     if (sendPoints === undefined) return undefined;
     const { catalog } = models;
     return new SubscriptionSender({
       shard,
       clock,
+      random,
       feed: this.#feed,
       definitions: models.subscriptions,
       filter: (subscription) => {

@@ -1,7 +1,6 @@
 /** What is removed from a target, and what stays there. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { Results } from "./stale-results.ts";
 
@@ -18,31 +17,29 @@ test("Results.removeOthers() removes what was not written again, not other colum
   const target = { database: "db", policy: "rp", name: "t", isSameName: false };
   const results = new Results(target, new Set());
   for await (const _ of results.noted(each(chunkOf("a", ["time", "x"], [[0n, 1], [10n, null]]))));
-  const [all] = parseQuery("SELECT count(*) FROM cpu GROUP BY host");
-  assert.ok(all?.kind === "select");
   const done: string[] = [];
-  await results.removeOthers(all, { from: 0n, to: 100n }, {
+  await results.removeOthers([{ name: "t", tags: [["host", "a"]] }], { from: 0n, to: 100n }, {
     place: { database: "db", policy: "" },
     isOwnTime: (time) => time % 10n === 0n,
     parts: {
-      select: ({ sources }) => {
-        const [source] = sources;
-        if (source?.kind === "measurement" && source.name === "cpu") {
-          return each(chunkOf("a", ["time", "count"], [[0n, 9]]));
-        }
-        const rows = [[0n, 1, 2], [10n, 1, 2], [15n, 1, 2], [20n, 1, null]];
-        return each(chunkOf("a", ["time", "x", "y"], rows), chunkOf("b", ["time", "x"], rows));
+      runner: {
+        async *stored(_statement, _place, options) {
+          const rows = [[0n, 1, 2], [10n, 1, 2], [15n, 1, 2], [20n, 1, null]];
+          for (const host of ["a", "b"]) {
+            const chunk = { ...chunkOf(host, ["time", "x", "y"], rows), name: "t" };
+            if (options?.wants?.(chunk) !== false) yield chunk;
+          }
+          return undefined;
+        },
       },
       write: async ({ lines }) => {
         done.push(Buffer.from(lines).toString());
         return { message: undefined } as never;
       },
-      remove: async ({ name, time, series }) => {
-        done.push(`remove ${name} ${time} ${JSON.stringify(series)}`);
+      remove: async ({ name, series }) => {
+        for (const { tags, times } of series) done.push(`remove ${name} ${tags} ${[...times]}`);
       },
     },
   });
-  const series = '[[["host","a"]]]';
-  const removed = [`remove t 10 ${series}`, `remove t 20 ${series}`];
-  assert.deepEqual(done, [...removed, "t,host=a y=2 10"]);
+  assert.deepEqual(done, ["remove t host,a 10,20", "t,host=a y=2 10"]);
 });

@@ -7,18 +7,34 @@
  *   target ──▶ points of the same groups that were not written now ──▶ removed
  *
  * Only points that this query can have written are looked at: at times that it writes, in its
- * columns, of groups that have points in the sources. Other columns of a point stay.
+ * columns, of groups that have points in the sources or have just lost some. Other columns of a
+ * point stay.
  */
 import type { Measurement, SelectStatement, Target } from "../../../influxql/ast.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
-import type { SeriesChunk } from "../../../influxql/result.ts";
+import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { linesOf, nameOf, tagsOfRow } from "../results/into.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import type { ContinuousParts, SeriesTimes } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { withinSpan } from "./statement-span.ts";
 
 const noTags: ReadonlySet<string> = new Set();
+
+/** A series of the target that may have results. */
+export interface Owner extends NamedGroup {
+  /** Absent: at any time. */
+  readonly times?: ReadonlySet<bigint>;
+}
+
+interface Removing {
+  readonly place: StatementPlace;
+  /** Whether the query writes at a time. */
+  readonly isOwnTime: (time: bigint) => boolean;
+  readonly parts: Pick<ContinuousParts, "write" | "remove"> & {
+    readonly runner: Pick<ContinuousParts["runner"], "stored">;
+  };
+}
 
 export class Results {
   readonly #target: Target;
@@ -40,85 +56,76 @@ export class Results {
 
   async *noted(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
-      const name = nameOf(chunk, this.#target);
-      const tagColumns = this.#tagColumns;
-      const ofAll = tagColumns.size === 0 ? seriesKey(name, chunk.tags) : undefined;
       for (const column of chunk.columns.slice(1)) this.#columns.add(column);
-      for (const row of chunk.rows) {
-        const [time, ...values] = row;
-        const series = ofAll ?? seriesKey(name, tagsOfRow(chunk, row, tagColumns));
-        for (const [at, value] of values.entries()) {
-          if (value !== null) this.#values.add(`${series} ${time} ${chunk.columns[at + 1]}`);
-        }
-      }
+      this.keep(chunk);
       yield chunk;
     }
   }
 
-  /** `all`: the groups that may have results; `isOwnTime`: whether it writes at a time. */
+  /** The values that these rows give to a target stay. */
+  keep(chunk: SeriesChunk, target = this.#target): void {
+    const name = nameOf(chunk, target);
+    const tagColumns = this.#tagColumns;
+    const ofAll = tagColumns.size === 0 ? seriesKey(name, chunk.tags) : undefined;
+    for (const row of chunk.rows) {
+      const [time, ...values] = row;
+      const series = ofAll ?? seriesKey(name, tagsOfRow(chunk, row, tagColumns));
+      for (const [at, value] of values.entries()) {
+        if (value !== null) this.#values.add(`${series} ${time} ${chunk.columns[at + 1]}`);
+      }
+    }
+  }
+
   async removeOthers(
-    all: SelectStatement,
+    owners: readonly Owner[],
     span: TimeSpan,
-    { place, isOwnTime, parts }: {
-      readonly place: StatementPlace;
-      readonly isOwnTime: (time: bigint) => boolean;
-      readonly parts: Pick<ContinuousParts, "select" | "write" | "remove">;
-    },
+    { place, isOwnTime, parts }: Removing,
   ): Promise<void> {
     const { database, policy } = this.#target;
-    const names = new Set<string>();
-    const known = new Set<string>();
-    for await (const chunk of parts.select(withinSpan(all, span), place)) {
-      const name = nameOf(chunk, this.#target);
-      names.add(name);
-      known.add(seriesKey(name, chunk.tags));
-    }
-    for (const name of names) {
-      const stale = new Map<bigint, SeriesChunk["tags"][]>();
+    const known = new Map(owners.map((owner) => [seriesKey(owner.name, owner.tags), owner]));
+    const ownerOf = ({ name, tags }: NamedGroup): Owner | undefined => {
+      const group = tags.filter(([key]) => key !== binColumn || !this.#tagColumns.has(key));
+      return known.get(seriesKey(name, group));
+    };
+    const wants = (group: NamedGroup): boolean => ownerOf(group) !== undefined;
+    for (const name of new Set(owners.map((owner) => owner.name))) {
+      const stale = new Map<string, SeriesTimes & { readonly times: Set<bigint> }>();
       const kept: string[] = [];
-      const stored = withinSpan(everythingIn(this.#target, name), span);
-      for await (const chunk of parts.select(stored, place)) {
-        const series = seriesKey(name, chunk.tags);
-        const group = chunk.tags.filter(([key]) => key !== binColumn || !this.#tagColumns.has(key));
-        if (!known.has(seriesKey(name, group))) continue;
+      const target = { database, policy, name, isSameName: false };
+      const stored = withinSpan(everythingIn(target), span);
+      for await (const chunk of parts.runner.stored(stored, place, { wants })) {
+        const key = seriesKey(name, chunk.tags);
+        const times = ownerOf(chunk)?.times;
         for (const row of chunk.rows) {
           const time = row[0] as bigint;
-          if (!isOwnTime(time)) continue;
+          if (!isOwnTime(time) || times?.has(time) === false) continue;
           const rest = row.map((value, at) => {
             const column = chunk.columns[at] ?? "";
             const isOurs = at > 0 && this.#columns.has(column);
-            return isOurs && !this.#values.has(`${series} ${time} ${column}`) ? null : value;
+            return isOurs && !this.#values.has(`${key} ${time} ${column}`) ? null : value;
           });
           if (rest.every((value, at) => value === row[at])) continue;
-          const ofTime = stale.get(time) ?? [];
-          ofTime.push(chunk.tags);
-          stale.set(time, ofTime);
-          const target = { ...this.#target, name, isSameName: false };
-          kept.push(...linesOf({ ...chunk, rows: [rest] }, unsplit(target), noTags));
+          if (!stale.has(key)) stale.set(key, { tags: chunk.tags, times: new Set() });
+          stale.get(key)?.times.add(time);
+          kept.push(...linesOf({ ...chunk, rows: [rest] }, target, noTags));
         }
       }
-      const removed = Array.from(stale, ([time, series]) => {
-        return parts.remove({ target: this.#target, name, time, series });
-      });
-      // After the calls, so that these stay; before their work, so that a crash loses nothing.
+      if (stale.size === 0) continue;
+      const removed = parts.remove({ target, name, series: [...stale.values()] });
+      // After the call, so that these stay; before its work, so that a crash loses nothing.
       const lines = Buffer.from(kept.join("\n"));
-      if (kept.length > 0) await parts.write({ database, policy, lines });
-      await Promise.all(removed);
+      await Promise.all([removed, kept.length > 0 && parts.write({ database, policy, lines })]);
     }
   }
 }
 
-function unsplit({ database, policy, name, isSameName }: Target): Target {
-  return { database, policy, name, isSameName };
-}
-
-function seriesKey(name: string, tags: SeriesChunk["tags"]): string {
+export function seriesKey(name: string, tags: SeriesChunk["tags"]): string {
   const present = tags.filter(([, value]) => value !== "");
   return JSON.stringify([name, ...present.toSorted(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
 /** SELECT * FROM name GROUP BY *. */
-function everythingIn({ database, policy }: Target, name: string): SelectStatement {
+function everythingIn({ database, policy, name }: Target): SelectStatement {
   const source: Measurement = {
     kind: "measurement",
     database,

@@ -1,7 +1,15 @@
-/** Names of the fields that a SELECT reads and writes, as far as its text says them. */
+/** Names of the fields that a SELECT reads and writes. */
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, partsOf } from "../../../influxql/walk.ts";
+import { measurementsIn } from "../results/statement-places.ts";
+import type { StatementPlace } from "../results/statement-places.ts";
+import type { ContinuousParts } from "./continuous-parts.ts";
+
+interface Stored {
+  readonly place: StatementPlace;
+  readonly parts: Pick<ContinuousParts, "catalog" | "runner">;
+}
 
 /** undefined: it may be any name. */
 export type FieldNames = ReadonlySet<string> | undefined;
@@ -16,6 +24,29 @@ export function fieldsRead(select: SelectStatement): FieldNames {
 export function fieldsWritten({ fields }: SelectStatement): FieldNames {
   if (fields.some(({ expression }) => anyExpression(expression, isPattern))) return undefined;
   return new Set(columnNames(fields));
+}
+
+/** The same, with what patterns stand for as the data is now. */
+export function columnsWritten(
+  select: SelectStatement,
+  { place, parts }: Stored,
+): Iterable<string> {
+  return fieldsWritten(select) ?? parts.runner.plan(select, place).columns.slice(1);
+}
+
+/** Tells whether a source has a field of a name. */
+export function fieldTester(
+  { sources }: SelectStatement,
+  { place, parts: { catalog } }: Stored,
+): (field: string) => boolean {
+  return (field) => {
+    return measurementsIn(sources).some(({ database, name, regex }) => {
+      const found = catalog.database(database === "" ? place.database : database);
+      if (found === undefined) return false;
+      const all = regex ? [...catalog.measurements(found)] : [catalog.measurement(found, name)];
+      return all.some((each) => each?.field(field) !== undefined);
+    });
+  };
 }
 
 export function mayShareName(a: FieldNames, b: FieldNames): boolean {

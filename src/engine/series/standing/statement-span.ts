@@ -3,8 +3,12 @@ import type { BinaryOperator, Expression, SelectStatement } from "../../../influ
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** The statement with `time >= from AND time < to` beside the conditions it has. */
-export function withinSpan(statement: SelectStatement, { from, to }: TimeSpan): SelectStatement {
-  const bounds = binary("AND", timeIs(">=", from), timeIs("<", to));
+export function withinSpan(
+  statement: SelectStatement,
+  { from, to }: Partial<TimeSpan> & Pick<TimeSpan, "to">,
+): SelectStatement {
+  const end = timeIs("<", to);
+  const bounds = from === undefined ? end : binary("AND", timeIs(">=", from), end);
   const { condition } = statement;
   if (condition === undefined) return { ...statement, condition: bounds };
   return { ...statement, condition: binary("AND", { kind: "parens", inner: condition }, bounds) };

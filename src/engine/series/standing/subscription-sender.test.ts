@@ -6,6 +6,7 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
+import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import type { SubscriptionContent } from "../state/definition-contents.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
@@ -28,6 +29,7 @@ class Fixture {
     this.sender = new SubscriptionSender({
       shard,
       clock,
+      random: new SeededRandom(1),
       feed: new SeriesFeed(shard),
       definitions: this.#definitions,
       filter: () =>

@@ -7,7 +7,8 @@
  * The position, the last record that was sent, is saved in the row of the subscription once a
  * second: after a restart it continues from there. The log is held from the saved position on, so
  * each point is sent at least once, unless the destination was unreachable for more than
- * LOG_HELD_BYTES_MAX of log: then a warning is logged.
+ * LOG_HELD_BYTES_MAX of log: then a warning is logged. A destination from which the points come
+ * back (loop-probes.ts) counts as unreachable.
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
@@ -17,16 +18,22 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ShowDefined, StandingState } from "../results/standing-report.ts";
 import { linesOf } from "../results/line-format.ts";
 import { GatheredFeed } from "../results/gathered-feed.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
 import type { SubscriptionContent } from "../state/definition-contents.ts";
+import { EchoWatch, LOOP_OVER_MS, LoopProbes, PROBE_MS } from "./loop-probes.ts";
+import type { ProbePlace } from "./loop-probes.ts";
 
 const POSITION_MS = 1000;
 const RETRY_MS_FIRST = 100;
 const RETRY_MS_MAX = 30_000;
+/** Probes of others that a sender passes on at the same time. */
+const PASSED_ON_MAX = 16;
+const LOOP = "stopped, since the points come back here in a loop";
 
 /** What a subscription's filter makes of a write. */
 export type SubscriptionFilter = (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
@@ -40,6 +47,7 @@ export type SendPoints = (
 export interface SubscriptionOptions {
   readonly shard: Shard;
   readonly clock: Clock;
+  readonly random: Random;
   readonly feed: SeriesFeed;
   readonly definitions: Definitions<SubscriptionContent>;
   /** Points of the subscription's policy that pass its condition, grouped by all tags. */
@@ -60,10 +68,20 @@ export interface SubscriptionOptions {
 export class SubscriptionSender {
   readonly #options: SubscriptionOptions;
   readonly #running = new Map<string, DestinationSender>();
+  readonly #probes: LoopProbes;
   #isClosed = false;
 
   constructor(options: SubscriptionOptions) {
     this.#options = options;
+    this.#probes = new LoopProbes(options.random);
+  }
+
+  /** Is shown every write of line protocol, for the probes in it. */
+  written(lines: Uint8Array, at: ProbePlace): void {
+    if (this.#running.size === 0) return;
+    for (const probe of this.#probes.arrived(lines, at)) {
+      for (const sender of this.#running.values()) sender.passOn(probe, at);
+    }
   }
 
   /** Starts what is defined and does not run, stops what is no longer defined. */
@@ -85,7 +103,8 @@ export class SubscriptionSender {
     for (const sender of this.#running.values()) sender.look();
     for (const [key, { each, to }] of wanted) {
       if (!this.#running.has(key)) {
-        this.#running.set(key, new DestinationSender(this.#options, each, to));
+        const options = { ...this.#options, probes: this.#probes };
+        this.#running.set(key, new DestinationSender(options, each, to));
       }
     }
   }
@@ -106,8 +125,18 @@ export class SubscriptionSender {
   }
 }
 
+interface SenderOptions extends SubscriptionOptions {
+  readonly probes: LoopProbes;
+}
+
+/** Of the monotonic clock: when a probe was last sent to a destination, and when one came back. */
+interface ProbeTimes {
+  sent: number;
+  back: number;
+}
+
 class DestinationSender {
-  readonly #options: SubscriptionOptions;
+  readonly #options: SenderOptions;
   readonly #subscription: Defined<SubscriptionContent>;
   readonly #destinations: readonly string[];
   readonly #reader: GatheredFeed;
@@ -121,9 +150,12 @@ class DestinationSender {
   #isStopped = false;
   /** Why the last lines were not sent yet. */
   #problem: string | undefined;
+  /** By destination. */
+  readonly #probed = new Map<string, ProbeTimes>();
+  #passingOn = 0;
 
   constructor(
-    options: SubscriptionOptions,
+    options: SenderOptions,
     subscription: Defined<SubscriptionContent>,
     destinations: readonly string[],
   ) {
@@ -155,12 +187,25 @@ class DestinationSender {
     this.#wake?.();
   }
 
+  /** Sends a probe on if all points of the place take this way. */
+  passOn(probe: string, { databaseId, policy }: ProbePlace): void {
+    const { content } = this.#subscription;
+    if (databaseId !== this.databaseId || policy !== content.policy) return;
+    if (content.condition !== undefined || this.#passingOn >= PASSED_ON_MAX) return;
+    this.#passingOn++;
+    void this.#sendProbe(this.#destination, probe).then(() => this.#passingOn--);
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#release();
     this.#timer?.cancel();
     this.#wake?.();
     void this.#reader.return?.();
+  }
+
+  get #destination(): string {
+    return this.#destinations[this.#next % this.#destinations.length] ?? "";
   }
 
   get #key(): string {
@@ -173,7 +218,8 @@ class DestinationSender {
   }
 
   async #run(): Promise<void> {
-    const { filter, shown, warn } = this.#options;
+    const { filter, shown, warn, shard, clock } = this.#options;
+    const echoes = new EchoWatch(clock);
     const title = `Subscription ${shown(this.#subscription)}`;
     try {
       const select = filter(this.#subscription);
@@ -183,7 +229,8 @@ class DestinationSender {
         } else {
           let lines = "";
           for await (const chunk of select(fed.batches)) lines += linesOf(chunk);
-          if (lines !== "") await this.#deliver(lines);
+          const records = { index: fed.index, newest: shard.durableIndex };
+          if (lines !== "") await this.#deliver(lines, echoes.hasEcho(lines, records));
         }
         if (this.#isStopped) return;
         this.#keepSoon();
@@ -194,14 +241,16 @@ class DestinationSender {
   }
 
   /** Retries until a destination has accepted the lines. */
-  async #deliver(lines: string): Promise<void> {
+  async #deliver(lines: string, hasEcho: boolean): Promise<void> {
     const { send, shown, warn } = this.#options;
     let wait = RETRY_MS_FIRST;
     while (!this.#isStopped) {
       await this.#allowed();
       if (this.#isStopped) return;
-      const destination = this.#destinations[this.#next % this.#destinations.length] ?? "";
+      const destination = this.#destination;
       try {
+        if (hasEcho || this.#isLoop(destination)) await this.#probe(destination);
+        if (this.#isLoop(destination)) throw new Error(LOOP);
         await send(destination, lines, this.#subscription);
         this.#problem = undefined;
         return;
@@ -215,6 +264,32 @@ class DestinationSender {
           wait = Math.min(wait * 2, RETRY_MS_MAX);
         }
       }
+    }
+  }
+
+  #isLoop(destination: string): boolean {
+    const back = this.#probed.get(destination)?.back ?? -Infinity;
+    return this.#options.clock.monotonic() - back < LOOP_OVER_MS;
+  }
+
+  async #probe(destination: string): Promise<void> {
+    const { clock, probes } = this.#options;
+    const times = this.#probed.get(destination) ?? { sent: -Infinity, back: -Infinity };
+    this.#probed.set(destination, times);
+    if (clock.monotonic() - times.sent < PROBE_MS) return;
+    times.sent = clock.monotonic();
+    const place = { databaseId: this.databaseId, policy: this.#subscription.content.policy };
+    await this.#sendProbe(destination, probes.make(place, () => (times.back = clock.monotonic())));
+  }
+
+  async #sendProbe(destination: string, probe: string): Promise<void> {
+    const { send, refusal } = this.#options;
+    try {
+      if (refusal?.(this.#subscription) === undefined) {
+        await send(destination, probe, this.#subscription);
+      }
+    } catch {
+      // Some receivers refuse a write without points. Other failures show when points are sent.
     }
   }
 

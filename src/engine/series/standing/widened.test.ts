@@ -8,7 +8,7 @@ function wide(select: string): string | undefined {
   const [statement] = parseQuery(`${select} GROUP BY time(1m), host`);
   assert.ok(statement?.kind === "select");
   const all = widened(statement, (name) => name === "v" || name === "w");
-  return all && printStatement(all).replace("SELECT count(*) FROM ", "");
+  return all.canLose ? printStatement(all.groups).replace("SELECT count(*) FROM ", "") : undefined;
 }
 
 test("widened() leaves out conditions on values, and keeps those on tags", () => {
@@ -23,4 +23,6 @@ test("widened() leaves out conditions on values, and keeps those on tags", () =>
   for (const [select, expected] of Object.entries(cases)) assert.equal(wide(select), expected);
   const nested = "SELECT max(x) FROM (SELECT v AS x, host FROM cpu WHERE v > 1) WHERE x > 2";
   assert.equal(wide(nested), "(SELECT v AS x, host FROM cpu) GROUP BY host");
+  const rates = "SELECT sum(x) FROM (SELECT non_negative_difference(v) AS x FROM cpu GROUP BY *)";
+  assert.equal(wide(rates), "(SELECT * FROM cpu GROUP BY *) GROUP BY host");
 });

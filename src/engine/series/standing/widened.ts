@@ -10,30 +10,42 @@ import type {
 } from "../../../influxql/ast.ts";
 import { factsOf } from "../../../influxql/functions/function-facts.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
+import { seamsOf } from "../../../influxql/seams.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { tagColumnsOf } from "../results/into.ts";
 
 type IsField = (name: string) => boolean;
 
-/** undefined: late and corrected points change its results but remove none. */
-export function widened(select: SelectStatement, isField: IsField): SelectStatement | undefined {
+export interface Widened {
+  /** A row for each group that has points. */
+  readonly groups: SelectStatement;
+  /** A row for each point. */
+  readonly points: SelectStatement;
+  /** False: late and corrected points change its results but remove none. */
+  readonly canLose: boolean;
+}
+
+const wildcard: Expression = { kind: "wildcard", type: undefined };
+
+export function widened(select: SelectStatement, isField: IsField): Widened {
   const all = without(select, isField);
-  const drops = select.fields.some(({ expression }) => anyExpression(expression, dropsValues));
-  if (!drops && all.isSame) return undefined;
-  const count: Expression = {
-    kind: "call",
-    name: "count",
-    args: [{ kind: "wildcard", type: undefined }],
-  };
+  const count: Expression = { kind: "call", name: "count", args: [wildcard] };
   const tags = [...tagColumnsOf(select)].flatMap((name): Expression[] => {
     return name === binColumn ? [] : [{ kind: "reference", name, cast: undefined }];
   });
+  const points = pointsOf(all.statement);
+  const fields = [{ expression: count, alias: "" }];
+  const groups = { ...points, fields, dimensions: [...points.dimensions, ...tags] };
+  return { groups, points, canLose: !all.isSame };
+}
+
+function pointsOf(select: SelectStatement): SelectStatement {
   return {
-    ...all.statement,
-    fields: [{ expression: count, alias: "" }],
+    ...select,
+    fields: [{ expression: wildcard, alias: "" }],
     into: undefined,
-    dimensions: [...select.dimensions.filter(({ kind }) => kind !== "call"), ...tags],
+    dimensions: select.dimensions.filter(({ kind }) => kind !== "call"),
     fill: undefined,
   };
 }
@@ -56,12 +68,15 @@ function without(select: SelectStatement, isField: IsField): Without {
   const { condition } = select;
   const isValue: IsField = (name) => isField(name) || inner.includes(name);
   const rest = condition && onTags(condition, isValue);
-  let isSame = rest === condition && select.having === undefined;
+  const drops = select.fields.some(({ expression }) => anyExpression(expression, dropsValues));
+  let isSame = rest === condition && select.having === undefined && !drops;
   const sources = select.sources.map((source): Source => {
     if (source.kind !== "subquery") return source;
     const part = without(source.statement, isField);
     isSame &&= part.isSame;
-    return { ...source, statement: part.statement };
+    // Within a span difference() and its kin may have no row though there are points.
+    const hasSeams = seamsOf(source.statement) !== undefined;
+    return { ...source, statement: hasSeams ? pointsOf(part.statement) : part.statement };
   });
   return { statement: { ...select, sources, condition: rest, having: undefined }, isSame };
 }

@@ -22,7 +22,9 @@ type TagIndex = ReadonlyMap<string, ReadonlyMap<string, Uint32Array>>;
 
 export class BatchSelectData implements SelectData {
   readonly #stored: SelectData;
-  readonly #points: SeriesView;
+  readonly #batches: readonly WriteBatch[];
+  /** Made when the first point is read: many queries need only the tags. */
+  #points: SeriesView | undefined;
   /** Series with points, ascending, by measurement. */
   readonly #series: ReadonlyMap<number, Uint32Array>;
   readonly #tags = new Map<number, TagIndex>();
@@ -30,7 +32,7 @@ export class BatchSelectData implements SelectData {
 
   constructor(stored: SelectData, batches: readonly WriteBatch[]) {
     this.#stored = stored;
-    this.#points = viewOfBatches(batches);
+    this.#batches = batches;
     this.#series = seriesIn(batches);
     this.#span = spanOf(batches);
   }
@@ -82,6 +84,7 @@ export class BatchSelectData implements SelectData {
     fieldIds: readonly number[],
     range: ScanRange,
   ): Iterable<PointBatch> {
+    this.#points ??= viewOfBatches(this.#batches);
     return this.#points.scan(place, fieldIds, range);
   }
 

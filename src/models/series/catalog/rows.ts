@@ -10,6 +10,7 @@
  *   seal      "Sp", head u32                                                     sealer.ts
  *   drop      "Sd", number u48                                                   drop.ts
  *   sealed    "Sn"                                                               sealer.ts
+ *   removal   "Sr"                                                               removal-note.ts
  *
  * A window is the hour it starts at plus 2^31. `first` is the offset of a block's first point, and
  * `span` is roughly how far its last one is from that: a reader of a range goes back from its start
@@ -27,6 +28,7 @@ export const windowPrefix: Key = "St";
 export const sealPrefix: Key = "Sp";
 export const dropPrefix: Key = "Sd";
 export const sealedKey: Key = "Sn";
+export const removalKey: Key = "Sr";
 
 const HOUR_BIAS = 0x80000000;
 const U32 = 2 ** 32;

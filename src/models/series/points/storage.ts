@@ -45,6 +45,8 @@ export interface PointsToDelete {
   readonly to: bigint;
   /** Undefined: all of them. */
   readonly where?: DeleteCondition | undefined;
+  /** Called in each operation, after it has removed its points. */
+  readonly afterStep?: (tx: Transaction) => void;
 }
 
 export interface SeriesStorageOptions {
@@ -220,7 +222,10 @@ export class SeriesStorage implements DerivedState {
         if (from > to) continue;
         const deleter = new Deleter({ window, seriesIds, from, to, head, where: what.where });
         while (!deleter.isDone) {
-          await this.#background.freeingStep((tx) => deleter.step(tx));
+          await this.#background.freeingStep((tx) => {
+            deleter.step(tx);
+            what.afterStep?.(tx);
+          });
           await this.#background.sealFrozen();
         }
         removed += deleter.removed;

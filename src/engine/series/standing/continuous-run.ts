@@ -1,0 +1,135 @@
+/**
+ * One run of a continuous query: computes a span, and where results depend on other windows
+ * (influxql/seams.ts) also the windows around it that its points change.
+ *
+ *   … ring 2 │ ring 1 │ span │ ring 1 │ ring 2 …
+ *
+ * Each ring is longer than the one before, and is computed only for the groups that reach into it:
+ * one host that comes back after an hour does not make all others compute that hour again.
+ */
+import type { SelectStatement } from "../../../influxql/ast.ts";
+import type { NamedGroup } from "../../../influxql/result.ts";
+import { gapOf, seamsOf } from "../../../influxql/seams.ts";
+import { longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
+import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { StatementPlace } from "../results/statement-places.ts";
+import type { ContinuousParts } from "./continuous-parts.ts";
+import { maxOf, minOf } from "./continuous-schedule.ts";
+import type { TimeSpan } from "./continuous-schedule.ts";
+import { groupWriter } from "./group-writer.ts";
+import type { GroupRows } from "./group-writer.ts";
+import { fieldTester } from "./statement-fields.ts";
+import { withinSpan } from "./statement-span.ts";
+import { widened } from "./widened.ts";
+
+const RING_GROWTH = 4n;
+const RING_WINDOWS_MAX = 16_384n;
+
+export interface RunRequest {
+  /** Whole windows, whose points are new or have changed. */
+  readonly span: TimeSpan;
+  /** The windows that may be written: they are over, and retention has left them whole. */
+  readonly open: TimeSpan;
+  /** Windows before it may have results. */
+  readonly known: bigint;
+  /** Points of the sources that were taken back. */
+  readonly removals: readonly Removal[];
+}
+
+export interface RunParts {
+  readonly place: StatementPlace;
+  readonly interval: TimeInterval;
+  readonly parts: ContinuousParts;
+}
+
+/** Resolves with what could not be written. */
+export async function runGroups(
+  select: SelectStatement,
+  request: RunRequest,
+  { place, interval, parts }: RunParts,
+): Promise<string | undefined> {
+  const { span, open, known, removals } = request;
+  const write = groupWriter(select, { place, interval, parts });
+  const { groups, canLose } = widened(select, fieldTester(select, { place, parts }));
+  const changedIn = (part: TimeSpan): Promise<NamedGroup[]> => {
+    return changedGroups(groups, { span: part, removals }, { place, parts });
+  };
+  const mayLose = canLose || removals.length > 0;
+  const own = { from: maxOf(span.from, open.from), to: span.to };
+  const seams = seamsOf(select);
+  if (seams === undefined) {
+    if (own.from >= own.to) return undefined;
+    const rowsOf: GroupRows["rowsOf"] = (part) => {
+      return parts.runner.stored(withinSpan(select, part), place);
+    };
+    return write(own, { rowsOf, ownersOf: mayLose && own.from < known ? changedIn : undefined });
+  }
+  // Later points are in windows that are not computed yet: their runs come back here.
+  const statement = withinSpan(select, { to: open.to });
+  const gapNs = gapOf(interval);
+  let found: Promise<NamedGroup[]> | undefined;
+  const changed = (): Promise<NamedGroup[]> => (found ??= changedIn(span));
+  const writePart = (part: TimeSpan, wants?: Wants): Promise<string | undefined> => {
+    const rowsOf: GroupRows["rowsOf"] = (each) => {
+      return parts.runner.stored(statement, place, { wants, seamless: { ...each, gapNs } });
+    };
+    const ownersOf = async (): Promise<NamedGroup[]> => (await changed()).filter(wants ?? all);
+    return write(part, { rowsOf, ownersOf: mayLose && part.from < known ? ownersOf : undefined });
+  };
+  let refused = own.from < own.to ? await writePart(own) : undefined;
+  if (!seams.looksAhead && span.to >= open.to) return refused;
+  const reach = await parts.runner.reach(statement, place, {
+    seamless: { ...span, gapNs },
+    groups: await changed(),
+  });
+  for (const ring of ringsAround(span, { reached: reach.spans, open, interval })) {
+    const message = await writePart(ring, ({ tags }) => {
+      const window = reach.of(tags);
+      return window !== undefined && window.start < ring.to && window.end > ring.from;
+    });
+    refused ??= message;
+  }
+  return refused;
+}
+
+type Wants = (group: NamedGroup) => boolean;
+
+const all: Wants = () => true;
+
+/** The groups that have points in the span, whatever their values are, or have lost some. */
+async function changedGroups(
+  groups: SelectStatement,
+  { span, removals }: Pick<RunRequest, "span" | "removals">,
+  { place, parts: { runner } }: Pick<RunParts, "place" | "parts">,
+): Promise<NamedGroup[]> {
+  const statement = withinSpan(groups, span);
+  const inSpan = removals.filter(({ time }) => time >= span.from && time < span.to);
+  const found = inSpan.length === 0 ? [] : await runner.groupsOf(statement, place, inSpan);
+  for await (const { name, tags } of runner.stored(statement, place)) found.push({ name, tags });
+  return found;
+}
+
+interface RingLimits {
+  readonly reached: readonly TimeWindow[];
+  readonly open: TimeSpan;
+  readonly interval: TimeInterval;
+}
+
+/** The open windows outside of the span that some group reaches. */
+function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): Iterable<TimeSpan> {
+  let { from: first, to: last } = span;
+  for (const { start, end } of reached) [first, last] = [minOf(first, start), maxOf(last, end)];
+  [first, last] = [maxOf(first, open.from), minOf(last, open.to)];
+  let { from } = span;
+  let to = maxOf(span.to, open.from);
+  for (let count = 1n; from > first || to < last; ) {
+    const length = count * longestNs(interval);
+    const earlier = { from: windowOf(interval, maxOf(from - length, first)).start, to: from };
+    const later = { from: to, to: windowOf(interval, minOf(to + length, last) - 1n).end };
+    if (from > first) yield earlier;
+    if (to < last) yield later;
+    [from, to] = [earlier.from, later.to];
+    count = minOf(count * RING_GROWTH, RING_WINDOWS_MAX);
+  }
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seriesBatch } from "../../../../test/support/series-batch.ts";
+import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { SeriesStorage } from "../../../models/series/points/storage.ts";
+import { SeriesFeed } from "../results/series-feed.ts";
+import { LateWatch } from "./late-watch.ts";
+
+test("LateWatch reads on from what the rows have seen, and asks for them to be kept", async () => {
+  const { shard, clock } = await openTestShard();
+  const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  const write = async (time: bigint): Promise<number> => {
+    const batch = seriesBatch([{ seriesId: 1, time, fields: { 0: 1 } }]);
+    await shard.execute((tx) => storage.write(tx, batch));
+    return shard.durableIndex;
+  };
+  let kept = await write(1n);
+  const second = await write(2n);
+  const noted: number[] = [];
+  const watch: LateWatch = new LateWatch({
+    shard,
+    clock,
+    feed: new SeriesFeed(shard),
+    kept: () => [kept],
+    keep: () => (kept = watch.seen),
+    note: ({ index }) => noted.push(index),
+    warn: assert.fail,
+  });
+  watch.start();
+  while (watch.seen < second) await turn();
+  await shard.flush();
+  await clock.advance(1000);
+  assert.deepEqual([noted, kept], [[second], second]);
+  watch.stop();
+});

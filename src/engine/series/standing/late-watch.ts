@@ -1,0 +1,86 @@
+/**
+ * Reads everything that is written, for the continuous queries to find their late points in it, and
+ * holds the log from where their rows say that they have looked.
+ */
+import { toCronosError } from "../../../base/errors.ts";
+import { logIndex } from "../../../base/ids.ts";
+import type { LogIndex } from "../../../base/ids.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { FedPoints, FeedReading, SeriesFeed } from "../results/series-feed.ts";
+
+/** How soon rows record how far late points were looked for, after the log was held for them. */
+const SEEN_MS = 1000;
+
+export interface LateWatchOptions {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly feed: SeriesFeed;
+  /** `seen` of the rows of all queries that have computed something. */
+  readonly kept: () => readonly number[];
+  /** Writes `seen` to the rows. */
+  readonly keep: () => void;
+  readonly note: (fed: FedPoints) => void;
+  readonly warn: (message: string) => void;
+}
+
+export class LateWatch {
+  readonly #options: LateWatchOptions;
+  #reader: FeedReading | undefined;
+  #release: (() => void) | undefined;
+  #timer: Timer | undefined;
+
+  constructor(options: LateWatchOptions) {
+    this.#options = options;
+  }
+
+  /** The last record that was looked at. */
+  get seen(): LogIndex {
+    return this.#reader?.position ?? this.#options.shard.durableIndex;
+  }
+
+  start(): void {
+    if (this.#reader !== undefined) return;
+    const { feed, shard } = this.#options;
+    this.#reader = feed.read(this.#firstUnseen());
+    this.#release = shard.holdLog(() => {
+      const first = this.#firstUnseen();
+      // The rows are written before the log calls this again.
+      if (first <= this.seen) this.#keepSoon();
+      return first;
+    });
+    void this.#follow(this.#reader);
+  }
+
+  stop(): void {
+    void this.#reader?.return?.();
+    this.#reader = undefined;
+    this.#release?.();
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  async #follow(reader: FeedReading): Promise<void> {
+    const { note, warn } = this.#options;
+    try {
+      for await (const fed of reader) {
+        if (fed.kind === "points") note(fed);
+        else warn("Continuous queries missed late points: RUN CONTINUOUS QUERY includes them");
+      }
+    } catch (error) {
+      warn(`Continuous queries no longer include late points: ${toCronosError(error).message}`);
+    }
+  }
+
+  /** Where to look for late points after a restart. */
+  #firstUnseen(): LogIndex {
+    return logIndex(Math.min(this.seen, ...this.#options.kept()) + 1);
+  }
+
+  #keepSoon(): void {
+    this.#timer ??= this.#options.clock.after(SEEN_MS, () => {
+      this.#timer = undefined;
+      this.#options.keep();
+    });
+  }
+}

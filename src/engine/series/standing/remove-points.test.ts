@@ -1,0 +1,27 @@
+/** Single points of a target are found and removed, and the log tells of it. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
+import { SeriesFeed } from "../results/series-feed.ts";
+import type { Fed } from "../results/series-feed.ts";
+import { findPoints, removePoints } from "./remove-points.ts";
+
+test("removePoints() removes the given times only, and the feed tells which", async () => {
+  const db = await openQueryFixture();
+  await db.write("m,host=a v=1 1\nm,host=a v=1 2\nm,host=a v=1 3\nm,host=b v=1 2\n");
+  const points = (...times: bigint[]) => ({
+    target: { database: "db", policy: "autogen", name: "m", isSameName: false },
+    name: "m",
+    series: ["a", "c"].map((host) => ({ tags: [["host", host] as const], times: new Set(times) })),
+  });
+  const reader = new SeriesFeed(db.shard).read();
+  await removePoints(points(1n, 3n, 4n), db);
+  const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
+  assert.deepEqual(findPoints(points(1n, 2n, 3n), db), left);
+  const { value }: IteratorResult<Fed, undefined> = await reader.next();
+  assert.ok(value?.kind === "points");
+  const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);
+  assert.deepEqual(told, [[1n, 1], [3n, 1]]);
+  await reader.return?.();
+  db.queries.close();
+});

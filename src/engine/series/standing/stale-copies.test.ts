@@ -1,0 +1,50 @@
+/** Copies of corrected points, on a database in memory. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
+
+async function copying(...selects: readonly string[]): Promise<SeriesEngine> {
+  const db = await openSeriesEngine();
+  for (const [at, select] of selects.entries()) {
+    assert.equal(await db.ask(`CREATE CONTINUOUS QUERY q${at} ON db BEGIN ${select} END`), "");
+  }
+  return db;
+}
+
+async function write(db: SeriesEngine, ...points: readonly string[]): Promise<void> {
+  await db.write(...points);
+  for (let turns = 0; turns < 3; turns++) await db.pass(0);
+}
+
+test("a copy goes when its point no longer meets the condition; other columns stay", async () => {
+  const db = await copying("SELECT * INTO copies FROM cpu WHERE v > 5 GROUP BY *");
+  await write(db, "cpu,host=a v=7 1", "cpu,host=a v=8 2", "cpu,host=a v=9 3", "cpu,host=b v=7 1");
+  await write(db, "copies,host=a note=1 3");
+  await write(db, "cpu,host=a v=1 1", "cpu,host=a v=1 3");
+  assert.deepEqual(await rowsOf(db, "copies"), ["1 b  7", "2 a  8", "3 a 1 "]);
+  assert.deepEqual(db.warnings, []);
+  await db.engine.close();
+});
+
+test("a copy stays when a write has only other fields of its point", async () => {
+  const db = await copying("SELECT v INTO copies FROM cpu WHERE v > 5 AND w = 1 GROUP BY *");
+  await write(db, "cpu v=7,w=1 1");
+  await write(db, "cpu other=1 1");
+  assert.deepEqual(await rowsOf(db, "copies"), ["1 7"]);
+  await write(db, "cpu w=0 1");
+  assert.deepEqual(await rowsOf(db, "copies"), []);
+  await db.engine.close();
+});
+
+test("what other series or other queries copy to the same point stays", async () => {
+  const db = await copying(
+    "SELECT v INTO alarms FROM cpu WHERE v > 100",
+    "SELECT v INTO alarms FROM cpu WHERE v < 0",
+  );
+  await write(db, "cpu,host=a v=200 1", "cpu,host=a v=-1 2", "cpu,host=a v=300 3");
+  await write(db, "cpu,host=b v=50 1", "cpu,host=b v=50 2", "cpu,host=b v=400 3");
+  await write(db, "cpu,host=b v=50 3");
+  assert.deepEqual(await rowsOf(db, "alarms"), ["1 200", "2 -1", "3 300"]);
+  await db.engine.close();
+});

@@ -1,0 +1,128 @@
+/**
+ * Takes back copies of points that no longer meet the condition, or that another query took back.
+ *
+ *   written points without a row ─┐
+ *   removed points ───────────────┴─▶ is there a copy? ─▶ the SELECT over what is stored
+ *                                     ─▶ its rows are written, other values removed
+ *
+ * Most written points are new, and have no copy: for them only the first step is made. What is
+ * stored decides, since a write may have only some fields of a point, and several series or
+ * queries may write to one point of the target.
+ */
+import type { SelectStatement, Target } from "../../../influxql/ast.ts";
+import { printStatement } from "../../../influxql/print-statement.ts";
+import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
+import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
+import { windowOf } from "../../../influxql/select/compile/windows.ts";
+import { nameOf, writeInto } from "../results/into.ts";
+import type { StatementPlace } from "../results/statement-places.ts";
+import type { ContinuousParts } from "./continuous-parts.ts";
+import { spanAround } from "./continuous-schedule.ts";
+import type { TimeSpan } from "./continuous-schedule.ts";
+import { Results, seriesKey } from "./stale-results.ts";
+import { columnsWritten, fieldsWritten, mayShareName } from "./statement-fields.ts";
+import { withinSpan } from "./statement-span.ts";
+
+interface DoubtedSeries extends NamedGroup {
+  readonly times: Set<bigint>;
+}
+
+/** Points of the target that may have to go. */
+export class DoubtedCopies {
+  readonly #target: Target;
+  /** By seriesKey(); names are those of the target. */
+  readonly #series = new Map<string, DoubtedSeries>();
+
+  constructor(target: Target) {
+    this.#target = target;
+  }
+
+  /** Adds the copies that points of a source would have. */
+  add(source: NamedGroup, times: Iterable<bigint>): void {
+    const name = nameOf(source, this.#target);
+    const key = seriesKey(name, source.tags);
+    const series = this.#series.get(key) ?? { name, tags: source.tags, times: new Set() };
+    for (const time of times) series.times.add(time);
+    this.#series.set(key, series);
+  }
+
+  /** Passes on rows that are copied now: there is no doubt about them. */
+  async *without(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
+    for await (const chunk of chunks) {
+      const times = this.#timesOf(chunk, this.#target);
+      if (times !== undefined) for (const [time] of chunk.rows) times.delete(time as bigint);
+      yield chunk;
+    }
+  }
+
+  /** Makes them what the SELECT says now; resolves with what the target rejected. */
+  async settle(
+    select: SelectStatement,
+    { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+  ): Promise<string | undefined> {
+    this.#keepStored(parts);
+    if (this.#series.size === 0) return undefined;
+    const owners = [...this.#series.values()];
+    const span = spanAround(owners.flatMap(({ times }) => [...times]));
+    const results = new Results(this.#target, new Set(columnsWritten(select, { place, parts })));
+    const rows = this.#rowsOf(select, span, { place, parts });
+    const { message } = await writeInto(results.noted(rows), select, parts.write);
+    for (const other of parts.queries().filter((each) => sharesColumns(each, select))) {
+      const theirs = this.#rowsOf(other, windowsAround(other, span, parts), { place, parts });
+      for await (const chunk of theirs) results.keep(chunk, other.into);
+    }
+    await results.removeOthers(owners, span, { place, isOwnTime: () => true, parts });
+    return message;
+  }
+
+  #keepStored({ find }: ContinuousParts): void {
+    const byName = new Map<string, DoubtedSeries[]>();
+    for (const series of this.#series.values()) {
+      if (series.times.size === 0) continue;
+      if (!byName.has(series.name)) byName.set(series.name, []);
+      byName.get(series.name)?.push(series);
+    }
+    this.#series.clear();
+    for (const [name, series] of byName) {
+      for (const { tags, times } of find({ target: this.#target, name, series })) {
+        this.#series.set(seriesKey(name, tags), { name, tags, times: new Set(times) });
+      }
+    }
+  }
+
+  /** The rows of a query that are for these points. */
+  async *#rowsOf(
+    select: SelectStatement,
+    span: TimeSpan,
+    { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+  ): AsyncGenerator<SeriesChunk> {
+    const { into = this.#target } = select;
+    const wants = (group: NamedGroup): boolean => this.#timesOf(group, into) !== undefined;
+    for await (const chunk of parts.runner.stored(withinSpan(select, span), place, { wants })) {
+      const times = this.#timesOf(chunk, into);
+      yield { ...chunk, rows: chunk.rows.filter(([time]) => times?.has(time as bigint)) };
+    }
+  }
+
+  #timesOf(source: NamedGroup, target: Target): Set<bigint> | undefined {
+    if (this.#series.size === 0) return undefined;
+    return this.#series.get(seriesKey(nameOf(source, target), source.tags))?.times;
+  }
+}
+
+/** Whether it is another query, which may write the same values. */
+function sharesColumns(other: SelectStatement, select: SelectStatement): boolean {
+  const [a, b] = [other.into, select.into];
+  if (a === undefined || b === undefined) return false;
+  if (a.database !== b.database || a.policy !== b.policy) return false;
+  const isPlain = [a, b].every(({ isSameName, splitBy }) => !isSameName && splitBy === undefined);
+  if (isPlain && a.name !== b.name) return false;
+  const isOther = printStatement(other) !== printStatement(select);
+  return isOther && mayShareName(fieldsWritten(other), fieldsWritten(select));
+}
+
+function windowsAround(select: SelectStatement, span: TimeSpan, parts: ContinuousParts): TimeSpan {
+  const interval = compileInterval(select, parts.now());
+  if (interval === undefined) return span;
+  return { from: windowOf(interval, span.from).start, to: windowOf(interval, span.to - 1n).end };
+}

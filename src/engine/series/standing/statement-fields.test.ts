@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseQuery } from "../../../influxql/parse.ts";
+import { fieldsRead, fieldsWritten } from "./statement-fields.ts";
+
+test("fieldsRead() and fieldsWritten() know the names, unless a pattern stands for them", () => {
+  const cases = {
+    "mean(v) AS m, max(w) FROM cpu WHERE x > 1": ["v,w,x", "m,max"],
+    "sum(d) FROM (SELECT v AS d FROM cpu)": ["d,v", "sum"],
+    "sum(d) FROM (SELECT * FROM cpu)": [undefined, "sum"],
+    "mean(/v/) FROM cpu": [undefined, undefined],
+  };
+  for (const [text, expected] of Object.entries(cases)) {
+    const [select] = parseQuery(`SELECT ${text}`);
+    assert.ok(select?.kind === "select");
+    const found = [fieldsRead(select), fieldsWritten(select)];
+    assert.deepEqual(found.map((names) => names && [...names].join()), expected, text);
+  }
+});

@@ -1,0 +1,53 @@
+/**
+ * Tells readers of the log that results of a continuous query were taken back. The row is put and
+ * deleted by the operation that removes the points: it is in the log only, exactly when they go.
+ *
+ *   key    "Sr"
+ *   value  JSON: Removal, with the time as decimal text
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
+import { removalKey } from "../catalog/rows.ts";
+import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
+import type { WriteBatch } from "../lines/write-batch.ts";
+
+const SECOND_NS = 1_000_000_000n;
+
+/** Points of one time. */
+export interface Removal {
+  readonly policyId: number;
+  readonly measurementId: number;
+  readonly time: bigint;
+  readonly seriesIds: readonly number[];
+}
+
+export function noteRemoval(tx: Transaction, removal: Removal): void {
+  tx.put(removalKey, jsonBytes({ ...removal, time: String(removal.time) }));
+  tx.delete(removalKey);
+}
+
+export function readRemoval(value: Uint8Array): Removal {
+  const note = readJson<Omit<Removal, "time"> & { readonly time: string }>(value);
+  return { ...note, time: BigInt(note.time) };
+}
+
+/** The removed points as a write without fields: for whoever asks about their series and times. */
+export function batchOfRemoval({ policyId, measurementId, time, seriesIds }: Removal): WriteBatch {
+  const rows = seriesIds.length;
+  const nanos = ((time % SECOND_NS) + SECOND_NS) % SECOND_NS;
+  return {
+    policyId,
+    windowHours: WINDOW_HOURS_MAX,
+    rows,
+    measurementIds: new Uint32Array(rows).fill(measurementId),
+    seriesIds: Uint32Array.from(seriesIds),
+    seconds: new Float64Array(rows).fill(Number((time - nanos) / SECOND_NS)),
+    nanos: new Float64Array(rows).fill(Number(nanos)),
+    fieldStart: new Uint32Array(rows + 1),
+    fieldIds: new Uint16Array(),
+    fieldTypes: new Uint8Array(),
+    values: new Float64Array(),
+    texts: [],
+    bigs: new Map(),
+  };
+}
