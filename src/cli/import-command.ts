@@ -2,10 +2,16 @@
 import { Command } from "commander";
 import type { BullmqGiven } from "./transfer/import-bullmq.ts";
 import type { InfluxGiven } from "./transfer/import-influx.ts";
-import type { MongoGiven } from "./transfer/import-mongodb.ts";
-import type { RedisGiven } from "./transfer/import-redis.ts";
+import type { MongoGiven } from "./transfer/mongo-links.ts";
+import type { RedisGiven } from "./transfer/redis-links.ts";
 import type { RowsGiven } from "./transfer/import-rows.ts";
-import { choice, serverHelp, transfer, withServer } from "./transfer/transfer-options.ts";
+import { choice, serverHelp, withServer } from "./transfer/transfer-options.ts";
+
+const resumeHelp = "Go on where the same import was interrupted";
+
+const runImport: typeof import("./transfer/run-transfer.ts").runImport = async (...all) => {
+  return (await import("./transfer/run-transfer.ts")).runImport(...all);
+};
 
 export function importCommand(): Command {
   return new Command("import")
@@ -21,11 +27,12 @@ export function importCommand(): Command {
 }
 
 function rowsCommand(format: "csv" | "ndjson"): Command {
-  const what = format === "csv" ? "Rows of a table" : "Lines of JSON";
+  const input = format === "csv" ? "Rows of a table" : "Lines of JSON";
   const command = withServer(new Command(format))
-    .description(`${what} as documents of a bucket, or points of a measurement`)
+    .description(`${input} as documents of a bucket, or points of a measurement`)
     .argument("<file>", "File, also compressed with gzip; - is standard input")
     .option("--dry-run", "Read and check the input, and write nothing")
+    .option("--resume", resumeHelp)
     .option("--bucket <name>", "Write documents into this bucket")
     .option("--namespace <name>", "Namespace of the bucket")
     .option("--id <column>", "Column that is the _id of the documents")
@@ -43,8 +50,8 @@ function rowsCommand(format: "csv" | "ndjson"): Command {
   }
   return command.action(async (file: string, given: RowsGiven) => {
     const { importRows } = await import("./transfer/import-rows.ts");
-    const noun = given.series === undefined ? "documents" : "points";
-    process.exitCode = await transfer(noun, given.dryRun === true, (tally) => {
+    const what = given.series === undefined ? "documents" : "points";
+    process.exitCode = await runImport({ what, format, source: file, given }, (tally) => {
       return importRows(format, { file, given }, tally);
     });
   });
@@ -53,19 +60,21 @@ function rowsCommand(format: "csv" | "ndjson"): Command {
 function influxCommand(): Command {
   const precisions = ["n", "u", "ms", "s", "m", "h"];
   return withServer(new Command("influx"))
-    .description("Points of a file of line protocol, or the databases of an InfluxDB 1.x server")
+    .description("Points of a file of line protocol, or databases and users of InfluxDB 1.x")
     .argument(
       "<source>",
       "File, also of influx_inspect export; - ; or http://user:password@host:8086",
     )
     .option("--dry-run", "Read everything, and write nothing")
+    .option("--resume", resumeHelp)
     .option("--db <name>", "Database of the lines; of a server: only this one")
     .option("--policy <name>", "Retention policy of the lines")
     .addOption(choice("--precision <unit>", "Unit of the times of the lines", precisions))
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: InfluxGiven) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
-      process.exitCode = await transfer("points", given.dryRun === true, (tally) => {
+      const about = { what: "points", format: "influx", source, given };
+      process.exitCode = await runImport(about, (tally) => {
         return importInflux(source, given, tally);
       });
     });
@@ -76,13 +85,15 @@ function redisCommand(): Command {
     .description("Strings and hashes of Redis, with their expiry")
     .argument("<source>", "A dump such as dump.rdb; or redis://user:password@host:6379/0")
     .option("--dry-run", "Read everything, and write nothing")
+    .option("--resume", resumeHelp)
     .option("--db <number>", "Database of Redis")
     .option("--namespace <name>", "Namespace for the keys; created if it is missing")
     .option("--resp <host:port>", "Redis protocol of the server; default: port 5484 of its host")
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: RedisGiven) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
-      process.exitCode = await transfer("keys", given.dryRun === true, (tally) => {
+      const about = { what: "keys", format: "redis", source, given };
+      process.exitCode = await runImport(about, (tally) => {
         return importRedis(source, given, tally);
       });
     });
@@ -93,13 +104,15 @@ function mongodbCommand(): Command {
     .description("Collections of MongoDB, with their options and indexes")
     .argument("<source>", "A folder that mongodump wrote; or mongodb://user:password@host:27017")
     .option("--dry-run", "Read everything, and write nothing")
+    .option("--resume", resumeHelp)
     .option("--db <name>", "Only this database")
     .option("--namespace <name>", "Another name for that database")
     .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 of its host")
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: MongoGiven) => {
       const { importMongodb } = await import("./transfer/import-mongodb.ts");
-      process.exitCode = await transfer("documents", given.dryRun === true, (tally) => {
+      const about = { what: "documents", format: "mongodb", source, given };
+      process.exitCode = await runImport(about, (tally) => {
         return importMongodb(source, given, tally);
       });
     });
@@ -117,7 +130,8 @@ function bullmqCommand(): Command {
     .addHelpText("after", serverHelp)
     .action(async (url: string, given: BullmqGiven) => {
       const { importBullmq } = await import("./transfer/import-bullmq.ts");
-      process.exitCode = await transfer("events", given.dryRun === true, (tally) => {
+      const { runTransfer } = await import("./transfer/run-transfer.ts");
+      process.exitCode = await runTransfer({ what: "events", given }, (tally) => {
         return importBullmq(url, given, tally);
       });
     });

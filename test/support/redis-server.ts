@@ -5,12 +5,19 @@ import type { TestContext } from "node:test";
 import { freePort, requireServer } from "./real-server.ts";
 import { RespConnection } from "./resp-connection.ts";
 
-/** Its port; undefined when it is not installed and the test is skipped. Stopped with the test. */
-export async function startRedisServer(t: TestContext): Promise<number | undefined> {
+/**
+ * Its port; undefined when it is not installed and the test is skipped. Stopped with the test. It
+ * loads the dump.rdb of `folder`.
+ */
+export async function startRedisServer(
+  t: TestContext,
+  folder?: string,
+): Promise<number | undefined> {
   const program = requireServer(t, "redis-server");
   if (program === undefined) return undefined;
   const port = await freePort();
   const options = ["--port", String(port), "--save", "", "--appendonly", "no"];
+  if (folder !== undefined) options.push("--dir", folder);
   // Far more than a comparison needs: what goes wrong must not take the machine's memory.
   const server = spawn(program, [...options, "--maxmemory", "1gb"], { stdio: "ignore" });
   const exited = once(server, "exit");
@@ -32,15 +39,18 @@ export async function startRedisServer(t: TestContext): Promise<number | undefin
   return port;
 }
 
-/** Waits until something listens. */
+/** Waits until it listens and has loaded its keys. */
 async function until(port: number): Promise<void> {
   for (let attempt = 0; attempt < 1_000; attempt++) {
     try {
-      (await RespConnection.open(port)).close();
-      return;
+      const connection = await RespConnection.open(port);
+      connection.ask("PING");
+      const reply = await connection.line().finally(() => connection.close());
+      if (!reply.includes("LOADING")) return;
     } catch {
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      // It does not listen yet.
     }
+    await new Promise((resolve) => setTimeout(resolve, 50));
   }
   throw new Error("redis-server does not answer");
 }

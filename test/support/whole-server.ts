@@ -24,7 +24,7 @@ export async function wholeServer(t: TestContext, flags: Readonly<Record<string,
     listeners,
     openEngine: async (_config, { warn }) => (await memoryEngine(clock, warn)).engine,
   });
-  const { grpc, http, resp, admin } = server.readyLine;
+  const { grpc, http, resp, admin, mongo } = server.readyLine;
   const connections: RespConnection[] = [];
   t.after(async () => {
     for (const connection of connections) connection.close();
@@ -39,6 +39,9 @@ export async function wholeServer(t: TestContext, flags: Readonly<Record<string,
     logged,
     grpc: String(grpc),
     http: `http://${http}`,
+    resp: String(resp),
+    /** With the flag mongo-addr. */
+    mongo: String(mongo),
     /** Connects to the port for data. */
     connect: () => open(resp),
     /** Connects to the port for operators. */

@@ -8,9 +8,6 @@ import { TransferTally } from "./transfer-tally.ts";
 const definitions = [
   'CREATE DATABASE "my home"',
   'CREATE RETENTION POLICY weeks ON "my home" DURATION 520w REPLICATION 1 DEFAULT',
-  "CREATE USER ann WITH PASSWORD 'x' WITH ALL PRIVILEGES",
-  "CREATE USER bob WITH PASSWORD 'x'",
-  'GRANT READ ON "my home" TO bob',
   'CREATE CONTINUOUS QUERY q ON "my home" BEGIN SELECT mean(f) INTO n FROM m GROUP BY time(1h) END',
 ];
 
@@ -36,9 +33,7 @@ test("copyInflux() copies databases with all that is readable, twice without har
     const tally = new TransferTally("points", { write: undefined, now: () => 0 });
     await copyInflux({ ...copy, isDryRun }, tally);
     const summary = tally.summary();
-    assert.match(summary, /\n5 points written\n$/);
-    assert.match(summary, /CREATE USER "ann" WITH PASSWORD '…' WITH ALL PRIVILEGES\n/);
-    assert.match(summary, /"bob" WITH PASSWORD '…'; GRANT READ ON "my home" TO "bob"\n/);
+    assert.match(summary, /^5 points written$/m);
   }
   const questions = [
     "SELECT * FROM autogen./.*/",

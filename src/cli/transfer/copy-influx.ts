@@ -1,13 +1,15 @@
 /**
- * Copies the databases of a running InfluxDB 1.x: retention policies, points, then continuous
- * queries, which would otherwise run while points come in. Passwords of users cannot be read.
+ * Copies databases between servers that speak InfluxQL, to or from InfluxDB 1.x: retention
+ * policies, points, then continuous queries, which would otherwise run while points come in.
  */
-import { CronosError } from "../../base/errors.ts";
+import { END_MARK } from "./checkpoint.ts";
+import { continuousQueries, createQuery } from "./continuous-queries.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
-import { readPoints } from "./read-points.ts";
+import { readPointsByTime } from "./read-points.ts";
 import type { PointsPlace } from "./read-points.ts";
-import { ask, databases, quotedName } from "./series-schema.ts";
+import { ask, chosenDatabases, databases, policyStatement } from "./series-schema.ts";
+import { quotedName, valuesOf } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -21,14 +23,10 @@ export interface InfluxCopy {
   readonly isDryRun: boolean;
 }
 
-export async function copyInflux(copy: InfluxCopy, tally: TransferTally): Promise<void> {
+/** Resolves with the names of the databases. */
+export async function copyInflux(copy: InfluxCopy, tally: TransferTally): Promise<string[]> {
   const { from, database } = copy;
-  const all = (await databases(from)).filter((name) => name !== "_internal");
-  if (database !== undefined && !all.includes(database)) {
-    const text = `No database ${database}: there are ${all.join(", ")}`;
-    throw new CronosError("NOT_FOUND", text);
-  }
-  const names = database === undefined ? all : [database];
+  const names = await chosenDatabases(from, database);
   for (const name of names) {
     const policies = await copyPolicies(copy, name);
     const measurements = await valuesOf(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
@@ -39,28 +37,38 @@ export async function copyInflux(copy: InfluxCopy, tally: TransferTally): Promis
     }
   }
   await copyQueries(copy, names, tally);
-  await tellUsers(from, tally);
+  return names;
 }
 
+/** The mark is the time, in nanoseconds, before which all points are stored. */
 async function copyPoints(
   { from, to, isDryRun }: InfluxCopy,
   place: PointsPlace,
   tally: TransferTally,
 ): Promise<void> {
   const { database, policy, measurement } = place;
+  const { checkpoint } = tally;
+  const part = JSON.stringify([database, policy, measurement]);
+  let mark = checkpoint.markOf(part);
+  if (mark === END_MARK) return;
   const points = new PointSink(to, tally);
   const ahead = new OneAhead();
   let [lines, size]: [string[], number] = [[], 0];
   const flush = async (): Promise<void> => {
-    const texts = lines;
+    const [texts, reached] = [lines, mark];
     [lines, size] = [[], 0];
     if (isDryRun) return tally.wrote(texts.length);
     const placed = () => texts.map((text) => ({ text, place: `${database}.${measurement}` }));
     const batch = { body: texts.join("\n"), count: texts.length, lines: placed };
-    await ahead.send(() => points.write({ target: { database, policy }, ...batch }));
+    await ahead.send(async () => {
+      await points.write({ target: { database, policy }, ...batch });
+      if (reached !== undefined) checkpoint.reach(part, reached);
+    });
   };
-  for await (const read of readPoints(from, place)) {
-    for (const line of read) {
+  const since = mark === undefined ? undefined : BigInt(mark);
+  for await (const read of readPointsByTime(from, place, since)) {
+    mark = String(read.spanStart);
+    for (const line of read.lines) {
       lines.push(line);
       size += line.length;
     }
@@ -68,6 +76,7 @@ async function copyPoints(
   }
   if (lines.length > 0) await flush();
   await ahead.end();
+  checkpoint.reach(part, END_MARK);
 }
 
 /** Creates the database with its policies; those that are there are left as they are. */
@@ -80,15 +89,10 @@ async function copyPolicies(copy: InfluxCopy, database: string): Promise<string[
   const isNew = !(await databases(to)).includes(database);
   if (isNew) await ask(to, `CREATE DATABASE ${on}`);
   const known = await valuesOf(to, `SHOW RETENTION POLICIES ON ${on}`);
-  for (const [name = "", duration = "0s", groupDuration = "0s", , isDefault] of policies) {
-    const isKnown = known.some(([each]) => each === name);
+  for (const policy of policies) {
+    const isKnown = known.some(([each]) => each === policy[0]);
     if (isKnown && !isNew) continue;
-    const span = duration === "0s" ? "INF" : duration;
-    const verb = isKnown ? "ALTER" : "CREATE";
-    const rest = `REPLICATION 1 SHARD DURATION ${groupDuration}`;
-    const end = isDefault === "true" ? " DEFAULT" : "";
-    const what = `RETENTION POLICY ${quotedName(name)} ON ${on}`;
-    await ask(to, `${verb} ${what} DURATION ${span} ${rest}${end}`);
+    await ask(to, policyStatement(isKnown ? "ALTER" : "CREATE", database, policy));
   }
   return names;
 }
@@ -98,50 +102,9 @@ async function copyQueries(
   names: readonly string[],
   tally: TransferTally,
 ): Promise<void> {
-  const known = new Set(isDryRun ? [] : (await queriesOf(to)).map(({ key }) => key));
-  for (const { database, name, key, text } of await queriesOf(from)) {
-    if (!names.includes(database) || known.has(key)) continue;
-    tally.note(`Continuous query ${name} of ${database}`);
-    if (!isDryRun) await ask(to, text, database);
+  const known = new Set(isDryRun ? [] : (await continuousQueries(to)).map(({ place }) => place));
+  for (const query of await continuousQueries(from)) {
+    if (!names.includes(query.database) || known.has(query.place)) continue;
+    if (isDryRun || (await createQuery(to, query, tally))) tally.note(query.place);
   }
-}
-
-interface StandingQuery {
-  readonly database: string;
-  readonly name: string;
-  readonly key: string;
-  readonly text: string;
-}
-
-async function queriesOf(link: ServerLink): Promise<StandingQuery[]> {
-  const tables = await ask(link, "SHOW CONTINUOUS QUERIES");
-  return tables.flatMap(({ name: database = "", values = [] }) => {
-    return values.map(([name, text]) => {
-      return { database, name: String(name), key: `${database}\n${name}`, text: String(text) };
-    });
-  });
-}
-
-async function tellUsers(from: ServerLink, tally: TransferTally): Promise<void> {
-  const users = await valuesOf(from, "SHOW USERS");
-  if (users.length === 0) return;
-  tally.note("Passwords cannot be read. Create the users with these statements:");
-  for (const [name = "", isAdmin] of users) {
-    const user = quotedName(name);
-    const rights = isAdmin === "true" ? " WITH ALL PRIVILEGES" : "";
-    const grants = await valuesOf(from, `SHOW GRANTS FOR ${user}`);
-    const texts = grants
-      .filter(([, privilege]) => privilege !== "NO PRIVILEGES")
-      .map(([database = "", privilege = ""]) => {
-        const right = privilege.replace(" PRIVILEGES", "");
-        return `; GRANT ${right} ON ${quotedName(database)} TO ${user}`;
-      });
-    tally.note(`  CREATE USER ${user} WITH PASSWORD '…'${rights}${texts.join("")}`);
-  }
-}
-
-/** The rows of a statement's only table, as texts. */
-async function valuesOf(link: ServerLink, q: string): Promise<string[][]> {
-  const [table] = await ask(link, q);
-  return (table?.values ?? []).map((row) => row.map(String));
 }

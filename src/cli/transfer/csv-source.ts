@@ -1,5 +1,5 @@
 /** The rows of a table as documents, with the names of its header. */
-import { toCronosError } from "../../base/errors.ts";
+import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { readCell } from "./cell-values.ts";
 import { cellValue, csvColumns, isDayNumber } from "./csv-columns.ts";
@@ -12,6 +12,8 @@ import { sampled } from "./source-rows.ts";
 import type { RefusedRow, Rows, SourceRow } from "./source-rows.ts";
 
 export interface CsvOptions extends HeaderOptions, ColumnOptions {
+  /** Columns that flags name. One that is written in another letter case gets this name. */
+  readonly named?: readonly string[];
   /** Told to the user. */
   readonly note: (text: string) => void;
 }
@@ -33,9 +35,13 @@ export async function* csvSource(text: AsyncIterable<string>, options: CsvOption
 }
 
 function readerOf(header: CsvHeader, first: readonly CsvRow[], options: CsvOptions) {
-  const { names, delimiter } = header;
+  const { delimiter } = header;
+  const names = [...header.names];
+  for (const name of options.named ?? []) names[columnOf(name, names)] = name;
+  const given = Array.from(options.types ?? []);
+  const types = new Map(given.map(([name, type]) => [names[columnOf(name, names)] ?? name, type]));
   const cells = names.map((_, at) => first.map((row) => row.cells[at] ?? ""));
-  const columns = csvColumns(names, cells, { ...options, delimiter });
+  const columns = csvColumns(names, cells, { ...options, delimiter, types });
   for (const [at, column] of columns.entries()) noteDoubts(column, cells[at] ?? [], options.note);
   return function* (rows: Iterable<CsvRow>): Generator<SourceRow | RefusedRow, void, undefined> {
     for (const row of rows) {
@@ -47,6 +53,15 @@ function readerOf(header: CsvHeader, first: readonly CsvRow[], options: CsvOptio
       }
     }
   };
+}
+
+/** Where the column is that a flag names: as it is written, or else in any letter case. */
+function columnOf(name: string, names: readonly string[]): number {
+  if (names.includes(name)) return names.indexOf(name);
+  const [alike, ...more] = names.filter((each) => each.toLowerCase() === name.toLowerCase());
+  if (alike !== undefined && more.length === 0) return names.indexOf(alike);
+  const found = names.filter((each) => each !== "").join(", ");
+  throw new CronosError("INVALID_ARGUMENT", `No column ${name}: there are ${found}`);
 }
 
 function documentOf({ cells }: CsvRow, columns: readonly CsvColumn[]): Map<string, BsonValue> {

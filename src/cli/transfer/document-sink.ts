@@ -9,11 +9,12 @@ import type { ServerLink } from "./server-link.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { CountedPart } from "./checkpoint.ts";
 import { OneAhead } from "./one-ahead.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The server tells the reasons of so many documents. */
-const DOCUMENTS_MAX = 1000;
+export const DOCUMENTS_MAX = 1000;
 const CHARACTERS_MAX = 2 * 1024 * 1024;
 /** A third of an ObjectId. */
 const PART_DIGITS = 8;
@@ -31,6 +32,7 @@ export class DocumentSink {
   readonly #target: DocumentTarget;
   readonly #tally: TransferTally;
   readonly #ahead = new OneAhead();
+  readonly #part: CountedPart;
   #places: string[] = [];
   #text = "";
   #seed: string | undefined;
@@ -40,19 +42,20 @@ export class DocumentSink {
     this.#link = link;
     this.#target = target;
     this.#tally = tally;
+    this.#part = new CountedPart(tally.checkpoint, "rows");
   }
 
   /** `place` names it in messages, such as "Line 7". */
   async add(document: BsonDocument, place: string): Promise<void> {
+    // The first one is needed for the ids of the others.
+    if (this.#part.skips() && !(this.#seed === undefined && this.#needsId(document))) {
+      if (this.#needsId(document)) this.#row++;
+      return;
+    }
     const whole = this.#withId(document, place);
     if (whole === undefined) return;
-    await this.addText(printExtendedJson(whole, { isCanonical: true }), place);
-  }
-
-  /** A document with an _id, as canonical Extended JSON. */
-  async addText(json: string, place: string): Promise<void> {
     this.#places.push(place);
-    this.#text += `${json}\n`;
+    this.#text += `${printExtendedJson(whole, { isCanonical: true })}\n`;
     const isFull = this.#places.length >= DOCUMENTS_MAX || this.#text.length >= CHARACTERS_MAX;
     if (isFull) await this.#flush();
   }
@@ -66,23 +69,14 @@ export class DocumentSink {
     const [text, places] = [this.#text, this.#places];
     this.#text = "";
     this.#places = [];
-    if (places.length > 0) await this.#ahead.send(() => this.#send(text, places));
+    if (places.length === 0) return;
+    const stored = this.#part.whenStored();
+    const to = { link: this.#link, target: this.#target, tally: this.#tally };
+    await this.#ahead.send(() => sendDocuments(to, text, places).then(stored));
   }
 
-  async #send(text: string, places: readonly string[]): Promise<void> {
-    const { bucket, namespace, isDryRun } = this.#target;
-    if (isDryRun) return this.#tally.wrote(places.length);
-    const path = `/api/v1/buckets/${encodeURIComponent(bucket)}/documents`;
-    const headers = { "content-type": "application/x-ndjson" };
-    const answer = await this.#link.ask(path, { query: { namespace }, headers, body: text });
-    const body = await answer.text();
-    if (!answer.ok) throw this.#link.refusal(answer.status, errorIn(body));
-    const { inserted, errors } = JSON.parse(body) as InsertAnswer;
-    for (const { index, message } of errors) {
-      if (/ index: _id_ /.test(message)) this.#tally.skipped++;
-      else this.#tally.refuse(places[index] ?? "A document", message);
-    }
-    this.#tally.wrote(inserted);
+  #needsId(document: BsonDocument): boolean {
+    return this.#target.id === undefined && !document.has("_id");
   }
 
   #withId(document: BsonDocument, place: string): BsonDocument | undefined {
@@ -100,6 +94,28 @@ export class DocumentSink {
     const row = (this.#row++).toString(16).padStart(PART_DIGITS, "0").slice(-PART_DIGITS);
     return new Map([["_id", new ObjectId(`${this.#seed}${row}${own}`)], ...document]);
   }
+}
+
+/** `text` has a line for each of `places`: a document with an _id, as canonical Extended JSON. */
+export async function sendDocuments(
+  to: { readonly link: ServerLink; readonly target: DocumentTarget; readonly tally: TransferTally },
+  text: string,
+  places: readonly string[],
+): Promise<void> {
+  const { link, target, tally } = to;
+  const { bucket, namespace, isDryRun } = target;
+  if (isDryRun) return tally.wrote(places.length);
+  const path = `/api/v1/buckets/${encodeURIComponent(bucket)}/documents`;
+  const headers = { "content-type": "application/x-ndjson" };
+  const answer = await link.ask(path, { query: { namespace }, headers, body: text });
+  const body = await answer.text();
+  if (!answer.ok) throw link.refusal(answer.status, errorIn(body));
+  const { inserted, errors } = JSON.parse(body) as InsertAnswer;
+  for (const { index, message } of errors) {
+    if (/ index: _id_ /.test(message)) tally.skipped++;
+    else tally.refuse(places[index] ?? "A document", message);
+  }
+  tally.wrote(inserted);
 }
 
 function digestOf(text: string): string {

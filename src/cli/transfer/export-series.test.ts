@@ -23,6 +23,9 @@ test("exportPoints() writes what an import makes the same database of", async ()
     ask("CREATE RETENTION POLICY w ON home DURATION 520w REPLICATION 1 DEFAULT"),
     "",
   );
+  const mean = "SELECT mean(f) INTO n FROM m GROUP BY time(1h)";
+  await source.post(ask(`CREATE CONTINUOUS QUERY q ON home BEGIN ${mean} END`), "");
+  await source.post(ask("ALTER RETENTION POLICY autogen ON home SHARD DURATION 2d"), "");
   assert.match(await source.post("/write?db=home&rp=autogen", lines), /^204/);
   assert.match(await source.post("/write?db=home", "m,h=2 f=5"), /^204/);
   const tally = new TransferTally("points", { write: undefined, now: () => 0 });
@@ -33,9 +36,9 @@ test("exportPoints() writes what an import makes the same database of", async ()
     yield Buffer.from(text);
   }
   await new LineFile(to, { isDryRun: false }, tally).write(parts());
-  assert.equal(tally.summary(), "6 points written\n");
+  assert.equal(tally.summary(), "Continuous query q of home\n6 points written\n");
   const questions = ["SELECT * FROM autogen./.*/", "SELECT * FROM m", "SHOW RETENTION POLICIES"];
-  for (const q of [...questions, "SHOW FIELD KEYS"]) {
+  for (const q of [...questions, "SHOW FIELD KEYS", "SHOW CONTINUOUS QUERIES"]) {
     assert.equal(await target.post(ask(q), ""), await source.post(ask(q), ""));
   }
   const read = async (query: string, format: QueryPlace["format"]): Promise<string> => {

@@ -1,42 +1,55 @@
 /** Points of a database as line protocol, and results of queries as tables or lines of JSON. */
 import { markedText } from "./cell-values.ts";
+import { continuousQueries } from "./continuous-queries.ts";
 import { quotedCell } from "./export-documents.ts";
 import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
-import { ask, fieldTypes, quotedName } from "./series-schema.ts";
+import { chosenDatabases, fieldTypes, policyStatement } from "./series-schema.ts";
+import { quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
 
-/** All policies and points, in the form of `influx_inspect export`. */
+/** Policies, continuous queries and points, in the form of `influx_inspect export`. */
 export async function exportPoints(
-  source: { readonly link: ServerLink; readonly database: string },
+  { link, database: wanted }: { readonly link: ServerLink; readonly database: string | undefined },
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
-  const { link, database } = source;
-  const on = quotedName(database);
-  const policies = await rowsOf(link, `SHOW RETENTION POLICIES ON ${on}`);
-  const measurements = await rowsOf(link, `SHOW MEASUREMENTS ON ${on}`);
-  await write(`# DDL\nCREATE DATABASE ${on}\n`);
-  for (const [name = "", duration = "0s", groupDuration, , isDefault] of policies) {
-    // Every database has it.
-    if (name === "autogen") continue;
-    const span = duration === "0s" ? "INF" : duration;
-    const rest = `REPLICATION 1 SHARD DURATION ${groupDuration}`;
-    const end = isDefault === "true" ? " DEFAULT" : "";
-    const what = `CREATE RETENTION POLICY ${quotedName(name)} ON ${on}`;
-    await write(`${what} DURATION ${span} ${rest}${end}\n`);
+  const policiesOf = new Map<string, readonly string[][]>();
+  for (const database of await chosenDatabases(link, wanted)) {
+    const show = `SHOW RETENTION POLICIES ON ${quotedName(database)}`;
+    policiesOf.set(database, await valuesOf(link, show));
   }
-  await write(`# DML\n# CONTEXT-DATABASE:${database}\n`);
-  for (const [policy = ""] of policies) {
-    await write(`# CONTEXT-RETENTION-POLICY:${policy}\n`);
-    for (const [measurement = ""] of measurements) {
-      for await (const lines of readPoints(link, { database, policy, measurement })) {
-        if (lines.length > 0) await write(`${lines.join("\n")}\n`);
-        tally.wrote(lines.length);
+  await write("# DDL\n");
+  for (const [database, policies] of policiesOf) {
+    await write(`CREATE DATABASE ${quotedName(database)}\n`);
+    for (const policy of policies) {
+      // Every database has it.
+      const verb = policy[0] === "autogen" ? "ALTER" : "CREATE";
+      // An import must not change that of a database that is there, for no reason.
+      if (verb === "ALTER" && policy[1] === "0s" && policy[2] === "168h0m0s") continue;
+      await write(`${policyStatement(verb, database, policy)}\n`);
+    }
+  }
+  for (const { database, text, place } of await continuousQueries(link)) {
+    if (!policiesOf.has(database)) continue;
+    await write(`${text}\n`);
+    tally.note(place);
+  }
+  await write("# DML\n");
+  for (const [database, policies] of policiesOf) {
+    await write(`# CONTEXT-DATABASE:${database}\n`);
+    const measurements = await valuesOf(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    for (const [policy = ""] of policies) {
+      await write(`# CONTEXT-RETENTION-POLICY:${policy}\n`);
+      for (const [measurement = ""] of measurements) {
+        for await (const lines of readPoints(link, { database, policy, measurement })) {
+          if (lines.length > 0) await write(`${lines.join("\n")}\n`);
+          tally.wrote(lines.length);
+        }
       }
     }
   }
@@ -113,9 +126,4 @@ function numberText(value: unknown, isFloat: boolean | undefined): string {
 function severalTables(first: string, second: string): CronosError {
   const text = `Tables have ${first} or ${second} as columns: export ndjson, or ask for one`;
   return new CronosError("INVALID_ARGUMENT", text);
-}
-
-async function rowsOf(link: ServerLink, q: string): Promise<string[][]> {
-  const [table] = await ask(link, q);
-  return (table?.values ?? []).map((row) => row.map(String));
 }

@@ -16,7 +16,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   const delayed = await queue.add("hi", { to: "ann" }, { delay: dayMs, jobId: "w1", priority: 3 });
   await queue.add("now", { to: "bob" });
   await queue.add("soon", { to: "cem" }, { priority: 70 });
-  const report = { name: "report", data: { a: 1 } };
+  const report = { name: "report", data: { a: 1 }, opts: { priority: 4 } };
   await queue.upsertJobScheduler("nightly", { pattern: "0 3 * * *", tz: "Europe/Berlin" }, report);
   await queue.upsertJobScheduler("often", { every: 90_000 }, { name: "tick" });
   await queue.upsertJobScheduler("few", { every: 60_000, limit: 5 }, { name: "tick" });
@@ -49,6 +49,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
     schedules,
     /"cron":"0 3 \* \* \*","timeZone":"Europe\/Berlin","meta":\{"name":"report"/,
   );
+  assert.match(schedules, /"name":"nightly".*?"priority":-4/);
   assert.match(schedules, /"cron":"@every 90s".*"startAt":\d+/);
   await assert.rejects(run({ queue: "none" }), /No queue none at bull: found mails/);
   await close();

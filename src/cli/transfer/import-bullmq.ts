@@ -8,15 +8,14 @@
  *   ID               hash of a job: name, data, priority, …
  */
 import { CronosError } from "../../base/errors.ts";
-import { placeOf } from "./import-redis.ts";
-import { RespLink } from "./resp-link.ts";
-import type { RespReply } from "./resp-link.ts";
+import { openRedis } from "./redis-links.ts";
+import type { RespLink, RespReply } from "./resp-link.ts";
 import { errorIn, ServerLink } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;
-const SCORES_PER_MS = 4096;
+export const SCORES_PER_MS = 4096;
 const PRIORITY_MIN = -9;
 
 export interface BullmqGiven extends TransferGiven {
@@ -36,14 +35,9 @@ export async function importBullmq(
   given: BullmqGiven,
   tally: TransferTally,
 ): Promise<void> {
-  if (!/^rediss?:\/\//.test(url)) {
-    throw new CronosError("INVALID_ARGUMENT", `Invalid url ${url}: expected redis://host:6379`);
-  }
   const { queue, prefix = "bull", dryRun } = given;
-  const target = new URL(url);
-  const from = await RespLink.open(placeOf(target, 6379));
+  const from = await openRedis(url);
   try {
-    if (target.pathname.length > 1) await from.ask(["SELECT", target.pathname.slice(1)]);
     const all = await queuesOf(from, prefix);
     const queues = queue === undefined ? all : all.filter((name) => name === queue);
     if (queues.length === 0) {
@@ -85,10 +79,13 @@ async function copyJobs({ topic, keys }: Source, { from, to, tally }: Parts): Pr
   for (const state of ["delayed", "prioritized", "wait", "paused"]) {
     const isSorted = state === "delayed" || state === "prioritized";
     for (let start = 0; ; start += PAGE) {
-      const range = [`${keys}${state}`, start, start + PAGE - 1];
-      const command = isSorted ? ["ZRANGE", ...range, "WITHSCORES"] : ["LRANGE", ...range];
+      const command = isSorted
+        ? ["ZRANGE", `${keys}${state}`, start, start + PAGE - 1, "WITHSCORES"]
+        : ["LRANGE", `${keys}${state}`, -start - PAGE, -start - 1];
       const found = ((await from.ask(command)) as readonly Buffer[]).map(String);
       if (found.length === 0) break;
+      // Workers take jobs from the end of a list.
+      if (!isSorted) found.reverse();
       const step = isSorted ? 2 : 1;
       const jobs = found.flatMap((id, at) => {
         // Schedules publish the coming runs themselves.
@@ -116,7 +113,9 @@ function eventOf(job: Job, fields: ReadonlyMap<string, string>) {
 
 function contentOf(fields: ReadonlyMap<string, string>) {
   const name = fields.get("name");
-  const priority = Math.max(PRIORITY_MIN, -Number(fields.get("priority") ?? 0));
+  // A scheduler has it only among the options of its jobs.
+  const given = fields.get("priority") ?? /"priority":(\d+)/.exec(fields.get("opts") ?? "")?.[1];
+  const priority = Math.max(PRIORITY_MIN, -Number(given ?? 0));
   return {
     payload: fields.get("data") ?? "{}",
     ...(name === undefined ? {} : { meta: { name } }),
@@ -179,16 +178,22 @@ async function copySchedulers({ topic, keys }: Source, { from, to, tally }: Part
 function scheduleOf(fields: ReadonlyMap<string, string>, next: number): object | string {
   const [pattern, every, limit] = ["pattern", "every", "limit"].map((name) => fields.get(name));
   if (limit !== undefined) return `it ends after ${limit} runs, and schedules have no such limit`;
-  const [timeZone, endAt] = [fields.get("tz"), Number(fields.get("endDate") ?? 0)];
+  const [timeZone, endAt] = [fields.get("tz"), timeOf(fields.get("endDate"))];
   const rest = {
     ...contentOf(fields),
     ...(timeZone === undefined ? {} : { timeZone }),
     ...(endAt > 0 ? { endAt } : {}),
   };
-  if (pattern !== undefined) return { cron: pattern, ...rest };
+  const startAt = timeOf(fields.get("startDate"));
+  if (pattern !== undefined) return { cron: pattern, ...rest, ...(startAt > 0 ? { startAt } : {}) };
   const seconds = Number(every) / 1000;
   if (Number.isInteger(seconds)) return { cron: `@every ${seconds}s`, startAt: next, ...rest };
   return `its interval is ${every} ms, and those of schedules are whole seconds`;
+}
+
+/** Unix ms, or a date as its user wrote it; 0: none. */
+function timeOf(text = "0"): number {
+  return /^\d+$/.test(text) ? Number(text) : Date.parse(text) || 0;
 }
 
 function fieldsOf(reply: RespReply | undefined): ReadonlyMap<string, string> {

@@ -1,5 +1,6 @@
 /** `cronosdb import influx`: points of a file, or all of a running server. */
 import { copyInflux } from "./copy-influx.ts";
+import { copyUsers } from "./copy-users.ts";
 import { LineFile } from "./line-file.ts";
 import { ServerLink } from "./server-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
@@ -21,7 +22,9 @@ export async function importInflux(
   const to = new ServerLink(given);
   if (/^https?:\/\//.test(source)) {
     const from = new ServerLink({ server: source });
-    return copyInflux({ from, to, database, isDryRun }, tally);
+    const databases = await copyInflux({ from, to, database, isDryRun }, tally);
+    const isWholeServer = database === undefined;
+    return copyUsers({ from, to, databases, isWholeServer, isDryRun }, tally);
   }
   const target = {
     isDryRun,
@@ -29,5 +32,5 @@ export async function importInflux(
     ...(policy === undefined ? {} : { policy }),
     ...(precision === undefined ? {} : { precision }),
   };
-  await new LineFile(to, target, tally).write(sourceBytes(source));
+  await new LineFile(to, target, tally).write(sourceBytes(source, tally.read));
 }

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { BSON, Long } from "mongodb";
 import { MongoDatabase } from "../../../test/support/mongo-database.ts";
 import { importMongodb } from "./import-mongodb.ts";
-import type { MongoGiven } from "./import-mongodb.ts";
+import type { MongoGiven } from "./mongo-links.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const database = await MongoDatabase.start();

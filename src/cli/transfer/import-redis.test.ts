@@ -5,7 +5,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
-import type { RedisGiven } from "./import-redis.ts";
+import type { RedisGiven } from "./redis-links.ts";
 import { RespLink } from "./resp-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 

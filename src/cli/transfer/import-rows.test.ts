@@ -23,6 +23,8 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
   const csv = { bucket: "a", id: "id", types: "zip=text" };
   assert.equal(await run("csv", "id;zip\nx;12345\n", csv), "1 documents written\n");
   assert.equal(await ask("buckets/a/documents"), '200 {"documents":[{"_id":"x","zip":"12345"}]}');
+  assert.equal(await run("csv", "ID;Zip\ny;12345\n", csv), "1 documents written\n");
+  assert.match(await ask("buckets/a/documents"), /\{"_id":"y","Zip":"12345"\}/);
   const lines =
     '{"_id":1,"d":{"$date":"2024-01-01T00:00:00Z"}}\r\n\r\n{"_id":2,}\r\n5\r\n{"_id":3}';
   const found = await run("ndjson", lines, { bucket: "b" });
@@ -34,6 +36,8 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     [{}, /Say --bucket name, or --series/],
     [{ series: "db" }, /Invalid --series db: expected database.measurement/],
     [{ bucket: "a", types: "zip=zip" }, /Invalid --types zip=zip: expected column=type, with/],
+    [{ bucket: "a", id: "c" }, /No column c: there are a, b/],
+    [{ bucket: "a", types: "c=text" }, /No column c: there are a, b/],
     [{ bucket: "a", delimiter: "::" }, /Invalid --delimiter ::/],
   ];
   for (const [given, message] of wrong) await assert.rejects(run("csv", "a,b\n", given), message);

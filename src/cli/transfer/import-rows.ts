@@ -34,12 +34,15 @@ export async function importRows(
 ): Promise<void> {
   const types = typesOf(given.types);
   const sink = sinkOf({ ...given, types }, tally);
-  const text = sourceText(sourceBytes(file), given.encoding);
+  const text = sourceText(sourceBytes(file, tally.read), given.encoding);
   const { delimiter, decimal, dates } = given;
   const columns = given.columns?.split(",").map((name) => name.trim());
   const note = (line: string): void => tally.note(line);
   const options = { types, delimiter: signOf(delimiter), decimal, dates, columns, note };
-  const rows = format === "csv" ? csvSource(text, options) : ndjsonSource(text);
+  // The sinks find these columns by the names that the flags have.
+  const typed = given.series === undefined ? [] : [...types.keys()];
+  const named = [given.id ?? [], given.time ?? [], typed].flat();
+  const rows = format === "csv" ? csvSource(text, { ...options, named }) : ndjsonSource(text);
   for await (const row of rows) {
     if ("reason" in row) tally.refuse(`Line ${row.line}`, row.reason);
     else await sink(row.document, row.line);

@@ -52,5 +52,7 @@ test("LineFile writes exports of InfluxDB to where their lines belong", async ()
   const plain = { isDryRun: false, database: "plain", precision: "s" };
   assert.equal(await write("\nm f=1 1\r\nm f=2 2", plain), "2 points written\n");
   await assert.rejects(write("m f=1 1", { isDryRun: false }), /names no database: say --db/);
+  const wrong = write("# DDL\nCREATE NOTHING\n", { isDryRun: false });
+  await assert.rejects(wrong, /Line 2: .* answers error parsing query/);
   await server.close();
 });

@@ -9,8 +9,11 @@
  *   # CONTEXT-RETENTION-POLICY:autogen
  *   climate,room=kitchen temp=21.5 1706695200000000000
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { CountedPart } from "./checkpoint.ts";
+import { createQuery } from "./continuous-queries.ts";
 import { OneAhead } from "./one-ahead.ts";
+import { plainLines } from "./plain-lines.ts";
 import { PointSink } from "./point-sink.ts";
 import type { PlacedLine, PointTarget } from "./point-sink.ts";
 import { ask, databases, quotedName } from "./series-schema.ts";
@@ -34,6 +37,9 @@ export class LineFile {
   readonly #ahead = new OneAhead();
   readonly #isDryRun: boolean;
   readonly #precision: string | undefined;
+  readonly #part: CountedPart;
+  /** They come last: they would run while points come in. */
+  readonly #queries: { readonly text: string; readonly place: string }[] = [];
   #database: string | undefined;
   #policy: string | undefined;
   #isDefinitions = false;
@@ -43,6 +49,7 @@ export class LineFile {
     this.#link = link;
     this.#tally = tally;
     this.#points = new PointSink(link, tally);
+    this.#part = new CountedPart(tally.checkpoint, "bytes");
     this.#isDryRun = target.isDryRun;
     this.#database = target.database;
     this.#policy = target.policy;
@@ -53,7 +60,7 @@ export class LineFile {
     if (this.#database !== undefined) await this.#createDatabase(this.#database);
     let held: Buffer[] = [];
     let bytes = 0;
-    for await (const part of parts) {
+    for await (const part of plainLines(parts)) {
       held.push(part);
       bytes += part.length;
       if (bytes < BLOCK_BYTES) continue;
@@ -69,6 +76,7 @@ export class LineFile {
     }
     await this.#block(Buffer.concat(held));
     await this.#ahead.end();
+    for (const query of this.#queries) await createQuery(this.#link, query, this.#tally);
   }
 
   /** Whole lines: those that say something to us, and points between them. */
@@ -94,7 +102,7 @@ export class LineFile {
     const [database, policy, first] = [this.#database, this.#policy, this.#line];
     const { lines, points } = countsOf(body);
     this.#line += lines;
-    if (points === 0) return;
+    if (this.#part.skips(body.length) || points === 0) return;
     if (database === undefined) {
       const text = "The file names no database: say --db, as in --db home";
       throw new CronosError("INVALID_ARGUMENT", text);
@@ -102,7 +110,8 @@ export class LineFile {
     if (this.#isDryRun) return this.#tally.wrote(points);
     const target = { database, policy, precision: this.#precision };
     const batch = { target, body, count: points, lines: () => placedLines(body, first) };
-    await this.#ahead.send(() => this.#points.write(batch));
+    const stored = this.#part.whenStored();
+    await this.#ahead.send(() => this.#points.write(batch).then(stored));
   }
 
   async #obey(line: string): Promise<void> {
@@ -110,11 +119,19 @@ export class LineFile {
     if (word === "DDL" || word === "DML") this.#isDefinitions = word === "DDL";
     else if (word === "CONTEXT-DATABASE:") this.#database = name;
     else if (word === "CONTEXT-RETENTION-POLICY:") this.#policy = name;
-    else if (line !== "" && !line.startsWith("#") && !this.#isDryRun) await this.#define(line);
+    else if (line !== "" && !line.startsWith("#") && !this.#isDryRun) {
+      await this.#define(line).catch((cause: unknown) => {
+        if (!isCronosError(cause, "INVALID_ARGUMENT")) throw cause;
+        throw new CronosError(cause.code, `Line ${this.#line - 1}: ${cause.message}`, { cause });
+      });
+    }
   }
 
   /** An export has this statement for each policy, and InfluxDB refuses the second one. */
   async #define(statement: string): Promise<void> {
+    if (/^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement)) {
+      return void this.#queries.push({ text: statement, place: `Line ${this.#line - 1}` });
+    }
     const [, given = "", policy = ""] = withPolicy.exec(statement) ?? [];
     if (given === "") return void (await ask(this.#link, statement));
     const database = given.startsWith('"') ? (JSON.parse(given) as string) : given;

@@ -2,14 +2,13 @@
 import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { BSON } from "mongodb";
-import type { CollectionInfo, Document, MongoClient } from "mongodb";
+import type { Collection, CollectionInfo, Document, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { checkDocument } from "../../bson/read.ts";
+import { checkDocument, readField } from "../../bson/read.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { driverDocument, exact } from "./driver-document.ts";
 import { sourceBytes } from "./source-bytes.ts";
-
-/** With the types of its fields. */
-const exact = { promoteValues: false, promoteLongs: false, bsonRegExp: true } as const;
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 const ownDatabases: ReadonlySet<string> = new Set(["admin", "config", "local"]);
@@ -21,7 +20,14 @@ export interface MongoCollection {
   readonly type: string;
   readonly options: Document;
   readonly indexes: readonly Document[];
-  readonly documents: AsyncIterable<Buffer>;
+  /** All of them, or those behind the one with this mark. */
+  readonly documents: (after?: string) => AsyncIterable<MarkedDocument>;
+}
+
+export interface MarkedDocument {
+  readonly document: Buffer;
+  /** Absent where reading cannot go on behind a document. */
+  readonly mark?: (() => string) | undefined;
 }
 
 export async function* serverCollections(
@@ -38,10 +44,46 @@ export async function* serverCollections(
       const collection = db.collection(name);
       const isView = type === "view";
       const indexes = isView ? [] : await collection.listIndexes(exact).toArray();
-      // With `raw` documents are the bytes that came.
-      const documents = collection.find({}, { raw: true }) as unknown as AsyncIterable<Buffer>;
+      // Capped ones must keep their order, and time series have no index of _id.
+      const isById = type === "collection" && options["capped"] !== true;
+      const documents = (after?: string) => {
+        return isById ? foundById(collection, after) : foundInOrder(collection);
+      };
       yield { database, name, type, options, indexes, documents };
     }
+  }
+}
+
+/** The mark is the _id, as a document in base64. */
+async function* foundById(
+  collection: Collection,
+  after: string | undefined,
+): AsyncGenerator<MarkedDocument, void, undefined> {
+  const last = after === undefined ? undefined : driverDocument(Buffer.from(after, "base64"));
+  // $gt outside of $expr would find only ids of the same type.
+  const isBehind = { $expr: { $gt: ["$_id", { $literal: last?.get("_id") }] } };
+  const filter = last === undefined ? {} : isBehind;
+  for await (const document of asBytes(collection.find(filter, { raw: true, sort: { _id: 1 } }))) {
+    const id = (): Buffer => encodeDocument(new Map([["_id", readField(document, "_id") ?? null]]));
+    yield { document, mark: () => id().toString("base64") };
+  }
+}
+
+async function* foundInOrder(collection: Collection): AsyncGenerator<MarkedDocument, void> {
+  for await (const document of asBytes(collection.find({}, { raw: true }))) yield { document };
+}
+
+/** With `raw` documents are the bytes that came. */
+function asBytes(cursor: AsyncIterable<Document>): AsyncIterable<Buffer> {
+  return cursor as AsyncIterable<Buffer>;
+}
+
+/** The mark is the count. */
+async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDocument, void> {
+  let count = 0;
+  for await (const document of documentsIn(sourceBytes(path), basename(path))) {
+    const own = ++count;
+    if (own > Number(after)) yield { document, mark: () => String(own) };
   }
 }
 
@@ -64,14 +106,22 @@ export async function* folderCollections(
       if (encoded === undefined || encoded.startsWith("system.")) continue;
       const path = join(folder, each, encoded);
       const about = await aboutCollection(`${path}.metadata.json${end}`);
-      const documents = documentsIn(sourceBytes(join(folder, each, file)), file);
-      // mongodump writes signs that files cannot have as in a URL.
-      yield { database, name: decodeURIComponent(encoded), ...about, documents };
+      const documents = (after?: string) => foundInFile(join(folder, each, file), after);
+      yield { database, name: nameOf(encoded), ...about, documents };
     }
   }
 }
 
 const collectionFile = /^(.+)\.bson(\.gz)?$/;
+
+/** mongodump writes names as in the query of a URL; old versions wrote them as they are. */
+function nameOf(encoded: string): string {
+  try {
+    return decodeURIComponent(encoded.replaceAll("+", " "));
+  } catch {
+    return encoded;
+  }
+}
 
 function isWanted(database: string, wanted: string | undefined): boolean {
   return wanted === undefined ? !ownDatabases.has(database) : database === wanted;
@@ -100,16 +150,16 @@ function isAlone(file: string, files: readonly string[]): boolean {
 
 async function undocumented(file: string, database: string): Promise<MongoCollection> {
   const about = await aboutCollection(file);
-  const name = decodeURIComponent(basename(file).replace(/\.metadata\.json(?:\.gz)?$/, ""));
+  const name = nameOf(basename(file).replace(/\.metadata\.json(?:\.gz)?$/, ""));
   const type = about.type === "timeseries" ? "packed" : about.type;
-  return { database, name, ...about, type, documents: none() };
+  return { database, name, ...about, type, documents: none };
 }
 
-async function* none(): AsyncGenerator<Buffer, void, undefined> {}
+async function* none(): AsyncGenerator<MarkedDocument, void, undefined> {}
 
 async function aboutCollection(
   file: string,
-): Promise<Pick<MongoCollection, "type" | "options" | "indexes">> {
+): Promise<Pick<MongoCollection, "type" | "options" | "indexes"> & { readonly name?: string }> {
   const parts: Buffer[] = [];
   try {
     for await (const part of sourceBytes(file)) parts.push(part);
@@ -119,8 +169,10 @@ async function aboutCollection(
     throw error;
   }
   const text = Buffer.concat(parts).toString("utf8");
-  const { type, options, indexes } = BSON.EJSON.parse(text, { relaxed: false }) as Document;
-  return { type: type ?? "collection", options: options ?? {}, indexes: indexes ?? [] };
+  const about = BSON.EJSON.parse(text, { relaxed: false }) as Document;
+  const { type = "collection", options = {}, indexes = [], collectionName: name } = about;
+  // The name of the file is cut if that of the collection is long.
+  return { type, options, indexes, ...(typeof name === "string" ? { name } : {}) };
 }
 
 /** One document after the other, each with its length in front. */

@@ -6,26 +6,27 @@ import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import type { Writable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { systemCode } from "../../base/any-realm.ts";
 
 const PART_CHARACTERS = 64 * 1024;
 
 export type WriteText = (text: string) => Promise<void>;
+type Write = (part: string | Buffer) => Promise<void>;
 
 /** Runs `run` with a function that writes. `-` is standard output. */
 export async function withOutput(
   file: string,
-  run: (write: WriteText) => Promise<void>,
+  run: (write: Write) => Promise<void>,
 ): Promise<void> {
   if (file === "-") return writing(process.stdout, run);
   const partial = `${file}.part`;
-  const stream = createWriteStream(partial);
+  const stream = createWriteStream(partial, { flush: true });
   try {
     await once(stream, "open");
-    await writing(stream, run);
-    stream.end();
-    await once(stream, "close");
+    // A write may fail while nobody waits for it, as on a full disk.
+    await Promise.all([finished(stream), writing(stream, run).then(() => stream.end())]);
     await rename(partial, file);
   } catch (cause) {
     stream.destroy();
@@ -36,15 +37,19 @@ export async function withOutput(
   }
 }
 
-async function writing(to: Writable, run: (write: WriteText) => Promise<void>): Promise<void> {
+async function writing(to: Writable, run: (write: Write) => Promise<void>): Promise<void> {
   let held = "";
-  const flush = async (): Promise<void> => {
+  const send = async (part: string | Buffer): Promise<void> => {
+    if (part.length > 0 && !to.write(part)) await once(to, "drain");
+  };
+  const flush = (): Promise<void> => {
     const text = held;
     held = "";
-    if (text !== "" && !to.write(text)) await once(to, "drain");
+    return send(text);
   };
-  await run(async (text) => {
-    held += text;
+  await run(async (part) => {
+    if (typeof part !== "string") return flush().then(() => send(part));
+    held += part;
     if (held.length >= PART_CHARACTERS) await flush();
   });
   await flush();

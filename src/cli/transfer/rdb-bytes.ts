@@ -1,11 +1,13 @@
 /** The bytes of a dump of Redis: numbers, texts and lengths, read from parts as they come. */
 import { CronosError } from "../../base/errors.ts";
+import { Crc64 } from "./crc64.ts";
 
 /** The largest text that Redis has. */
 const TEXT_BYTES_MAX = 512 * 1024 * 1024;
 
 export class RdbBytes {
   readonly #parts: AsyncIterator<Buffer>;
+  readonly #crc = new Crc64();
   #part: Buffer = Buffer.alloc(0);
   #at = 0;
 
@@ -22,12 +24,22 @@ export class RdbBytes {
       missing -= this.#part.length - this.#at;
       const { value, done } = await this.#parts.next();
       if (done === true) throw damaged("it ends too early");
+      this.#crc.add(this.#part);
       this.#part = value;
       this.#at = 0;
     }
     const last = this.#part.subarray(this.#at, this.#at + missing);
     this.#at += missing;
     return held.length === 0 ? last : Buffer.concat([...held, last]);
+  }
+
+  /** Reads the checksum of all before it, which ends the dump. Redis may leave it at 0. */
+  async verify(): Promise<void> {
+    this.#crc.add(this.#part.subarray(0, this.#at));
+    const expected = this.#crc.bytes;
+    const found = await this.bytes(8);
+    if (found.equals(expected) || found.every((byte) => byte === 0)) return;
+    throw damaged("its checksum is wrong, so keys that were written may have wrong values");
   }
 
   async byte(): Promise<number> {

@@ -4,11 +4,15 @@
  */
 import { escapedKey, escapedMeasurement, quotedField } from "./line-protocol.ts";
 import { tablesIn } from "./query-chunk.ts";
-import { fieldTypes, quotedName } from "./series-schema.ts";
+import { ask, fieldTypes, quotedName } from "./series-schema.ts";
 import type { FieldKind, MeasurementPlace, SeriesTable } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 
 const CHUNK_ROWS = 10_000;
+const FIRST_SPAN_NS = 86_400_000_000_000n;
+const SPAN_POINTS_MIN = 500_000;
+/** The latest time that InfluxQL has. */
+const TIME_MAX = 2n ** 63n - 2n;
 
 export interface PointsPlace extends MeasurementPlace {
   readonly policy: string;
@@ -17,17 +21,71 @@ export interface PointsPlace extends MeasurementPlace {
 /** The lines of all points, without line ends, series by series. */
 export async function* readPoints(
   link: ServerLink,
-  { database, policy, measurement }: PointsPlace,
+  place: PointsPlace,
 ): AsyncGenerator<string[], void, undefined> {
-  const types = await fieldTypes(link, { database, measurement, policy });
+  const types = await fieldTypes(link, place);
   // Nothing was written with this policy.
+  if (types.size > 0) yield* selected(link, { ...place, types }, "");
+}
+
+export interface SpanOfPoints {
+  readonly lines: readonly string[];
+  /** All points before this time, in nanoseconds, have come before. */
+  readonly spanStart: bigint;
+}
+
+/**
+ * The same in spans of time, from `since` on, so that a copy can go on where it was. Spans grow and
+ * shrink to have some million points.
+ */
+export async function* readPointsByTime(
+  link: ServerLink,
+  place: PointsPlace,
+  since: bigint | undefined,
+): AsyncGenerator<SpanOfPoints, void, undefined> {
+  const types = await fieldTypes(link, place);
   if (types.size === 0) return;
-  const from = `${quotedName(policy)}.${quotedName(measurement)}`;
-  const q = `SELECT *::field FROM ${from} GROUP BY *`;
-  const query = { db: database, q, chunked: "true", chunk_size: String(CHUNK_ROWS) };
-  for await (const text of link.lines("/query", { query })) {
-    for (const table of tablesIn(text, link)) yield linesOf(table, { measurement, types });
+  let spanNs = FIRST_SPAN_NS;
+  for (let start = await firstTime(link, place, since); start !== undefined; ) {
+    const end: bigint = start + spanNs;
+    const isLast = end > TIME_MAX;
+    const where = ` WHERE time >= ${start}${isLast ? "" : ` AND time < ${end}`}`;
+    let count = 0;
+    for await (const lines of selected(link, { ...place, types }, where)) {
+      count += lines.length;
+      yield { lines, spanStart: start };
+    }
+    if (count < SPAN_POINTS_MIN) spanNs *= 16n;
+    else if (count > 16 * SPAN_POINTS_MIN) spanNs = spanNs / 4n + 1n;
+    start = isLast ? undefined : await firstTime(link, place, end);
   }
+}
+
+async function firstTime(
+  link: ServerLink,
+  place: PointsPlace,
+  since: bigint | undefined,
+): Promise<bigint | undefined> {
+  const where = since === undefined ? "" : ` WHERE time >= ${since}`;
+  const [table] = await ask(link, `${selectAll(place)}${where} LIMIT 1`, place.database);
+  const time = table?.values?.[0]?.[0];
+  return typeof time === "string" ? BigInt(nanosecondsOf(time)) : undefined;
+}
+
+async function* selected(
+  link: ServerLink,
+  place: PointsPlace & { readonly types: Types },
+  where: string,
+): AsyncGenerator<string[], void, undefined> {
+  const q = `${selectAll(place)}${where} GROUP BY *`;
+  const query = { db: place.database, q, chunked: "true", chunk_size: String(CHUNK_ROWS) };
+  for await (const text of link.lines("/query", { query })) {
+    for (const table of tablesIn(text, link)) yield linesOf(table, place);
+  }
+}
+
+function selectAll({ policy, measurement }: PointsPlace): string {
+  return `SELECT *::field FROM ${quotedName(policy)}.${quotedName(measurement)}`;
 }
 
 type Types = ReadonlyMap<string, FieldKind>;

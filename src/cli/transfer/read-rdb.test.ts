@@ -48,7 +48,9 @@ test("readRdb() reads strings and hashes, and says what the others are", async (
   assert.deepEqual(await read(dump, 3), { other: "1" });
 });
 
-test("readRdb() refuses a dump that is cut, and what is none", async () => {
+test("readRdb() refuses a dump that is cut or changed, and what is none", async () => {
+  const changed = Buffer.from(dump.toString("latin1").replace("hello", "hallo"), "latin1");
+  await assert.rejects(read(changed), /its checksum is wrong/);
   await assert.rejects(read(dump.subarray(0, 200)), /The dump cannot be read: it ends too early/);
   await assert.rejects(read(Buffer.from("id,name\n1,Ann")), /no dump of Redis: it must begin with/);
 });

@@ -46,7 +46,7 @@ export async function* readRdb(
   let database = 0;
   for (;;) {
     const code = await from.byte();
-    if (code === opcodes.end) return;
+    if (code === opcodes.end) return from.verify();
     if (code === opcodes.expiryMs) expiresAt = Number((await from.bytes(8)).readBigUInt64LE());
     else if (code === opcodes.expirySeconds)
       expiresAt = (await from.bytes(4)).readUInt32LE() * 1000;

@@ -1,5 +1,6 @@
 /** Reads all keys of a running Redis server, some hundred at a time. */
 import type { OtherKey, RedisKey, RedisKeys } from "./redis-keys.ts";
+import { RespError } from "./resp-link.ts";
 import type { RespLink, RespReply } from "./resp-link.ts";
 
 const KEYS = 500;
@@ -12,12 +13,23 @@ const kinds: Readonly<Record<string, string>> = {
   stream: "a stream",
 };
 
-export async function* readRedis(link: RespLink, now: () => number): RedisKeys {
-  let cursor = "0";
+export interface KeysPage {
+  /** Reading from here gives this page again. */
+  readonly cursor: string;
+  /** To be read before the next page. */
+  readonly keys: RedisKeys;
+}
+
+export async function* readRedis(
+  link: RespLink,
+  now: () => number,
+  from = "0",
+): AsyncGenerator<KeysPage, void, undefined> {
+  let cursor = from;
   do {
     const page = (await link.ask(["SCAN", cursor, "COUNT", KEYS])) as readonly RespReply[];
+    yield { cursor, keys: readKeys(link, page[1] as readonly Buffer[], now) };
     cursor = String(page[0]);
-    yield* readKeys(link, page[1] as readonly Buffer[], now);
   } while (cursor !== "0");
 }
 
@@ -28,6 +40,9 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], now: () => num
       ["PTTL", key],
     ]),
   );
+  // A key that may not be read must not pass for one of an unknown type.
+  const refusal = facts.find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw link.refusal(refusal);
   const types = keys.map((_, at) => String(facts[at * 2]));
   const values = await link.run(
     keys.map((key, at) => {
@@ -53,9 +68,11 @@ async function* readHash(
   first: readonly RespReply[],
 ): AsyncGenerator<RedisKey | OtherKey, void, undefined> {
   let page = first;
-  for (let isMore = false; ; isMore = true) {
+  for (let isMore = false; ; ) {
     const value = page[1] as readonly Buffer[];
     if (value.length > 0) yield { key, value, expiresAt, isMore };
+    // Pages may be empty, also the first one.
+    isMore ||= value.length > 0;
     const cursor = String(page[0]);
     if (cursor === "0") return;
     page = (await link.ask(["HSCAN", key, cursor, "COUNT", FIELDS])) as readonly RespReply[];

@@ -62,9 +62,12 @@ export class RespLink {
       throw new CronosError("UNAVAILABLE", `No Redis protocol at ${shown}: ${reason}`);
     }
     const link = new RespLink(socket, shown);
-    if (password !== undefined) {
-      await link.ask(user === undefined ? ["AUTH", password] : ["AUTH", user, password]);
-    }
+    if (password === undefined) return link;
+    const login = user === undefined ? ["AUTH", password] : ["AUTH", user, password];
+    await link.ask(login).catch((error: unknown) => {
+      link.close();
+      throw error;
+    });
     return link;
   }
 
@@ -72,7 +75,11 @@ export class RespLink {
   async ask(command: RespCommand): Promise<RespReply> {
     const [reply = null] = await this.run([command]);
     if (!(reply instanceof RespError)) return reply;
-    throw new CronosError("INVALID_ARGUMENT", `${this.#shown} answers ${reply.message}`);
+    throw this.refusal(reply);
+  }
+
+  refusal({ message }: RespError): CronosError {
+    return new CronosError("INVALID_ARGUMENT", `${this.#shown} answers ${message}`);
   }
 
   /** The replies to all commands, errors included. One call at a time. */

@@ -1,5 +1,6 @@
-/** Finds what is to be exported, and writes it. */
+/** `cronosdb export csv`, `ndjson` and `influx`: finds what is to be exported, and writes it. */
 import { CronosError } from "../../base/errors.ts";
+import { copyInflux } from "./copy-influx.ts";
 import { exportLines, exportTable } from "./export-documents.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
 import { withOutput } from "./output.ts";
@@ -23,10 +24,12 @@ export async function runExport(
 ): Promise<void> {
   const { format, bucket, namespace, filter, query, db: database } = given;
   const link = new ServerLink(given);
+  if (format === "influx" && /^https?:\/\//.test(file)) {
+    const to = new ServerLink({ server: file });
+    return void (await copyInflux({ from: link, to, database, isDryRun: false }, tally));
+  }
   await withOutput(file, async (write) => {
-    if (format === "influx") {
-      return exportPoints({ link, database: database ?? "" }, write, tally);
-    }
+    if (format === "influx") return exportPoints({ link, database }, write, tally);
     if ((bucket === undefined) === (query === undefined)) {
       throw new CronosError("INVALID_ARGUMENT", "Say --bucket name, or --query with a statement");
     }

@@ -1,4 +1,5 @@
 /** Tags and fields of measurements, from a server that speaks InfluxQL. */
+import { CronosError } from "../../base/errors.ts";
 import type { ServerLink } from "./server-link.ts";
 
 export interface MeasurementPlace {
@@ -25,16 +26,50 @@ interface QueryAnswer {
   }[];
 }
 
-/** The tables that one statement gives. */
+/** The tables that the first statement gives. Throws if any of them fails. */
 export async function ask(
   link: ServerLink,
   q: string,
   db?: string,
 ): Promise<readonly SeriesTable[]> {
-  const answer = await link.text("/query", { body: "", query: { q, db } });
-  const [result] = (JSON.parse(answer) as QueryAnswer).results;
-  if (result?.error !== undefined) throw link.refusal(400, result.error);
-  return result?.series ?? [];
+  // Not in the URL, which proxies log: a statement may have a password.
+  const body = new URLSearchParams({ q }).toString();
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  const answer = await link.text("/query", { body, headers, query: { db } });
+  const { results } = JSON.parse(answer) as QueryAnswer;
+  const error = results.find((result) => result.error !== undefined)?.error;
+  if (error !== undefined) throw link.refusal(400, error);
+  return results[0]?.series ?? [];
+}
+
+/** The rows of a statement's only table, as texts. */
+export async function valuesOf(link: ServerLink, q: string): Promise<string[][]> {
+  const [table] = await ask(link, q);
+  return (table?.values ?? []).map((row) => row.map(String));
+}
+
+/** `wanted`, or all but InfluxDB's own. Throws NOT_FOUND. */
+export async function chosenDatabases(
+  link: ServerLink,
+  wanted: string | undefined,
+): Promise<string[]> {
+  const all = (await databases(link)).filter((name) => name !== "_internal");
+  if (wanted === undefined) return all;
+  // SHOW DATABASES leaves the server's own out.
+  if (all.includes(wanted) || wanted === "_server") return [wanted];
+  throw new CronosError("NOT_FOUND", `No database ${wanted}: there are ${all.join(", ")}`);
+}
+
+/** The statement that makes a policy like a row of SHOW RETENTION POLICIES. */
+export function policyStatement(
+  verb: "CREATE" | "ALTER",
+  database: string,
+  [name = "", duration = "0s", groupDuration = "0s", , isDefault]: readonly string[],
+): string {
+  const what = `RETENTION POLICY ${quotedName(name)} ON ${quotedName(database)}`;
+  const span = duration === "0s" ? "INF" : duration;
+  const end = isDefault === "true" ? " DEFAULT" : "";
+  return `${verb} ${what} DURATION ${span} REPLICATION 1 SHARD DURATION ${groupDuration}${end}`;
 }
 
 export function quotedName(name: string): string {

@@ -7,6 +7,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { BsonDate, Double, isNumeric, ObjectId } from "../../bson/types.ts";
 import { dateIn, ExactDate } from "./cell-dates.ts";
+import { CountedPart } from "./checkpoint.ts";
 import { isDayNumber } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { escapedKey, escapedMeasurement, quotedField } from "./line-protocol.ts";
@@ -37,6 +38,7 @@ export class SeriesSink {
   readonly #points: PointSink;
   readonly #ahead = new OneAhead();
   readonly #types = new Map<string, FieldType>();
+  readonly #part: CountedPart;
   #time: string | undefined;
   #sample: Row[] | undefined = [];
   #lines: { readonly text: string; readonly line: number }[] = [];
@@ -49,6 +51,7 @@ export class SeriesSink {
     this.#target = target;
     this.#tally = tally;
     this.#points = new PointSink(link, tally);
+    this.#part = new CountedPart(tally.checkpoint, "rows");
   }
 
   async add(document: BsonDocument, line: number): Promise<void> {
@@ -91,6 +94,7 @@ export class SeriesSink {
   }
 
   async #write(document: BsonDocument, line: number): Promise<void> {
+    if (this.#part.skips()) return;
     try {
       const { key, fields, time } = this.#point(document);
       this.#noteSame(`${key} ${time}`, line);
@@ -111,7 +115,8 @@ export class SeriesSink {
     const body = lines.map(({ text }) => text).join("\n");
     const placed = () => lines.map(({ text, line }) => ({ text, place: `Line ${line}` }));
     const batch = { target: { database }, body, count: lines.length, lines: placed };
-    await this.#ahead.send(() => this.#points.write(batch));
+    const stored = this.#part.whenStored();
+    await this.#ahead.send(() => this.#points.write(batch).then(stored));
   }
 
   /** Of two points with the same time and tags only the last one is kept. */

@@ -26,13 +26,18 @@ export interface LinkRequest {
   readonly body?: string | Buffer;
 }
 
+export function serverUrl({ server }: ServerPlace): string {
+  return server ?? process.env["CRONOS_URL"] ?? "http://127.0.0.1:8080";
+}
+
 export class ServerLink {
   readonly #origin: string;
   readonly #shown: string;
   readonly #headers: Readonly<Record<string, string>>;
 
-  constructor({ server, user, password }: ServerPlace) {
-    const url = server ?? process.env["CRONOS_URL"] ?? "http://127.0.0.1:8080";
+  constructor(place: ServerPlace) {
+    const { user, password } = place;
+    const url = serverUrl(place);
     const target = targetUrl(url);
     const [ownUser, ownPassword] = [target.username, target.password].map(decodeURIComponent);
     const secret = password ?? ownPassword ?? "";

@@ -1,5 +1,6 @@
 /** The bytes of a file or of standard input; what gzip has compressed is unpacked. */
 import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { CronosError } from "../../base/errors.ts";
@@ -7,11 +8,22 @@ import { isError, systemCode } from "../../base/any-realm.ts";
 
 const PART_BYTES = 256 * 1024;
 
-/** `-` is standard input. Throws NOT_FOUND and INVALID_ARGUMENT with the name of the file. */
-export async function* sourceBytes(file: string): AsyncGenerator<Buffer, void, undefined> {
-  const source =
-    file === "-" ? process.stdin : createReadStream(file, { highWaterMark: PART_BYTES });
-  yield* unpacked(source, file === "-" ? "Standard input" : file);
+/**
+ * `-` is standard input. `onRead` is told how much of a file was read, from 0 to 1. Throws
+ * NOT_FOUND and INVALID_ARGUMENT with the name of the file.
+ */
+export async function* sourceBytes(
+  file: string,
+  onRead?: (share: number) => void,
+): AsyncGenerator<Buffer, void, undefined> {
+  if (file === "-") return yield* unpacked(process.stdin, "Standard input");
+  // Reading tells what is wrong with it.
+  const size = await stat(file).then((found) => found.size, () => 0);
+  const source = createReadStream(file, { highWaterMark: PART_BYTES });
+  for await (const part of unpacked(source, file)) {
+    if (size > 0) onRead?.(Math.min(1, source.bytesRead / size));
+    yield part;
+  }
 }
 
 export async function* unpacked(

@@ -12,7 +12,10 @@ test("TransferTally shows the first ten refusals, and progress a few times a sec
   assert.equal(shown, "");
   now = 1000;
   tally.wrote(4);
-  assert.match(shown, /9 points$/);
+  assert.match(shown, /K9\/s, 9 points$/);
+  now = 3000;
+  tally.read(0.456);
+  assert.match(shown, /K45%, 3\/s, 9 points$/);
   tally.note("Told once");
   tally.note("Told once");
   const lines = tally.summary().split("\n");

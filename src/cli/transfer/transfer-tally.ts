@@ -2,6 +2,9 @@
  * What an import or export has done so far: progress for people who watch, and the summary. Lines
  * that were refused are counted, and the first ones kept.
  */
+import { noCheckpoint } from "./checkpoint.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+
 const SHOWN_MAX = 10;
 const PROGRESS_MS = 250;
 
@@ -16,14 +19,19 @@ export class TransferTally {
   /** What was there already. */
   skipped = 0;
   refused = 0;
+  readonly checkpoint: Checkpoint;
+  readonly #startedAt: number;
   readonly #what: string;
   readonly #progress: Progress;
   readonly #notes = new Set<string>();
   readonly #refusals: string[] = [];
   #shownAt = 0;
+  #share: number | undefined;
 
   /** `what` is written: "documents", "points". */
-  constructor(what: string, progress: Progress) {
+  constructor(what: string, progress: Progress, checkpoint = noCheckpoint) {
+    this.checkpoint = checkpoint;
+    this.#startedAt = progress.now();
     this.#what = what;
     this.#progress = progress;
     this.#shownAt = progress.now();
@@ -38,6 +46,12 @@ export class TransferTally {
     this.written += count;
     this.#show();
   }
+
+  /** Tells how much of the input was read, from 0 to 1. */
+  readonly read = (share: number): void => {
+    this.#share = share;
+    this.#show();
+  };
 
   /** `place` is where it is in the input, such as "Line 7". */
   refuse(place: string, reason: string): void {
@@ -75,7 +89,10 @@ export class TransferTally {
     const { write, now } = this.#progress;
     if (write === undefined || now() - this.#shownAt < PROGRESS_MS) return;
     this.#shownAt = now();
-    write(`\r\u001b[K${this.written + this.skipped} ${this.#what}`);
+    const count = this.written + this.skipped;
+    const share = this.#share === undefined ? "" : `${Math.floor(this.#share * 100)}%, `;
+    const perSecond = Math.round((count * 1000) / (this.#shownAt - this.#startedAt));
+    write(`\r\u001b[K${share}${perSecond}/s, ${count} ${this.#what}`);
   }
 }
 

@@ -1,0 +1,114 @@
+/**
+ * Adds jobs and job schedulers to a queue of BullMQ 5 or 6, in the keys that import-bullmq.ts
+ * describes. Every job is a delayed one: a worker moves those that are due to where they wait, by
+ * their priority. A scheduler comes with the job of its next run, and the worker that takes it adds
+ * the one after. `marker` wakes workers up.
+ */
+import { SCORES_PER_MS } from "./import-bullmq.ts";
+import { RespError } from "./resp-link.ts";
+import type { RespCommand, RespLink } from "./resp-link.ts";
+
+/**
+ * Adds a job unless it is there, and with it a scheduler unless that is there. Jobs of the same
+ * millisecond get scores in their order.
+ *
+ *   KEYS  job, delayed, marker, meta; for a scheduler also its hash, repeat
+ *   ARGV  job id, due time, fields of the job; for a scheduler also its name, its fields
+ */
+const addScript = `
+if redis.call("EXISTS", KEYS[5] or KEYS[1]) == 1 then return 0 end
+local low = ARGV[2] * ${SCORES_PER_MS}
+local high = low + ${SCORES_PER_MS - 1}
+local last = redis.call("ZREVRANGEBYSCORE", KEYS[2], high, low, "WITHSCORES", "LIMIT", 0, 1)[2]
+redis.call("HSET", KEYS[1], unpack(cjson.decode(ARGV[3])))
+redis.call("ZADD", KEYS[2], last and math.min(last + 1, high) or low, ARGV[1])
+local first = redis.call("ZRANGE", KEYS[2], 0, 0, "WITHSCORES")[2]
+redis.call("ZADD", KEYS[3], math.floor(first / ${SCORES_PER_MS}), "1")
+redis.call("HSETNX", KEYS[4], "opts.maxLenEvents", 10000)
+if KEYS[5] then
+  redis.call("HSET", KEYS[5], unpack(cjson.decode(ARGV[5])))
+  redis.call("ZADD", KEYS[6], ARGV[2], ARGV[4])
+end
+return 1`;
+
+export interface BullJob {
+  readonly id: string;
+  readonly name: string;
+  /** JSON. */
+  readonly data: string;
+  /** 0: none, which comes first; then 1, 2, … */
+  readonly priority: number;
+  /** When it is due, Unix ms. */
+  readonly at: number;
+}
+
+/** As BullMQ names them. */
+export interface RepeatOptions {
+  readonly pattern?: string;
+  readonly tz?: string;
+  readonly every?: number;
+  readonly offset?: number;
+  readonly startDate?: number;
+  readonly endDate?: number;
+}
+
+/** True: added; false: it was there; or why Redis refuses it. */
+export type Added = boolean | string;
+
+export class BullmqQueue {
+  readonly #link: RespLink;
+  readonly #keys: string;
+  readonly #script: string;
+
+  private constructor(link: RespLink, keys: string, script: string) {
+    this.#link = link;
+    this.#keys = keys;
+    this.#script = script;
+  }
+
+  static async open(link: RespLink, prefix: string, name: string): Promise<BullmqQueue> {
+    const script = String(await link.ask(["SCRIPT", "LOAD", addScript]));
+    return new BullmqQueue(link, `${prefix}:${name}:`, script);
+  }
+
+  addJobs(jobs: readonly BullJob[]): Promise<Added[]> {
+    return this.#run(jobs.map((job) => {
+      return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, jobFields(job)];
+    }));
+  }
+
+  /** `next` is its next run, with the id of the scheduler. */
+  async addScheduler(next: BullJob, repeat: RepeatOptions): Promise<Added> {
+    const { id, name, data, priority, at } = next;
+    const job = { ...next, id: `repeat:${id}:${at}` };
+    const options = { repeat: { ...repeat, count: 1 }, repeatJobKey: id, prevMillis: at };
+    const template = priority === 0 ? {} : { opts: JSON.stringify({ priority }) };
+    const keys = [...this.#keysOf(job), `${this.#keys}repeat:${id}`, `${this.#keys}repeat`];
+    const own = flat({ name, data, ...template, ...repeat, ic: 1 });
+    const values = [job.id, at, jobFields(job, options, { rjk: id }), id, own];
+    const [added = false] = await this.#run([["EVALSHA", this.#script, 6, ...keys, ...values]]);
+    return added;
+  }
+
+  #keysOf({ id }: BullJob): string[] {
+    return [id, "delayed", "marker", "meta"].map((name) => `${this.#keys}${name}`);
+  }
+
+  async #run(commands: readonly RespCommand[]): Promise<Added[]> {
+    const replies = await this.#link.run(commands);
+    return replies.map((reply) => (reply instanceof RespError ? reply.message : reply === 1));
+  }
+}
+
+function jobFields({ id, name, data, priority, at }: BullJob, options = {}, more = {}): string {
+  const timestamp = Math.min(at, Date.now());
+  const delay = at - timestamp;
+  const own = { jobId: id, attempts: 0, delay, ...(priority === 0 ? {} : { priority }) };
+  const opts = JSON.stringify({ ...own, ...options });
+  return flat({ name, data, opts, timestamp, delay, priority, ...more });
+}
+
+/** Names and values as texts, for HSET. */
+function flat(fields: Readonly<Record<string, string | number>>): string {
+  return JSON.stringify(Object.entries(fields).flat().map(String));
+}

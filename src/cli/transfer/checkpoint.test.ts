@@ -1,0 +1,77 @@
+/** Each kind of import goes on where it was interrupted, and leaves nothing out. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { exportRedis } from "./export-redis.ts";
+import { importInflux } from "./import-influx.ts";
+import { importRedis } from "./import-redis.ts";
+import { importRows } from "./import-rows.ts";
+import { openOwnResp } from "./redis-links.ts";
+import { ask } from "./series-schema.ts";
+import { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): string {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-resume-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "input");
+  writeFileSync(file, Array.from({ length: count }, (_, at) => `${lineOf(at)}\n`).join(""));
+  return file;
+}
+
+async function countOf(server: string): Promise<unknown> {
+  const [table] = await ask(new ServerLink({ server }), "SELECT count(v) FROM m", "d");
+  return table?.values?.[0]?.[1];
+}
+
+test("rows that are resumed get the ids of an import that was not interrupted", async (t) => {
+  const { http: server } = await wholeServer(t);
+  const file = fileOf(t, 1_200, (at) => `{"n": ${at}}`);
+  const given = { server, bucket: "b" };
+  const run = (tally: TransferTally) => importRows("ndjson", { file, given }, tally);
+  assert.deepEqual(await interruptedAndResumed(run), [1_000, 201]);
+  assert.match(await summaryOf(run), /^0 items written, 1200 skipped/);
+});
+
+test("rows as points are resumed", async (t) => {
+  const { http: server } = await wholeServer(t);
+  const file = fileOf(t, 20_101, (at) => (at === 0 ? "time,v" : `${1_700_000_000 + at},1`));
+  const given = { server, series: "d.m" };
+  const sent = await interruptedAndResumed((tally) => importRows("csv", { file, given }, tally));
+  assert.deepEqual([...sent, await countOf(server)], [20_000, 100, 20_100]);
+});
+
+test("line protocol is resumed, of a file and of a server", async (t) => {
+  const [source, target] = [await wholeServer(t), await wholeServer(t)];
+  const text = "x".repeat(10_000);
+  // A point each hour: a copy reads a day, then 16 days, then the rest.
+  const file = fileOf(t, 500, (at) => `m v=1,s="${text}" ${at}`);
+  const given = { server: source.http, db: "d", precision: "h" };
+  const [first, rest] = await interruptedAndResumed((tally) => importInflux(file, given, tally));
+  assert.deepEqual([first + rest, await countOf(source.http)], [500, 500]);
+  assert.ok(rest > 0 && rest < 100, String(rest));
+  const copy = (tally: TransferTally) => importInflux(source.http, { server: target.http }, tally);
+  const [, again] = await interruptedAndResumed(copy);
+  assert.deepEqual([again, await countOf(target.http)], [500 - 17 * 24, 500]);
+});
+
+test("keys are resumed, of a dump and of a server", async (t) => {
+  const { resp } = await wholeServer(t);
+  const link = await openOwnResp({ resp }, { createsNamespace: false });
+  t.after(() => link.close());
+  await link.ask(["MSET", ...Array.from({ length: 1_200 }, (_, at) => [`k${at}`, at]).flat()]);
+  const dump = fileOf(t, 0, String);
+  await summaryOf((tally) => exportRedis(dump, { resp }, tally));
+  for (const [namespace, source] of Object.entries({ dump, server: `redis://${resp}` })) {
+    const run = (tally: TransferTally) => importRedis(source, { resp, namespace }, tally);
+    const [, rest] = await interruptedAndResumed(run, 2);
+    assert.ok(rest >= 200 && rest <= 700, `${namespace}: ${rest}`);
+    await link.ask(["NAMESPACE", "USE", namespace]);
+    assert.equal(await link.ask(["DBSIZE"]), 1_200);
+  }
+});

@@ -1,0 +1,67 @@
+/**
+ * Copies the users of a running InfluxDB 1.x with their grants. Their passwords cannot be read, so
+ * each gets a random one that nobody is told. Users that are there already stay as they are.
+ */
+import { randomBytes } from "node:crypto";
+import { isCronosError } from "../../base/errors.ts";
+import { ask, quotedName, valuesOf } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+export interface UsersCopy {
+  readonly from: ServerLink;
+  readonly to: ServerLink;
+  /** Those that were copied: grants on others are left out. */
+  readonly databases: readonly string[];
+  /** False: only users with a grant on one of them, and nobody becomes an administrator. */
+  readonly isWholeServer: boolean;
+  readonly isDryRun: boolean;
+}
+
+export async function copyUsers(copy: UsersCopy, tally: TransferTally): Promise<void> {
+  try {
+    await copyEach(copy, tally);
+  } catch (error) {
+    if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
+    tally.refuse("Users", `only administrators read and create them: ${error.message}`);
+  }
+}
+
+async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
+  const { from, to, isWholeServer, isDryRun } = copy;
+  const users = await valuesOf(from, "SHOW USERS");
+  if (users.length === 0) return;
+  const known = new Set(isDryRun ? [] : (await valuesOf(to, "SHOW USERS")).map(([name]) => name));
+  const created: string[] = [];
+  for (const [name = "", isAdmin] of users) {
+    const user = quotedName(name);
+    const grants = await grantsOf(copy, user);
+    if (!isWholeServer && grants.length === 0) continue;
+    if (known.has(name)) {
+      tally.note(`User ${name} is there already, and stays as it is`);
+      continue;
+    }
+    const rights = isWholeServer && isAdmin === "true" ? " WITH ALL PRIVILEGES" : "";
+    const create = `CREATE USER ${user} WITH PASSWORD '${randomBytes(32).toString("hex")}'`;
+    try {
+      // In one request, which ends with the first error: an interruption leaves no half of a user.
+      if (!isDryRun) await ask(to, [create + rights, ...grants].join("; "));
+      created.push(user);
+    } catch (error) {
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      tally.refuse(`User ${name}`, error.message);
+    }
+  }
+  if (created.length === 0) return;
+  const are = isDryRun ? "would be" : "were";
+  tally.note(`Users ${are} created with their grants. To log in, each needs a new password:`);
+  for (const user of created) tally.note(`  SET PASSWORD FOR ${user} = '…'`);
+}
+
+async function grantsOf({ from, databases }: UsersCopy, user: string): Promise<string[]> {
+  const grants = await valuesOf(from, `SHOW GRANTS FOR ${user}`);
+  return grants.flatMap(([database = "", privilege = ""]) => {
+    if (privilege === "NO PRIVILEGES" || !databases.includes(database)) return [];
+    return [`GRANT ${privilege} ON ${quotedName(database)} TO ${user}`];
+  });
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startRedisServer } from "../../../test/support/redis-server.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { exportBullmq } from "./export-bullmq.ts";
+import { importBullmq } from "./import-bullmq.ts";
+import { ServerLink } from "./server-link.ts";
+
+const at = 4_000_000_000_000;
+const events = [
+  { id: "hi", at, payload: '{"n":9007199254740993}', meta: { name: "greet" }, priority: -3 },
+  { id: "7", at: at + 1, payload: "text", meta: { region: "eu" } },
+  { id: "wait", at: at + 2, payload: "{}", priority: 5 },
+  { id: "due", payload: "1" },
+  { id: "bytes", at, payloadBase64: "/w==" },
+  ...Array.from({ length: 600 }, (_, n) => ({ id: `e${n}`, at: at + 9, payload: "{}" })),
+];
+const schedules = {
+  nightly: { cron: "0 3 * * *", timeZone: "Europe/Berlin", payload: "[1]", priority: -2 },
+  often: { cron: "@every 1h30m", startAt: at + 5, payload: "{}" },
+  rare: { cron: "0 0 13 * +FRI", payload: "{}" },
+};
+
+function apiOf(server: string) {
+  const link = new ServerLink({ server });
+  const headers = { "content-type": "application/json" };
+  return {
+    get: (path: string) => link.text(`/api/v1/topics/mails/${path}`),
+    post: (path: string, body: object, how: { method?: "PUT" } = {}) => {
+      const request = { ...how, headers, body: JSON.stringify(body) };
+      return link.text(`/api/v1/topics/mails/${path}`, request);
+    },
+    schedules: () => link.text("/api/v1/schedules"),
+  };
+}
+
+test("exportBullmq() makes jobs and schedulers, which an import brings back", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const url = `redis://127.0.0.1:${port}`;
+  const [{ http: server }, { http: other }] = [await wholeServer(t), await wholeServer(t)];
+  const [source, target] = [apiOf(server), apiOf(other)];
+  await source.post("events/batch", { events });
+  for (const [name, body] of Object.entries(schedules)) {
+    await source.post(`schedules/${name}`, body, { method: "PUT" });
+  }
+  const run = (topic?: string) => {
+    return summaryOf((tally) => exportBullmq(url, { server, ...(topic && { topic }) }, tally));
+  };
+  const summary = await run();
+  assert.match(summary, /no meta, except name\n.*nightly.*\n.*often.*\n604 items written, 2 ref/);
+  assert.match(summary, /bytes of mails: its payload is no text.*\n.*rare.*not know the express/);
+  assert.match(await run("mails"), /often of mails is there\n0 items written, 604 skipped/);
+  await assert.rejects(run("none"), /No topic none: found mails/);
+
+  const imported = await summaryOf((tally) => importBullmq(url, { server: other }, tally));
+  assert.match(imported, /\n604 items written\n$/);
+  const found = async (id: string): Promise<string> => {
+    const event = JSON.parse(await target.get(`events/${id}`)) as Record<string, unknown>;
+    const { at: due, payload, meta, priority = 0 } = event;
+    return [Number(due) - at, payload, JSON.stringify(meta), priority].join(" ");
+  };
+  assert.equal(await found("hi"), '0 {"n":9007199254740993} {"name":"greet"} -3');
+  assert.equal(await found("event-7"), '1 "text" {"name":"mails"} 0');
+  assert.equal(await found("event-wait"), '2 {} {"name":"mails"} 0');
+  const back = await target.schedules();
+  assert.match(back, /"cron":"0 3 \* \* \*","timeZone":"Europe\/Berlin".*?"priority":-2/);
+  assert.match(back, new RegExp(`"cron":"@every 5400s".*"nextAt":${at + 5}`));
+});

@@ -1,0 +1,192 @@
+/** `cronosdb export bullmq`: events that are still to run as jobs, schedules as job schedulers. */
+import { CronosError } from "../../base/errors.ts";
+import { BullmqQueue } from "./bullmq-queue.ts";
+import type { Added, BullJob, RepeatOptions } from "./bullmq-queue.ts";
+import { openRedis } from "./redis-links.ts";
+import { ServerLink } from "./server-link.ts";
+import type { ServerPlace } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+const PAGE = 500;
+const unitSeconds: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60, s: 1 };
+
+/** A job with such an id would take the place of a key of its queue. */
+const queueKeys = new Set(
+  ("active completed de delayed events failed id limiter marker meta metrics paused pc " +
+    "prioritized repeat stalled stalled-check wait waiting-children").split(" "),
+);
+
+export interface BullmqExportGiven extends ServerPlace {
+  readonly topic?: string;
+  readonly group?: string;
+  readonly prefix?: string;
+}
+
+interface Content {
+  readonly topic: string;
+  /** Absent: it is no text. */
+  readonly payload?: string;
+  readonly meta: Readonly<Record<string, string>>;
+  readonly priority?: number;
+}
+
+interface FoundEvent extends Content {
+  readonly id: string;
+  readonly at: number;
+  readonly state: string;
+}
+
+interface Page {
+  readonly items: readonly FoundEvent[];
+  readonly next?: string;
+}
+
+interface StoredSchedule extends Content {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly endAt?: number;
+  readonly nextAt?: number;
+  readonly jitterMs: number;
+  readonly overlap?: string;
+  readonly paused: boolean;
+}
+
+interface Parts {
+  readonly from: ServerLink;
+  readonly to: BullmqQueue;
+  readonly tally: TransferTally;
+}
+
+export async function exportBullmq(
+  url: string,
+  given: BullmqExportGiven,
+  tally: TransferTally,
+): Promise<void> {
+  const { group, prefix = "bull" } = given;
+  const from = new ServerLink(given);
+  const link = await openRedis(url);
+  try {
+    const { schedules } = await asked<{ schedules: StoredSchedule[] }>(from, "schedules");
+    for (const topic of await topicsOf(from, schedules, given.topic)) {
+      if (topic.includes(":")) {
+        tally.refuse(`Topic ${topic}`, "the name of a queue cannot have a colon");
+        continue;
+      }
+      const parts = { from, to: await BullmqQueue.open(link, prefix, topic), tally };
+      await copyEvents({ topic, group }, parts);
+      for (const each of schedules) if (each.topic === topic) await copySchedule(each, parts);
+    }
+  } finally {
+    link.close();
+  }
+}
+
+async function asked<Answer>(
+  from: ServerLink,
+  path: string,
+  query: Readonly<Record<string, string | undefined>> = {},
+): Promise<Answer> {
+  return JSON.parse(await from.text(`/api/v1/${path}`, { query })) as Answer;
+}
+
+async function topicsOf(
+  from: ServerLink,
+  schedules: readonly StoredSchedule[],
+  wanted: string | undefined,
+): Promise<string[]> {
+  const { topics } = await asked<{ topics: { topic: string }[] }>(from, "topics");
+  const all = [...new Set([...topics, ...schedules].map(({ topic }) => topic))];
+  if (wanted === undefined) return all;
+  if (all.includes(wanted)) return [wanted];
+  throw new CronosError("NOT_FOUND", `No topic ${wanted}: found ${all.join(", ") || "none"}`);
+}
+
+async function copyEvents(
+  { topic, group }: { readonly topic: string; readonly group: string | undefined },
+  { from, to, tally }: Parts,
+): Promise<void> {
+  const query = { topic, group, state: "unfinished", limit: String(PAGE) };
+  let running = 0;
+  let after: string | undefined;
+  do {
+    const { items, next }: Page = await asked<Page>(from, "events", { ...query, after });
+    const jobs = items.flatMap((event) => {
+      if (event.state === "running") running++;
+      const job = event.state === "running" ? undefined : jobOf(event, event.id, tally);
+      return job === undefined ? [] : [{ ...job, id: jobId(event.id), at: event.at }];
+    });
+    for (const [at, added] of (await to.addJobs(jobs)).entries()) {
+      count(added, `Event ${jobs[at]?.id} of ${topic}`, tally);
+    }
+    after = next;
+  } while (after !== undefined);
+  if (running > 0) tally.note(`${running} events of ${topic} are in work and not copied`);
+}
+
+function count(added: Added, place: string, tally: TransferTally): void {
+  if (typeof added === "string") return tally.refuse(place, added);
+  if (!added) tally.skipped++;
+  tally.wrote(added ? 1 : 0);
+}
+
+/** BullMQ counts its own ids up, and parts the names of keys with colons. */
+function jobId(id: string): string {
+  const isTaken = /^\d+$|:/.test(id) || queueKeys.has(id);
+  return isTaken ? `event-${encodeURIComponent(id)}` : id;
+}
+
+/** Undefined: it was refused. */
+function jobOf(
+  { topic, payload, meta, priority = 0 }: Content,
+  id: string,
+  tally: TransferTally,
+): Omit<BullJob, "id" | "at"> | undefined {
+  if (payload === undefined) {
+    tally.refuse(`${id} of ${topic}`, "its payload is no text, and the data of a job is JSON");
+    return undefined;
+  }
+  const { name = topic, ...others } = meta;
+  if (Object.keys(others).length > 0) tally.note(`Jobs of ${topic} have no meta, except name`);
+  return { name, data: asJson(payload), priority: Math.max(0, -priority) };
+}
+
+function asJson(text: string): string {
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text);
+  }
+}
+
+async function copySchedule(schedule: StoredSchedule, { to, tally }: Parts): Promise<void> {
+  const { topic, name, nextAt, paused, jitterMs, overlap } = schedule;
+  const place = `Schedule ${name} of ${topic}`;
+  if (paused) return tally.refuse(place, "it is paused, and a job scheduler cannot be");
+  if (nextAt === undefined) return tally.note(`${place} has ended, and is not copied`);
+  const repeat = repeatOf(schedule, nextAt);
+  if (typeof repeat === "string") return tally.refuse(place, repeat);
+  const job = jobOf(schedule, `Schedule ${name}`, tally);
+  if (job === undefined) return;
+  const added = await to.addScheduler({ ...job, id: name, at: nextAt }, repeat);
+  if (typeof added === "string") return tally.refuse(place, added);
+  const isPlain = jitterMs === 0 && overlap !== "skip";
+  tally.note(added ? place + (isPlain ? "" : ", without jitter or overlap") : `${place} is there`);
+}
+
+/** Or why BullMQ cannot repeat it. */
+function repeatOf({ cron, timeZone, endAt }: StoredSchedule, next: number): RepeatOptions | string {
+  // BullMQ has a run at its end, a schedule has none.
+  const end = endAt === undefined ? {} : { endDate: endAt - 1 };
+  if (/^\s*@every/i.test(cron)) {
+    let every = 0;
+    for (const [, digits, unit = ""] of cron.toLowerCase().matchAll(/(\d+)([dhms])/g)) {
+      every += Number(digits) * (unitSeconds[unit] ?? 0) * 1000;
+    }
+    return { every, offset: next % every, ...end };
+  }
+  if (/\+|[\dL]W|#L|L-/i.test(cron)) return `BullMQ does not know the expression ${cron}`;
+  const pattern = cron.includes("@") ? cron.toLowerCase().replace("midnight", "daily") : cron;
+  return { pattern: pattern.trim(), tz: timeZone, ...end };
+}

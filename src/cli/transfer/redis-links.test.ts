@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { databaseOf, openOwnResp, openRedis } from "./redis-links.ts";
+
+test("databaseOf() takes the flag, or else the URL", () => {
+  const found = [databaseOf("dump.rdb"), databaseOf("redis://a/3"), databaseOf("redis://a/3", "4")];
+  assert.deepEqual(found, [0, 3, 4]);
+  assert.throws(() => databaseOf("redis://a/x"), /Invalid database x: expected a number/);
+  assert.throws(() => databaseOf("a", "-1"), /Invalid --db -1: expected a number/);
+});
+
+test("links log in as the URL or the flags say, and show no password", async (t) => {
+  const { resp, http } = await wholeServer(t, { requirepass: "p@ss" });
+  const server = http.replace("//", "//default:p%40ss@");
+  const links = [
+    await openRedis(`redis://:p%40ss@${resp}`),
+    await openOwnResp({ server, resp }, { createsNamespace: false }),
+    await openOwnResp({ resp, password: "p@ss", namespace: "new" }, { createsNamespace: true }),
+  ];
+  for (const link of links) {
+    assert.equal(await link.ask(["DBSIZE"]), 0);
+    link.close();
+  }
+  await assert.rejects(openRedis(`redis://:wrong@${resp}`), /answers WRONGPASS/);
+  await assert.rejects(openRedis("http://ann:secret@a"), /Invalid url http:\/\/a: expected redis/);
+});

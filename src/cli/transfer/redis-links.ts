@@ -1,0 +1,75 @@
+/** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
+import { CronosError } from "../../base/errors.ts";
+import { shownTarget, targetUrl } from "../http-target.ts";
+import { RespLink } from "./resp-link.ts";
+import type { RespCommand, RespPlace } from "./resp-link.ts";
+import { serverUrl } from "./server-link.ts";
+import type { TransferGiven } from "./transfer-options.ts";
+
+export interface RedisGiven extends TransferGiven {
+  readonly resp?: string;
+  readonly namespace?: string;
+  readonly db?: string;
+}
+
+export function isRedisUrl(text: string): boolean {
+  return /^rediss?:\/\//.test(text);
+}
+
+/** The numbered database of `--db`, or else of the URL. */
+export function databaseOf(place: string, db?: string): number {
+  const text = db ?? (isRedisUrl(place) ? targetUrl(place).pathname.slice(1) : "");
+  if (/^\d{0,9}$/.test(text)) return Number(text);
+  const what = db === undefined ? "database" : "--db";
+  throw new CronosError("INVALID_ARGUMENT", `Invalid ${what} ${text}: expected a number`);
+}
+
+export async function openRedis(url: string, db?: string): Promise<RespLink> {
+  if (!isRedisUrl(url)) {
+    const text = `Invalid url ${shownTarget(url)}: expected redis://host:6379`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  const database = databaseOf(url, db);
+  const link = await RespLink.open(placeOf(targetUrl(url), 6379));
+  if (database > 0) await orClosed(link, ["SELECT", database]);
+  return link;
+}
+
+/** The server's port of the Redis protocol, on the host of its HTTP interface. */
+export async function openOwnResp(
+  given: RedisGiven,
+  { createsNamespace }: { readonly createsNamespace: boolean },
+): Promise<RespLink> {
+  const http = targetUrl(serverUrl(given));
+  const url = targetUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
+  const own = placeOf(http, 0);
+  const { user = own.user, password = own.password, namespace } = given;
+  const isTls = http.protocol === "https:";
+  const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });
+  if (namespace === undefined) return link;
+  // If it exists, that is an error. The next command tells all others.
+  if (createsNamespace) await link.run([["NAMESPACE", "CREATE", namespace]]);
+  await orClosed(link, ["NAMESPACE", "USE", namespace]);
+  return link;
+}
+
+/** An open connection would keep the process alive. */
+async function orClosed(link: RespLink, command: RespCommand): Promise<void> {
+  try {
+    await link.ask(command);
+  } catch (error) {
+    link.close();
+    throw error;
+  }
+}
+
+function placeOf(url: URL, port: number): RespPlace {
+  const [user, password] = [url.username, url.password].map(decodeURIComponent);
+  return {
+    host: url.hostname.replace(/^\[(.*)\]$/, "$1"),
+    port: url.port === "" ? port : Number(url.port),
+    isTls: url.protocol === "rediss:",
+    user: user === "" ? undefined : user,
+    password: password === "" ? undefined : password,
+  };
+}

@@ -1,0 +1,114 @@
+/** Runs an import or export as a command: tells what it did, and gives the exit status. */
+import { statSync } from "node:fs";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { exitCodes } from "../../server/exit-codes.ts";
+import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
+import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
+import type { TransferGiven } from "./transfer-options.ts";
+import { terminalProgress, TransferTally } from "./transfer-tally.ts";
+
+/** The status that a shell reports for a process that a signal ended. */
+const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
+const resumeText = "To go on from here, run the same command with --resume\n";
+
+type Run = (tally: TransferTally) => Promise<void>;
+
+interface Transfer {
+  /** What is written: "documents", "points". */
+  readonly what: string;
+  readonly given: TransferGiven;
+}
+
+type Tell = (text: string) => void;
+
+function toStandardError(text: string): void {
+  process.stderr.write(text);
+}
+
+export function runTransfer(
+  { what, given }: Transfer,
+  run: Run,
+  tell: Tell = toStandardError,
+): Promise<number> {
+  return told(new TransferTally(what, terminalProgress()), run, { tell, isDryRun: given.dryRun });
+}
+
+/** The same for an import that can be resumed. */
+export async function runImport(
+  about: ImportRun & Transfer,
+  run: Run,
+  parts: CheckpointParts & { readonly tell: Tell } = ownParts(),
+): Promise<number> {
+  const { what, source, given } = about;
+  const { tell } = parts;
+  if (given.resume === true && isPipe(source)) {
+    tell("cronosdb: --resume needs a file or a server: a pipe may differ\n");
+    return exitCodes.settings;
+  }
+  if (given.dryRun === true || isPipe(source)) return runTransfer(about, run, tell);
+  const checkpoint = new CheckpointFile(about, parts);
+  const tally = new TransferTally(what, terminalProgress(), checkpoint);
+  if (given.resume === true) {
+    const none = "This import was not interrupted, or its source has changed: all is read";
+    const found = "Resumed: what the interrupted run has written or refused is not counted again";
+    tally.note(checkpoint.wasFound ? found : none);
+  }
+  const watched = Object.entries(signals).map(([signal, status]) => {
+    const end = (): void => {
+      tally.end();
+      tell(tally.summary() + (checkpoint.save() ? resumeText : ""));
+      process.exit(status);
+    };
+    process.on(signal, end);
+    return [signal, end] as const;
+  });
+  try {
+    return await told(tally, run, { tell, checkpoint });
+  } finally {
+    for (const [signal, end] of watched) process.off(signal, end);
+  }
+}
+
+function ownParts() {
+  return { directory: checkpointDirectory(), now: () => performance.now(), tell: toStandardError };
+}
+
+function isPipe(source: string): boolean {
+  if (source === "-") return true;
+  try {
+    const found = statSync(source);
+    return !found.isFile() && !found.isDirectory();
+  } catch {
+    return false;
+  }
+}
+
+interface Telling {
+  readonly tell: Tell;
+  readonly isDryRun?: boolean | undefined;
+  readonly checkpoint?: CheckpointFile;
+}
+
+async function told(
+  tally: TransferTally,
+  run: Run,
+  { tell, isDryRun = false, checkpoint }: Telling,
+): Promise<number> {
+  let status: number = exitCodes.ok;
+  let fault = "";
+  try {
+    await run(tally);
+    checkpoint?.remove();
+    if (tally.refused > 0) status = exitCodes.fault;
+  } catch (error) {
+    const isMistake = isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "NOT_FOUND");
+    status = isMistake ? exitCodes.settings : exitCodes.fault;
+    const mayGoOn = checkpoint?.save() === true && !isMistake;
+    fault = `cronosdb: ${toCronosError(error).message}\n${mayGoOn ? resumeText : ""}`;
+  }
+  tally.end();
+  // What was written before a fault stays, and is worth knowing.
+  const isEmpty = tally.written + tally.skipped + tally.refused === 0;
+  tell((fault !== "" && isEmpty ? "" : tally.summary({ isDryRun })) + fault);
+  return status;
+}

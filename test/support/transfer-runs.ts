@@ -1,0 +1,32 @@
+/** Imports and exports in tests: what they tell, and how they go on after an interruption. */
+import assert from "node:assert/strict";
+import type { Checkpoint } from "../../src/cli/transfer/checkpoint.ts";
+import { TransferTally } from "../../src/cli/transfer/transfer-tally.ts";
+
+type Run = (tally: TransferTally) => Promise<unknown>;
+
+function tallyOf(checkpoint?: Checkpoint): TransferTally {
+  return new TransferTally("items", { write: undefined, now: () => 0 }, checkpoint);
+}
+
+export async function summaryOf(run: Run): Promise<string> {
+  const tally = tallyOf();
+  await run(tally);
+  return tally.summary();
+}
+
+/** Breaks a run off when it reaches its `count`th mark, and resumes it. Gives what each sent. */
+export async function interruptedAndResumed(run: Run, count = 1): Promise<[number, number]> {
+  const marks = new Map<string, string>();
+  let left = count;
+  const reach = (part: string, mark: string): void => {
+    marks.set(part, mark);
+    if (--left === 0) throw new Error("Interrupted");
+  };
+  const first = tallyOf({ markOf: () => undefined, reach });
+  await assert.rejects(run(first), /Interrupted/);
+  const second = tallyOf({ markOf: (part) => marks.get(part), reach: () => {} });
+  await run(second);
+  assert.equal(first.refused + second.refused, 0, first.summary() + second.summary());
+  return [first.written + first.skipped, second.written + second.skipped];
+}
