@@ -28,6 +28,7 @@ export const errorCodes = {
   DISK_FULL: "retry",
   READ_ONLY: "retry",
   OVERLOADED: "retry",
+  LIMIT_EXCEEDED: "retry",
   UNAVAILABLE: "retry",
   TIMEOUT: "retry",
   FENCED: "retry",
@@ -59,6 +60,14 @@ export class CronosError extends Error {
 
   get kind(): ErrorKind {
     return errorCodes[this.code];
+  }
+
+  /** Of LIMIT_EXCEEDED: how long to wait before the next try. */
+  get retryAfterMs(): number | undefined {
+    if (this.code !== "LIMIT_EXCEEDED") return undefined;
+    // The message has it for answers that carry only a code and a text.
+    const ms = this.details["retryAfterMs"] ?? /retry after (\d+) ms$/.exec(this.message)?.[1];
+    return ms === undefined ? undefined : Number(ms);
   }
 }
 

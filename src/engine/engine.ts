@@ -65,6 +65,7 @@ import { zmapScope } from "./keys/zmap-scope.ts";
 import { NamespaceZMap } from "./keys/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./events/monitor/monitors.ts";
+import { Limits } from "./limits/limits.ts";
 import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
 import type { MonitorsParts } from "./events/monitor/monitors.ts";
 import { Webhooks } from "./events/webhooks/webhooks.ts";
@@ -109,6 +110,8 @@ export class Engine implements Database, StatsSource {
   readonly monitors: Monitors;
   /** Groups whose events are posted to a URL, once a server has started them. */
   readonly webhooks: Webhooks;
+  /** Rates and quotas of users, keys, namespaces and databases. */
+  readonly limits: Limits;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -185,6 +188,7 @@ export class Engine implements Database, StatsSource {
     this.documentBindings = this.#openBindings(running);
     this.monitors = new Monitors(this.#eventParts(running));
     this.webhooks = new Webhooks(this.#eventParts(running));
+    this.limits = this.#openLimits();
     if (!(shard instanceof FollowingShard)) this.#startWork();
     this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
     this.admin = new AdminService({ ...parts, flush: () => running.shard.flush() });
@@ -209,6 +213,13 @@ export class Engine implements Database, StatsSource {
       namespaceName: (id) => this.#namespaces.pathOf(id),
       namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
     };
+  }
+
+  #openLimits(): Limits {
+    const { users, seriesModels: series, seriesWrites } = this;
+    const { queryClock: clock = this.#parts.clock } = this.#parts;
+    const own = { shard: this.#keysShard, model: this.#model, namespaces: this.#namespaces };
+    return new Limits({ ...own, clock, users, series, seriesWrites, warnings: this.#warnings });
   }
 
   #openNamespaces(): NamespacesService {
@@ -261,7 +272,10 @@ export class Engine implements Database, StatsSource {
       random,
       models: this.seriesModels,
       select: executeSelect,
-      write: (request) => this.seriesWrites.write(request),
+      write: async (request) => {
+        this.limits.checkRoom(request.database);
+        return this.seriesWrites.write(request);
+      },
       access: { users: this.seriesUsers, keys: this.seriesKeys },
       limits: queryLimits(this.#parts.settings),
       memory,
@@ -544,6 +558,7 @@ export class Engine implements Database, StatsSource {
   async #close(): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
     this.#buckets.close();
+    this.limits.close();
     await this.webhooks.close();
     await this.monitors.close();
     await this.documentBindings.close();

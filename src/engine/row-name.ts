@@ -38,6 +38,7 @@ export function rowName(
   if (row.startsWith(documentsPrefix)) return documentsRowName(row, inNamespace);
   if (row.startsWith("S")) return seriesRowName(row);
   if (row.startsWith("A")) return `user ${shown(row.slice(1))}`;
+  if (row.startsWith("L")) return `limits of ${shown(row.slice(1))}`;
   if (row.startsWith("T")) return "outcome of a transaction";
   if (!row.startsWith("K") || row.length < 6) return `row ${shown(row)}`;
   if (row.startsWith(rowKinds.expiry)) {

@@ -111,6 +111,7 @@ export const mongoCodes = {
   SocketException: 9001,
   Interrupted: 11601,
   InterruptedDueToReplStateChange: 11602,
+  QuotaExceeded: 12501,
   NotPrimaryNoSecondaryOk: 13435,
   NotPrimaryOrSecondary: 13436,
   OutOfDiskSpace: 14031,

@@ -9,6 +9,7 @@
 import { CronosError } from "../base/errors.ts";
 import { keepsAll } from "../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../engine/auth/users.ts";
+import type { Limits } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPause } from "./resp/client-pause.ts";
@@ -55,6 +56,8 @@ export interface Client {
   end(): void;
   /** Its user was changed: ends it unless it may continue. */
   userChanged(change: UserChange): void;
+  /** Limits were set or removed: a connection counts from now on, even if it is idle. */
+  limitsChanged?(): void;
 }
 
 /** Connections accepted and rejected, and commands processed. */
@@ -93,7 +96,7 @@ export class Clients {
   #lastId = 0;
 
   /** `users`: clients end when theirs may not continue. */
-  constructor(clock: Clock, users?: Pick<Users, "onChange">) {
+  constructor(clock: Clock, users?: Pick<Users, "onChange">, limits?: Pick<Limits, "onChange">) {
     this.pause = new ClientPause(clock);
     this.slowLog = new SlowLog(clock);
     this.monitors = new Monitors(clock);
@@ -102,6 +105,9 @@ export class Clients {
       for (const client of this.#clients.values()) {
         if (client.userName === change.account.name) client.userChanged(change);
       }
+    });
+    limits?.onChange(() => {
+      for (const client of this.#clients.values()) client.limitsChanged?.();
     });
   }
 

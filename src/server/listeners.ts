@@ -3,7 +3,6 @@ import { must } from "../base/assert.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
 import type { HttpBackend } from "../protocols/http/route.ts";
-import type { CommandLookup } from "../protocols/resp/command.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
 import { formatListenAddress, parseListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
@@ -68,7 +67,7 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
   const open = seriesWork?.streams.open.bind(seriesWork.streams);
   const streams = open && { streams: { open, clock: context.clock } };
   const requests = new tracking.RequestTracker(context.clock);
-  const served = { writes, queries, access, requests, ...streams };
+  const served = { writes, queries, access, requests, limits: context.engine.limits, ...streams };
   const influx = { routes: influxRoutes, backend: served };
   return listen({ routes, influx }, address, context);
 }
@@ -84,7 +83,8 @@ async function startResp(address: ListenAddress, context: ListenContext): Promis
 /** RESP, for commands about the server. */
 async function startAdmin(address: ListenAddress, context: ListenContext): Promise<Listener> {
   const { adminCommandTable, commandTable } = await import("../protocols/resp/commands.ts");
-  const commands = { table: adminCommandTable, allCommands: commandTable };
+  // Operators must get through when the limits are wrong.
+  const commands = { table: adminCommandTable, allCommands: commandTable, limits: undefined };
   return started(await listenCommands(address, context, commands));
 }
 
@@ -95,7 +95,7 @@ function started({ host, port, close, connections }: Omit<RespListener, "server"
 async function listenCommands(
   address: ListenAddress,
   context: ListenContext,
-  commands: { readonly table: CommandLookup; readonly allCommands?: CommandLookup },
+  commands: Pick<RespServerOptions, "table" | "allCommands" | "limits">,
 ): Promise<RespListener> {
   const { tls, openPort, leader } = context;
   const { listenResp } = await import("../protocols/resp/listen.ts");
@@ -109,6 +109,7 @@ function commandParts(context: ListenContext): Omit<RespServerOptions, "table"> 
     engine,
     clock,
     clients,
+    limits: engine.limits,
     onAnswered: (durationMs, count) => metrics.respAnswered(durationMs, count),
     nodeName: config.engine.nodeId,
     documentForm: () => context.configNow().respDocuments,
@@ -164,6 +165,7 @@ async function startUdp(
     host,
     port,
     writes,
+    limits: engine.limits,
     clock,
     onDropped,
     get database() {
@@ -209,6 +211,7 @@ function backend(context: ListenContext): HttpBackend {
   return {
     commands: () => (commands ??= loadCommands(context)),
     monitors: engine.monitors,
+    limits: engine.limits,
     server: context.control,
     webhooks: engine.webhooks,
     ...(cluster === undefined ? {} : { cluster }),

@@ -22,6 +22,7 @@ import type { Database, EventsScope } from "../engine/database-api.ts";
 import type { DocumentSource } from "../engine/documents/library/document-source.ts";
 import type { EventTakes } from "../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../engine/events/events-api.ts";
+import type { Limits } from "../engine/limits/limits.ts";
 import type { EngineMetrics, StatsSource } from "../engine/metrics.ts";
 import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../engine/keys/pubsub.ts";
@@ -79,6 +80,7 @@ export interface ServerEngine extends StatsSource {
   readonly queries?: Pick<QueryService, "run" | "registry">;
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
   readonly users: Users;
+  readonly limits?: Limits;
   readonly pubsub: PubSub;
   readonly keyspaceEvents: KeyspaceEvents;
   openSession(): Session;
@@ -242,6 +244,8 @@ export class Server {
       throw error;
     }
     reportRefusedLogins(engine.users, { metrics, clock: parts.clock, warn });
+    if (parts.node?.leader === undefined) engine.limits?.start();
+    metrics.observeLimits(() => engine.limits?.figures() ?? []);
     if (config.requiresAuth) engine.seriesAccess?.requireCredentials();
     const server = new Server(config, parts, { engine, metrics, protection });
     try {
@@ -290,7 +294,7 @@ export class Server {
       metrics: this.#metrics,
       clock,
       log,
-      clients: new Clients(clock, this.#engine.users),
+      clients: new Clients(clock, this.#engine.users, this.#engine.limits),
       tls,
       backup: this.#backups.create,
       notReady: () => this.#notReady(),

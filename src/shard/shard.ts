@@ -77,6 +77,8 @@ export class Shard {
   /** Who goes first among transactions that conflict. */
   readonly turns: Turns;
   readonly longWrites: LongWrites;
+  /** Sees each operation last, before it joins the tip, and may throw to undo it. */
+  guard: ((operation: Operation) => void) | undefined;
   readonly #options: ShardOptions;
   readonly #log: Log;
   readonly #leadership: Leadership | undefined;
@@ -273,6 +275,7 @@ export class Shard {
       result = operation(tx);
       tx.checkEnd();
       if (isFull && !tx.freesSpace) this.#refuse();
+      this.guard?.(tx);
     } catch (error) {
       tx.undo();
       throw error;

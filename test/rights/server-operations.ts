@@ -128,6 +128,15 @@ const server: readonly Operation[] = [
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
   { does: "see the settings", needs: "@admin", http: ["GET /api/v1/server"] },
   { does: "reload the settings", needs: "@admin", http: ["POST /api/v1/reload"] },
+  { does: "see the limits that apply", needs: "an account", http: ["GET /api/v1/limits"] },
+  {
+    does: "set and remove limits",
+    needs: "@admin",
+    http: [
+      ["PUT /api/v1/limits/{kind=users}/{name=off}", { connections: 1 }],
+      "DELETE /api/v1/limits/{kind=users}/{name=off}",
+    ],
+  },
   { does: "copy everything", needs: "@admin", http: ["GET /api/v1/backup"] },
   { does: "ask which node leads", needs: "@read", http: ["GET /api/v1/cluster"] },
   { does: "ask for its NATS servers", needs: "@read", http: ["GET /api/v1/cluster/brokers"] },

@@ -16,6 +16,8 @@ export interface SeriesPrincipal {
   readonly isAdmin: boolean;
   /** Absent: the holder of an API key, who reads or writes points and changes nothing. */
   readonly account?: Account;
+  /** Absent: a user. */
+  readonly key?: ShownKey;
   may(privilege: "READ" | "WRITE", database: SeriesDatabase): boolean;
   /** undefined: all measurements of the database. */
   readonly pattern: MeasurementPattern | undefined;
@@ -46,6 +48,7 @@ export function keyPrincipal(key: ShownKey): SeriesPrincipal {
     label: `api key ${key.name}`,
     writerLabel: `api key ${JSON.stringify(key.name)}`,
     isAdmin: false,
+    key,
     may: (privilege, { id }) => {
       return key.access === privilege && key.databaseId === id && key.isValid();
     },

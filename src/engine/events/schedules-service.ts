@@ -37,7 +37,10 @@ export class SchedulesService {
     const { catalog, schedules } = this.#model;
     this.#refuseSeconds(input);
     return this.#shard.execute((tx) => {
-      return schedules.put(tx, catalog.ensure(tx, topic).id, input);
+      const { id, namespaceId } = catalog.ensure(tx, topic);
+      // Its runs will not be refused, so a namespace that is over its quota gets no more of them.
+      this.#model.onStored?.({ namespaceId, pending: 0, bytes: 0 });
+      return schedules.put(tx, id, input);
     });
   }
 
@@ -60,9 +63,8 @@ export class SchedulesService {
   }
 
   async run(topic: TopicRef, name: string): Promise<RunReceipt> {
-    const { catalog, schedules } = this.#model;
     const run = await this.#shard.execute((tx) => {
-      return schedules.runNow(tx, { topicId: catalog.get(topic).id, name });
+      return this.#model.runSchedule(tx, this.#model.catalog.get(topic), name);
     });
     return { ...run, duplicate: false };
   }

@@ -40,6 +40,7 @@ import { Publisher } from "./publish/publish.ts";
 import { findForgotten, publishInPlace } from "./publish/replacement.ts";
 import type { Replacement, ReplacementParts, ReplacingEvents } from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
+import type { ExtraOccurrence } from "./schedules/schedules.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { deliveryKeyKey, ratesPrefix } from "./topics/rows.ts";
@@ -72,6 +73,14 @@ export interface EventsModelOptions {
   readonly unreachedBytesMax?: number | undefined;
 }
 
+/** What a publish has added to a namespace. */
+export interface StoredEvents {
+  readonly namespaceId: number;
+  /** Those that are not due yet. */
+  readonly pending: number;
+  readonly bytes: number;
+}
+
 export class EventsModel implements DerivedState {
   readonly catalog: Catalog;
   readonly groups: Groups;
@@ -88,6 +97,8 @@ export class EventsModel implements DerivedState {
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
   onTopicCreated: () => void = () => {};
+  /** Called in the operation that publishes events of a client; may throw to undo it. */
+  onStored: ((events: StoredEvents) => void) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -272,7 +283,21 @@ export class EventsModel implements DerivedState {
 
   /** Stores the events of `list` (see EventList); the outcome is valid until the next publish. */
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
-    return this.#publisher.publish(tx, list, how);
+    const outcome = this.#publisher.publish(tx, list, how);
+    this.#tellStored(how.namespaceId);
+    return outcome;
+  }
+
+  /** Publishes a run of a schedule that a client asks for. */
+  runSchedule(tx: Transaction, { id, namespaceId }: Topic, name: string): ExtraOccurrence {
+    const run = this.schedules.runNow(tx, { topicId: id, name });
+    this.#tellStored(namespaceId);
+    return run;
+  }
+
+  #tellStored(namespaceId: number): void {
+    const { published, pending, bytes } = this.#publisher.outcome;
+    if (published > 0) this.onStored?.({ namespaceId, pending, bytes });
   }
 
   /** Stores the events in the place of unfinished ones with their ids. */

@@ -79,6 +79,17 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
   }
 }
 
+/** The ids of a namespace and all below it, also of what is being removed. */
+export function namespaceIdsFrom(view: ReadView, path: string): number[] {
+  const { row } = walk(view, parsePath(path));
+  const ids = row === undefined ? [] : [row.id];
+  for (const id of ids) {
+    const { start, end } = childrenOf(id);
+    for (const [, bytes] of view.range(start, end)) ids.push(decodeNamespace(bytes).id);
+  }
+  return ids;
+}
+
 /** The paths of all live namespaces, by their ids. */
 export function namespacePaths(view: ReadView): Map<number, string> {
   const paths = new Map([[globalId, globalName]]);

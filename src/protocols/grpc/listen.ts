@@ -8,13 +8,14 @@
  * with UNAVAILABLE so that their clients reconnect elsewhere; calls in progress are still answered.
  */
 import { Server, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
-import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
+import type { ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
 import type { Clock } from "../../ports/clock.ts";
 import { takeConnections } from "./connections.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
+import { withSizes } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { refuseTooMany, withFieldLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
@@ -135,16 +136,20 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
 }
 
 function interceptors({ clock, engine, clients, onCall }: GrpcListenOptions): ServerInterceptor[] {
-  const { users } = engine;
-  const open = openCalls({ clock, users, onCall, clients: clients ?? new Clients(clock, users) });
+  const { users, limits } = engine;
+  const all = clients ?? new Clients(clock, users);
+  const open = openCalls({ clock, users, limits, onCall, clients: all });
   return [refuseTooMany, open];
 }
 
 function addServices(server: Server, engine: GrpcEngine, live: LiveCalls): void {
+  const limited = (definition: ServiceDefinition): ServiceDefinition => {
+    return withFieldLimit(withSizes(definition, engine.limits));
+  };
   const add = (name: ServiceName, make: Parameters<typeof inCalledNamespace>[1]): void => {
     const isEvents = name === "EventService";
     const definition = isEvents ? eventServiceDefinition() : serviceDefinition(name);
-    server.addService(withFieldLimit(definition), inCalledNamespace(engine, make));
+    server.addService(limited(definition), inCalledNamespace(engine, make));
   };
   add("EventService", (each) => eventServiceHandlers(each, live));
   add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events));
@@ -159,7 +164,7 @@ function addServices(server: Server, engine: GrpcEngine, live: LiveCalls): void 
     ...documentHandlers(parts, live),
     ...seriesHandlers(engine, live),
   };
-  server.addService(withFieldLimit(serviceDefinition("DataService")), handlers);
+  server.addService(limited(serviceDefinition("DataService")), handlers);
 }
 
 /** What is checked with and worked on, taken from getters. */

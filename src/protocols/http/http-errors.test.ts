@@ -9,7 +9,8 @@ test("httpError() gives every code a status that says whose turn it is", () => {
     const { status, body, fault } = httpError(new CronosError(code, "Text"));
     assert.equal(status, statusOfCode[code]);
     assert.equal(body.error.code, code);
-    const isCallers = errorCodes[code] === "request" || errorCodes[code] === "conflict";
+    const kind = errorCodes[code];
+    const isCallers = kind === "request" || kind === "conflict" || code === "LIMIT_EXCEEDED";
     assert.equal(status < 500, isCallers, code);
     assert.equal(fault !== undefined, ["internal", "data"].includes(errorCodes[code]), code);
   }

@@ -18,7 +18,7 @@ import { abbreviate } from "../../base/invalid-argument.ts";
 import { maskedUrl } from "../../base/masked-url.ts";
 import { object, oneOf, optional, string } from "./schema.ts";
 
-/** 429 is left to a future limit per caller; an overloaded server is a 503 with Retry-After. */
+/** 429 is for the limits of one caller; an overloaded server is a 503. Both have Retry-After. */
 export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
   INVALID_ARGUMENT: 400,
   NOT_FOUND: 404,
@@ -31,6 +31,7 @@ export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
   DISK_FULL: 507,
   READ_ONLY: 503,
   OVERLOADED: 503,
+  LIMIT_EXCEEDED: 429,
   UNAVAILABLE: 503,
   TIMEOUT: 504,
   FENCED: 503,
@@ -42,6 +43,11 @@ export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
 };
 
 export const retryAfterSeconds = 1;
+
+/** The value of Retry-After for an error of the kind "retry". */
+export function secondsToRetry({ retryAfterMs }: CronosError): number {
+  return retryAfterMs === undefined ? retryAfterSeconds : Math.ceil(retryAfterMs / 1_000);
+}
 
 export const ErrorBody = object(
   {

@@ -13,33 +13,37 @@ import { isCronosError } from "../../base/errors.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
-import { authenticateHeader, requireAccess, verifyHeader } from "../../engine/auth/gate.ts";
+import { accountOf, authenticateHeader, requireAccess } from "../../engine/auth/gate.ts";
+import { verifyHeader } from "../../engine/auth/gate.ts";
 import { guardedSeriesKeys } from "../../engine/auth/guarded-series-keys.ts";
 import { binary, guardedEvents } from "../../engine/auth/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
+import { userPrincipal } from "../../engine/auth/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/keys/session-namespace.ts";
+import type { RequestPlace } from "../../engine/limits/limits.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
+import { admitRequest, chargeBytes } from "./admit-request.ts";
 import { limitBodies } from "./body-room.ts";
 import { checkedRequest } from "./check-request.ts";
 import { allowOrigins, refuseOtherSites } from "./cross-origin.ts";
 import { forwardRequests, withoutStale } from "./forward-requests.ts";
-import { httpError, retryAfterSeconds, shownRequest } from "./http-errors.ts";
+import { httpError, secondsToRetry, shownRequest } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
 import { OpenConnections } from "./open-connections.ts";
 import { listRequests } from "./open-request.ts";
 import { OpenStreams } from "./open-streams.ts";
-import { hasLargeBody, readBodies } from "./read-body.ts";
+import { hasLargeBody, readBodies, toldBytes, untoldBytes } from "./read-body.ts";
 import type { BodyConfig } from "./read-body.ts";
 import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { alone, isEventStream, isInNamespace, noBrokers } from "./route.ts";
-import { namespaceParameter, seriesPath } from "./route.ts";
+import { limitsPath, namespaceParameter, seriesPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
@@ -206,16 +210,20 @@ function fastifyRoute(
     url: fastifyPath(each.path),
     bodyLimit: each.bodyBytesMax ?? bodyBytesMaxDefault,
     config: { bodyForm: each.bodyForm } satisfies BodyConfig,
-    onRequest: async (request) => {
-      const { users, seriesAccess } = backend;
+    onRequest: async (request, reply) => {
+      const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
       const client = senderOf(request);
       if (each.path.startsWith(seriesPath)) {
         await seriesAccess?.verify(seriesCredentials(new Map(), authorization), client);
+      } else if (users !== undefined && each.path.startsWith("/api/")) {
+        await verifyHeader(users, authorization, client);
+        if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
       }
-      if (users === undefined || !isInNamespace(each)) return;
-      await verifyHeader(users, authorization, client);
-      if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
+      if (limits?.isOn !== true || each.isUnlimited === true) return;
+      const place = placeOf(each, request, backend);
+      if (place === undefined) return;
+      admitRequest(reply, { limits, place, bodyBytes: toldBytes(request) });
     },
     handler: async (request, reply) => {
       if (!isReading) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
@@ -226,6 +234,9 @@ function fastifyRoute(
         lastEventId: String(lastEventId ?? ""),
       };
       const scoped = scopedBackend(each, request, backend);
+      if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
+        chargeBytes(scoped, untoldBytes(request));
+      }
       const answer = await each.handle({ ...checkedRequest(request, each), ...told }, scoped);
       return send(answer, reply, endless);
     },
@@ -238,12 +249,42 @@ function acceptOf({ headers }: FastifyRequest): string {
   return accept ?? (agent.startsWith("influxdb-client-") ? "application/json" : "");
 }
 
-function scopedBackend(
+/** Whose limits a request counts for. Undefined: nobody's, or its sender is about to be refused. */
+function placeOf(
   { path }: Route,
   request: FastifyRequest,
-  backend: HttpBackend,
-): HttpBackend {
-  if (isInNamespace({ path })) return backendFor(request, backend);
+  { users, seriesAccess }: HttpBackend,
+): RequestPlace | undefined {
+  const { authorization } = request.headers;
+  if (path.startsWith(seriesPath)) {
+    const credentials = seriesCredentials(new Map(), authorization);
+    const sender = seriesAccess?.authenticate(credentials, senderOf(request));
+    return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
+  }
+  const account = isInNamespace({ path }) ? users && accountOf(users, authorization) : undefined;
+  if (account === undefined) return undefined;
+  const { [namespaceParameter]: named } = request.query as Record<string, unknown>;
+  const namespace = typeof named === "string" ? named : homeNamespace(account.access);
+  return { account, namespaces: [namespace] };
+}
+
+/** Limits are of no namespace, and the holder of an API key may see its own. */
+function withSender({ method }: Route, request: FastifyRequest, backend: HttpBackend): HttpBackend {
+  const { users, seriesAccess } = backend;
+  if (users === undefined) return backend;
+  const { authorization } = request.headers;
+  const client = senderOf(request);
+  const credentials = seriesCredentials(new Map(), authorization);
+  const hasKey = method === "GET" && credentials.kind === "key";
+  const sender = hasKey ? seriesAccess?.authenticate(credentials, client) : undefined;
+  if (typeof sender === "object") return { ...backend, sender };
+  return { ...backend, sender: userPrincipal(authenticateHeader(users, authorization, client)) };
+}
+
+function scopedBackend(each: Route, request: FastifyRequest, backend: HttpBackend): HttpBackend {
+  const { path } = each;
+  if (isInNamespace(each)) return backendFor(request, backend);
+  if (path.startsWith(limitsPath)) return withSender(each, request, backend);
   const { seriesKeys, seriesAccess } = backend;
   if (!path.startsWith(seriesPath) || seriesKeys === undefined) return backend;
   if (seriesAccess === undefined) return backend;
@@ -374,7 +415,7 @@ function errorAnswers({ onFault }: HttpOptions): AnswerError {
       reply.header("www-authenticate", 'Basic realm="cronosdb", charset="UTF-8"');
     }
     if (isCronosError(thrown) && thrown.kind === "retry") {
-      reply.header("retry-after", retryAfterSeconds);
+      reply.header("retry-after", secondsToRetry(thrown));
     }
     return reply.code(status).header("content-type", "application/json; charset=utf-8").send(body);
   };

@@ -24,6 +24,9 @@ const strangerBytesMax = 64 * 1024;
 /** Scanned in one turn of the event loop: a few ms. */
 const scannedBytes = 1024 * 1024;
 
+/** Sizes of bodies that came without one. */
+const untold = new WeakMap<FastifyRequest, number>();
+
 /** Installs this parser in the server. Bodies that are not JSON are rejected on every path. */
 export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">): void {
   server.removeAllContentTypeParsers();
@@ -32,6 +35,7 @@ export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">):
     const { "content-encoding": encoding = "identity" } = request.headers;
     // An unknown path is reported before errors in the body.
     if (request.is404) return undefined;
+    if (request.headers["content-length"] === undefined) untold.set(request, body.length);
     if (encoding === "identity") {
       const isText = formOf(request) !== "value";
       return isText ? plainBytes(body as Buffer) : readJson(body as Buffer, pause);
@@ -71,6 +75,16 @@ function formOf({ routeOptions }: FastifyRequest): BodyForm {
 export function isStreamed(request: FastifyRequest): boolean {
   const [type = ""] = (request.headers["content-type"] ?? "").toLowerCase().split(";");
   return formOf(request) === "text or lines" && lineTypes.includes(type.trim());
+}
+
+/** The size of the body as far as the headers tell it, and it is read as a whole. */
+export function toldBytes(request: FastifyRequest): number {
+  return isStreamed(request) ? 0 : Number(request.headers["content-length"] ?? 0);
+}
+
+/** The size of a body that was read as a whole, if the headers have not told it. */
+export function untoldBytes(request: FastifyRequest): number {
+  return untold.get(request) ?? 0;
 }
 
 /** Whether a request with these headers has a body that is not empty. */

@@ -9,10 +9,12 @@ import type { KeyOperations } from "../../engine/auth/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { SeriesAccess } from "../../engine/auth/series-access.ts";
+import type { SeriesPrincipal } from "../../engine/auth/series-principal.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
 import type { StatsSource } from "../../engine/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
@@ -45,7 +47,7 @@ export interface HttpBackend {
   /** API keys of time series; without it there are none. */
   readonly seriesKeys?: KeyOperations;
   /** Checks the permission to manage them; without it every client has it. */
-  readonly seriesAccess?: Pick<SeriesAccess, "authenticate" | "verify">;
+  readonly seriesAccess?: Pick<SeriesAccess, "authenticate" | "verify" | "sees">;
   readonly encoded: ConsumersApi;
   /** Backlogs, searches and jobs; absent: there are none. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
@@ -56,6 +58,10 @@ export interface HttpBackend {
   readonly documents?: HttpDocuments;
   /** Whose request it is; absent: it may do everything, in the namespace "global". */
   readonly caller?: Caller;
+  /** Absent: nothing is limited. */
+  readonly limits?: Limits | undefined;
+  /** Of a request about limits; absent: it may do everything. */
+  readonly sender?: SeriesPrincipal;
   readonly stats: StatsSource;
   readonly clock: Clock;
   /** Why the server should get no traffic now; undefined when it is ready. */
@@ -143,6 +149,8 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
    * a stream of any length besides.
    */
   readonly bodyForm?: BodyForm;
+  /** Its requests neither count for the limits of their sender nor are refused by them. */
+  readonly isUnlimited?: boolean;
   readonly responses: Readonly<Record<number, RouteResponse>>;
   handle(request: RouteRequest<P, Q, B>, backend: HttpBackend): Promise<RouteAnswer>;
 }
@@ -158,9 +166,11 @@ export function isEventStream({ responses }: Pick<Route, "responses">): boolean 
 /** What the paths of time series start with. */
 export const seriesPath = "/api/v1/series/";
 
+export const limitsPath = "/api/v1/limits";
+
 /** Whether the route works in a namespace. */
 export function isInNamespace({ path }: Pick<Route, "path">): boolean {
-  return path.startsWith("/api/") && !path.startsWith(seriesPath);
+  return path.startsWith("/api/") && !path.startsWith(seriesPath) && !path.startsWith(limitsPath);
 }
 
 const noFields = object({});

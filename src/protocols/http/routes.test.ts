@@ -96,6 +96,9 @@ const samples: Readonly<Record<string, Sample>> = {
   getMetrics: {},
   getStats: {},
   getServer: {},
+  listLimits: {},
+  putLimits: { path: { kind: "users", name: "default" }, body: { connections: 100 } },
+  deleteLimits: { path: { kind: "namespaces", name: "global" } },
   reloadSettings: {},
   getBackup: {},
   getCluster: {},
@@ -184,8 +187,9 @@ async function backend() {
   ends.push(() => webhooks.close());
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
+  const parts = { seriesKeys, documents, webhooks, limits: engine.limits };
   const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
-  return { events, encoded: events, stats: events, seriesKeys, documents, webhooks, ...own };
+  return { events, encoded: events, stats: events, ...parts, ...own };
 }
 
 async function serve(): Promise<FastifyInstance> {
@@ -227,7 +231,7 @@ test("every operation that can be asked wrongly answers with the document's erro
   for (const { path, method, operation } of validator.operations) {
     const response = await server.inject({
       method: method.toUpperCase() as "GET",
-      url: `${path.replaceAll(/\{\w+\}/g, "x")}?wrong=1`,
+      url: `${path.replace("{kind}", "users").replaceAll(/\{\w+\}/g, "x")}?wrong=1`,
     });
     assert.equal(response.statusCode, 400, operation.operationId);
     validator.check(operation, response);

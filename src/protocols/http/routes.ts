@@ -23,6 +23,7 @@ import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
 import { jobRoutes } from "./routes/job-routes.ts";
+import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
 
@@ -59,6 +60,7 @@ export const routes: readonly Route[] = [
   ...documentWatchRoutes,
   ...bindingRoutes,
   ...seriesKeyRoutes,
+  ...limitRoutes,
   ...operationRoutes,
   ...serverRoutes,
   document,

@@ -1,6 +1,7 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
 import type { Denial } from "../../engine/auth/access-request.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
+import { Seat } from "../../engine/limits/seat.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Client, WaitEnd } from "../clients.ts";
@@ -30,6 +31,7 @@ export class MongoClient implements Client {
   readonly protocol = "mongo";
   readonly isSubscribed = false;
   readonly consumes = [];
+  readonly seat = new Seat();
   readonly server: MongoServer;
   readonly connection: ClientConnection;
   /** Of the last command outside of a transaction. */
@@ -106,6 +108,14 @@ export class MongoClient implements Client {
     if (isDeleted || !mayStay) this.connection.closeSoon();
   }
 
+  limitsChanged(): void {
+    const { account, session, seat } = this;
+    // Drivers have connections that only watch the server.
+    const isWatching = !this.hasProved && /^(?:hello|isMaster|NULL)$/.test(this.lastCommand);
+    if (!this.isLoggedIn || isWatching) return;
+    this.server.engine.limits?.seat(seat, { account, namespaces: [session.namespaceName] });
+  }
+
   /** Where commands for a database work. */
   sessionFor(database: string): Session {
     let session = this.#sessions.get(database);
@@ -124,14 +134,17 @@ export class MongoClient implements Client {
     return session;
   }
 
-  /** It has proved that it knows a password of this user. */
+  /** It has proved that it knows a password of this user. Throws LIMIT_EXCEEDED. */
   become(account: Account): void {
+    const { limits } = this.server.engine;
+    if (limits?.isOn === true) limits.admit({ account, amounts: {}, seat: this.seat });
     this.account = account;
     this.isLoggedIn = true;
     this.hasProved = true;
   }
 
   logout(): void {
+    this.seat.leave();
     this.login = undefined;
     this.hasProved = false;
     this.account = this.server.engine.users.default;
@@ -154,6 +167,7 @@ export class MongoClient implements Client {
   /** The connection is closed. */
   reset(): void {
     this.cancelWait?.("gone");
+    this.seat.leave();
     this.login = undefined;
     for (const session of this.#sessions.values()) session.reset();
   }

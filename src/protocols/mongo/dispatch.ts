@@ -2,7 +2,7 @@
  * From a message to its answer: the checks that come before every command, in this order.
  *
  *   known? ─ logged in? ─ arguments known? ─ part of a transaction, or a write that came before? ─
- *   allowed? ─ room in the log? ─ the command
+ *   allowed? ─ within the limits? ─ room in the log? ─ the command
  */
 import { isDocument } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
@@ -14,6 +14,7 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
 import { checkAccess } from "./access.ts";
+import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
 import type { Call, CommandLookup, MongoCommand } from "./command.ts";
 import type { Failure, RepeatableWrite } from "./fail-points.ts";
@@ -254,6 +255,8 @@ function perform(call: Call, command: MongoCommand): Soon<Done> {
   if (command.rights !== "login") enterDatabase(session, args.database);
   checkAccess(call, command);
   checkConcerns(args);
+  const { limits } = server.engine;
+  if (limits?.isOn === true) admitCall(call, command, limits);
   const admitted = admission(call, command);
   let begunAt: number | undefined;
   const run = (): Soon<Answer> => {

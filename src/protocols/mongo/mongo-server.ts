@@ -3,6 +3,7 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { Documents } from "../../engine/documents/documents-api.ts";
 import type { StatsSource } from "../../engine/metrics.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -26,6 +27,8 @@ const CLIENTS_MAX = 10_000;
 export interface MongoEngine extends Partial<StatsSource> {
   readonly users: Users;
   readonly documents?: Documents;
+  /** Absent: nothing is limited. */
+  readonly limits?: Limits | undefined;
   openSession(): Session;
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   notWritable?(): string | undefined;

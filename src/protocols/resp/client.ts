@@ -3,6 +3,7 @@ import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { consumerRequests } from "../../engine/auth/guarded-events.ts";
+import { Seat } from "../../engine/limits/seat.ts";
 import { endTransaction } from "../clients.ts";
 import type { WaitEnd } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -58,6 +59,7 @@ export class ConnectedClient implements RespClient {
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
   readonly attributes: SessionAttributes;
+  readonly seat = new Seat();
   readonly subscriptions: Subscriptions;
   readonly consumes = new Set<NamedConsumption>();
   readonly protocol = "resp";
@@ -120,7 +122,7 @@ export class ConnectedClient implements RespClient {
       sub: subscriptions.size("channel"),
       psub: subscriptions.size("pattern"),
       ssub: subscriptions.size("shard"),
-      multi: this.queue === undefined ? -1 : this.queue.length,
+      multi: this.queue === undefined ? -1 : this.queue.commands.length,
       watch: this.session.watchedCount,
       qbuf: input,
       oll: output === 0 ? 0 : 1,
@@ -158,6 +160,12 @@ export class ConnectedClient implements RespClient {
     }
   }
 
+  limitsChanged(): void {
+    const { account, session, seat } = this;
+    if (!this.authenticated) return;
+    this.server.limits?.seat(seat, { account, namespaces: [session.namespaceName] });
+  }
+
   /** Whether it may keep its subscriptions. */
   #keepsChannels(): boolean {
     const { access } = this.account;
@@ -185,6 +193,7 @@ export class ConnectedClient implements RespClient {
 
   reset(): void {
     this.cancelWait?.("gone");
+    this.seat.leave();
     this.queue = undefined;
     this.session.reset();
     this.subscriptions.clear();

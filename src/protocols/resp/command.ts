@@ -15,6 +15,8 @@ import type { EventTakes } from "../../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
+import type { Seat } from "../../engine/limits/seat.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -166,6 +168,8 @@ export interface RespServer {
   readonly allCommands: CommandLookup;
   /** All clients of the server, whatever they speak. */
   readonly clients: Clients;
+  /** Absent: nothing is limited here. */
+  readonly limits?: Limits | undefined;
   /** Form of documents in replies, unless a client chooses; absent: BSON. */
   readonly documentForm?: (() => "bson" | "json") | undefined;
   /** What this node is called. */
@@ -199,8 +203,8 @@ export interface RespServer {
 export interface CommandQueue {
   /** Handles the command and writes its reply; false: the command runs normally. */
   take(request: CountedCommand, reply: ReplyWriter): boolean;
-  /** How many commands wait. */
-  readonly length: number;
+  /** Those that wait. */
+  readonly commands: readonly SentCommand[];
   /** One of them writes or publishes. */
   readonly mayWrite: boolean;
   /** A command was rejected before it reached this object: it is unknown or has a wrong arity. */
@@ -290,6 +294,7 @@ export interface RespClient extends Client {
   readsOld: boolean;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
+  readonly seat: Seat;
   readonly subscriptions: Subscriptions;
   /** Topics that it consumes now, by EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamedConsumption>;

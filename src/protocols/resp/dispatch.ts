@@ -2,10 +2,11 @@
  * From a request to its handler: the checks that come before every command, in this order.
  *
  *   known? ─ authenticated? ─ number of arguments? ─ allowed? ─ possible in the transaction? ─
- *   queued by MULTI? ─ handler
+ *   within the limits? ─ queued by MULTI? ─ handler
  */
 import { isCronosError } from "../../base/errors.ts";
 import { accessDenial, checkAccess } from "./access.ts";
+import { admitCommand } from "./admit-command.ts";
 import { checkInTransaction } from "./in-transaction.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "./command.ts";
@@ -21,6 +22,8 @@ export interface Request {
   readonly args: readonly Buffer[];
   /** What the server counts of the command, once it is known that it may be done. */
   counts?: CommandCounts | undefined;
+  /** What its error reply was made of. */
+  failure?: unknown;
 }
 
 /** How much of an unknown name an error shows. */
@@ -75,6 +78,7 @@ interface Failing {
 }
 
 function fail(client: RespClient, { request, reply, before }: Failing, error: unknown): void {
+  request.failure = error;
   reply.rewind(before);
   reply.error(errorText(error));
   if (!isReply(error) && (!isCronosError(error) || error.kind === "internal")) {
@@ -89,6 +93,8 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
     if (spec.subcommands !== undefined) checkSubcommand(spec, args);
     checkAccess(client, spec, args);
     checkInTransaction(client, spec, args);
+    const { limits } = client.server;
+    if (limits?.isOn === true) admitCommand(client, limits, { name, spec, args });
     return spec;
   } catch (error) {
     client.queue?.refused();
@@ -100,7 +106,7 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
     client.queue = undefined;
     client.session.unwatch();
     const reason = errorText(error).replace(/^[A-Z]+ /, "");
-    throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`);
+    throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`, { cause: error });
   }
 }
 

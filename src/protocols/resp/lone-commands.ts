@@ -2,14 +2,16 @@
  * Commands without a connection, as HTTP brings them. Each call has a client of its own, which is
  * logged in already and ends with its reply; so what only makes sense on a connection is refused.
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { ConnectedClient } from "./client.ts";
 import type { ClientConnection } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
+import type { Request } from "./dispatch.ts";
 import { jsonReply } from "./json-reply.ts";
 import type { JsonReply } from "./json-reply.ts";
+import { ReplyError } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { ListeningServer } from "./resp-server.ts";
 import type { RespServerOptions } from "./resp-server.ts";
@@ -97,11 +99,15 @@ export class LoneCommands {
     const since = clock.monotonic();
     if (spec?.flags.includes("write") === true || spec?.name === "exec")
       await client.session.room();
-    const running = dispatch(client, { name, spec, args }, reply);
+    const request: Request = { name, spec, args };
+    const running = dispatch(client, request, reply);
     if (running !== undefined) await running;
     clients.counts.commands++;
     if (spec !== undefined) noteTime(client, { name, spec, args }, clock.monotonic() - since);
     await client.session.settled();
+    const { failure } = request;
+    const cause = failure instanceof ReplyError ? failure.cause : failure;
+    if (isCronosError(cause, "LIMIT_EXCEEDED")) throw cause;
     return answerOf(reply.take() ?? Buffer.from("_\r\n"));
   }
 

@@ -16,9 +16,9 @@ test("MultiQueue.take() queues what is part of a transaction, up to a number of 
   const reply = new ReplyWriter();
   assert.equal(queue.take(command("exec"), reply), false);
   assert.equal(queue.take(command("get", Buffer.from("k")), reply), true);
-  assert.deepEqual([queue.length, queue.mayWrite], [1, false]);
+  assert.deepEqual([queue.commands.length, queue.mayWrite], [1, false]);
   assert.equal(queue.take(command("publish", Buffer.from("c"), Buffer.from("m")), reply), true);
-  assert.deepEqual([queue.length, queue.mayWrite], [2, true]);
+  assert.deepEqual([queue.commands.length, queue.mayWrite], [2, true]);
   const large = command("set", Buffer.from("k"), Buffer.alloc(64 * 1024 * 1024));
   assert.throws(() => queue.take(large, reply), /^ReplyError: ERR MULTI must have at most/);
   assert.equal(queue.isRefused, true);

@@ -2,8 +2,9 @@
  * The commands between MULTI and EXEC.
  *
  * As in Redis, a command that fails at EXEC does not undo the others; if a command is rejected
- * while it is queued, EXEC rejects them all. A TransactionError undoes them all.
+ * while it is queued, EXEC rejects them all. A TransactionError or a quota undoes them all.
  */
+import { isCronosError } from "../../base/errors.ts";
 import { checkAccess } from "./access.ts";
 import { mayWrite } from "./client-pause.ts";
 import type { CommandQueue, CountedCommand, RespClient } from "./command.ts";
@@ -27,8 +28,8 @@ export class MultiQueue implements CommandQueue {
     return this.#isRefused;
   }
 
-  get length(): number {
-    return this.#commands.length;
+  get commands(): readonly CountedCommand[] {
+    return this.#commands;
   }
 
   take({ name, spec, args, counts }: CountedCommand, reply: ReplyWriter): boolean {
@@ -70,6 +71,7 @@ export class MultiQueue implements CommandQueue {
         }
       } catch (error) {
         if (error instanceof TransactionError) throw error;
+        if (isCronosError(error, "LIMIT_EXCEEDED")) throw error;
         reply.rewind(before);
         reply.error(errorText(error));
       }

@@ -3,6 +3,7 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { isQuotaRefusal } from "../../engine/limits/subject.ts";
 import { KeyError } from "../../models/keys/key-error.ts";
 
 /** An error whose reply is known word for word. */
@@ -24,6 +25,7 @@ const words: Partial<Readonly<Record<ErrorCode, string>>> = {
   DISK_FULL: "MISCONF",
   READ_ONLY: "MISCONF",
   OVERLOADED: "BUSY",
+  LIMIT_EXCEEDED: "BUSY",
   UNAVAILABLE: "TRYAGAIN",
   FENCED: "TRYAGAIN",
 };
@@ -36,7 +38,10 @@ export function isReply(thrown: unknown): thrown is ReplyError | KeyError {
 /** The text of the error reply for anything thrown. */
 export function errorText(thrown: unknown): string {
   if (isReply(thrown)) return thrown.message;
-  const { code, message, details } = toCronosError(thrown);
+  const error = toCronosError(thrown);
+  const { code, message, details } = error;
+  // As Redis says when it holds as much as it may.
+  if (isQuotaRefusal(error)) return `OOM ${message}`;
   const word = typeof details["word"] === "string" ? details["word"] : words[code];
   const text = typeof details["reply"] === "string" ? details["reply"] : message;
   return `${word ?? "ERR"} ${text}`;

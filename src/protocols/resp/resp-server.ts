@@ -3,6 +3,7 @@
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { AccessLog } from "../../engine/auth/access-log.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
@@ -32,6 +33,8 @@ export interface RespServerOptions {
   readonly documentForm?: () => "bson" | "json";
   /** Those of all listeners of the server; absent: this is the only one. */
   readonly clients?: Clients;
+  /** Absent: nothing is limited here. */
+  readonly limits?: Limits | undefined;
   /** On a node that follows. */
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
@@ -52,6 +55,7 @@ export class ListeningServer implements RespServer {
   readonly httpWarning: HttpWarning;
   readonly accessLog: AccessLog;
   readonly clients: Clients;
+  readonly limits: Limits | undefined;
   readonly onAnswered: RespServerOptions["onAnswered"];
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;
@@ -71,6 +75,7 @@ export class ListeningServer implements RespServer {
     this.clients = options.clients ?? new Clients(options.clock, options.engine.users);
     options.engine.keyspaceEvents.pause = this.clients.pause;
     this.onAnswered = options.onAnswered;
+    this.limits = options.limits;
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.table = options.table;

@@ -3,13 +3,15 @@
  * the first has waited for a while. There are no answers: points that cannot be stored are counted.
  *
  *   datagram ─▶ gathered ──full, or BATCH_MS old──▶ write (one at a time) ─▶ durable
- *      └─ too much waits: dropped
+ *      └─ too much waits, or a limit is reached: dropped
  */
 import type { Socket } from "node:dgram";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import { isError } from "../../base/any-realm.ts";
+import { isCronosError } from "../../base/errors.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import { plainLines } from "../../models/series/lines/plain-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -32,6 +34,8 @@ export interface UdpOptions {
   /** Unit of timestamps; "": n. */
   readonly precision: string;
   readonly writes: Pick<SeriesWriteService, "write">;
+  /** Those of the database apply: a datagram has no user. */
+  readonly limits?: Pick<Limits, "admitPoints"> | undefined;
   readonly clock: Clock;
   /** Called with the reason when points were dropped, at most once per BATCH_MS. */
   onDropped(reason: string): void;
@@ -41,7 +45,7 @@ export interface UdpOptions {
 export interface UdpCounts {
   readonly datagrams: number;
   readonly points: number;
-  /** Datagrams that found too much waiting, or whose write failed. */
+  /** Datagrams that found too much waiting, met a limit, or whose write failed. */
   readonly datagramsDropped: number;
   /** Points that were read and not stored, and lines that could not be read. */
   readonly pointsDropped: number;
@@ -53,6 +57,8 @@ export class UdpListener {
   #gathered: Buffer[] = [];
   #gatheredBytes = 0;
   #timer: Timer | undefined;
+  /** When a limit was last reported, monotonic ms. */
+  #toldAt = -Infinity;
   #writing: Promise<void> | undefined;
   #counts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
 
@@ -106,10 +112,27 @@ export class UdpListener {
       this.#counts.datagramsDropped++;
       return;
     }
+    if (!this.#isAdmitted(datagram)) return;
     this.#gathered.push(datagram);
     this.#gatheredBytes += datagram.length + 1;
     if (this.#gatheredBytes >= BATCH_BYTES) this.#flush();
     else this.#timer ??= this.#options.clock.after(BATCH_MS, () => this.#flush());
+  }
+
+  #isAdmitted(datagram: Buffer): boolean {
+    const { limits, database, clock, onDropped } = this.#options;
+    try {
+      limits?.admitPoints({}, database, datagram);
+      return true;
+    } catch (error) {
+      if (!isCronosError(error, "LIMIT_EXCEEDED")) throw error;
+      this.#counts.datagramsDropped++;
+      if (clock.monotonic() - this.#toldAt >= BATCH_MS) {
+        this.#toldAt = clock.monotonic();
+        onDropped(error.message);
+      }
+      return false;
+    }
   }
 
   /** Each as it was saved: others are written together with it. */

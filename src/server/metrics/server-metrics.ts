@@ -7,6 +7,7 @@
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
+import type { LimitFigures } from "../../engine/limits/limits.ts";
 import { engineCounters, engineTimings } from "../../engine/metrics.ts";
 import type { EngineCounter, EngineMetrics, EngineStats } from "../../engine/metrics.ts";
 import type { EngineTiming, StatsSource } from "../../engine/metrics.ts";
@@ -14,6 +15,7 @@ import type { UdpCounts } from "../../protocols/udp/listen.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
 import type { BackupCounts } from "../scheduled-backups.ts";
+import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 
 const gauges = {
@@ -68,7 +70,7 @@ const noDatagrams: UdpCounts = { datagrams: 0, points: 0, datagramsDropped: 0, p
 const udpTotals: Readonly<Record<keyof UdpCounts, string>> = {
   datagrams: "UDP datagrams received",
   points: "Points over UDP that were stored",
-  datagramsDropped: "UDP datagrams dropped: the queue was full, or they could not be written",
+  datagramsDropped: "UDP datagrams dropped: the queue was full, a limit met, or the write failed",
   pointsDropped: "Points over UDP that were not stored, and lines that could not be parsed",
 };
 
@@ -118,6 +120,8 @@ export class ServerMetrics implements EngineMetrics {
     "cronosdb_mongo_command_duration_seconds",
     "From a command of MongoDB's protocol to its answer, without the wait for changes",
   );
+  readonly #limitMetrics: LimitMetrics;
+  #limits: () => readonly LimitFigures[] = () => [];
   #mongoClients: () => number = () => 0;
   readonly #grpcCalls: Counter<"method" | "code">;
   readonly #grpcDurations: Histogram<"method">;
@@ -159,6 +163,7 @@ export class ServerMetrics implements EngineMetrics {
     this.#registerResp();
     this.#registerUdp();
     this.#registerBackups();
+    this.#limitMetrics = new LimitMetrics(this.#registry);
     collectDefaultMetrics({
       register: this.#registry,
       eventLoopMonitoringPrecision: eventLoopPrecisionMs,
@@ -225,6 +230,11 @@ export class ServerMetrics implements EngineMetrics {
     this.#backups = observe;
   }
 
+  /** Sets the source of the metrics of limits. */
+  observeLimits(observe: () => readonly LimitFigures[]): void {
+    this.#limits = observe;
+  }
+
   /** Sets the source of the UDP metrics. */
   observeUdp(observe: () => UdpCounts): void {
     this.#udp = observe;
@@ -234,6 +244,7 @@ export class ServerMetrics implements EngineMetrics {
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
     const stats = await source.stats();
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
+    this.#limitMetrics.set(this.#limits());
     return { contentType: this.#registry.contentType, text: await this.describe() };
   }
 

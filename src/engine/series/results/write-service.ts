@@ -17,7 +17,7 @@ import { precisionOf, timeOfMs } from "../../../models/series/catalog/precision.
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import { ensureGroup } from "../../../models/series/catalog/shard-groups.ts";
-import type { SeriesMaxima } from "../../../models/series/index/series-limits.ts";
+import type { SeriesMaxima, SeriesQuota } from "../../../models/series/index/series-limits.ts";
 import { noMaxima } from "../../../models/series/index/series-limits.ts";
 import type { PointTime } from "../../../models/series/catalog/precision.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
@@ -74,6 +74,10 @@ export class SeriesWriteService {
     this.#clock = options.clock;
     this.#models = options.models;
     this.#writer = new LineWriter({ ...options.models, max: options.max ?? noMaxima });
+  }
+
+  limitSeries(quota: SeriesQuota): void {
+    this.#writer.limits.quota = quota;
   }
 
   changeMaxima(max: SeriesMaxima): void {

@@ -56,6 +56,9 @@ export class PublishOutcome {
   published = 0;
   duplicates = 0;
   errors = 0;
+  /** Of those that were stored: how many are not due yet, and the bytes of all. */
+  pending = 0;
+  bytes = 0;
   firstOffset = -1;
   lastOffset = -1;
   /** Per event: partition and offset, its own or that of the first one with its id. */
@@ -74,7 +77,7 @@ export class PublishOutcome {
       this.storedAt = new Float64Array(size);
     }
     this.count = count;
-    this.published = this.duplicates = this.errors = 0;
+    this.published = this.duplicates = this.errors = this.pending = this.bytes = 0;
     this.firstOffset = this.lastOffset = -1;
   }
 }
@@ -341,6 +344,8 @@ export class Publisher {
       this.#hooks.onPublished(partition, size);
     });
     outcome.published += count;
+    outcome.pending += count - share.dueNow;
+    outcome.bytes += size;
     if (outcome.firstOffset < 0 || first < outcome.firstOffset) outcome.firstOffset = first;
     outcome.lastOffset = Math.max(outcome.lastOffset, first + count - 1);
     assert(count > 0, "A share of a publish must hold events");

@@ -46,6 +46,8 @@ export class Catalog implements DerivedState {
   /** Of each database, by name. */
   readonly #measurements = new Map<number, Map<string, Measurement>>();
   readonly #measurementsById = new Map<number, Measurement>();
+  /** Of databases by id, as they were when one was last not found. */
+  #names = new Map<number, string>();
   #generation = 0;
   #hasGroups = false;
 
@@ -68,6 +70,13 @@ export class Catalog implements DerivedState {
 
   database(name: string): SeriesDatabase | undefined {
     return this.#databases.get(name);
+  }
+
+  databaseById(id: number): SeriesDatabase | undefined {
+    const known = this.#databases.get(this.#names.get(id) ?? "");
+    if (known?.id === id) return known;
+    this.#names = new Map([...this.#databases.values()].map((each) => [each.id, each.name]));
+    return this.#databases.get(this.#names.get(id) ?? "");
   }
 
   /** Throws "database not found: x". */

@@ -19,6 +19,14 @@ export interface SeriesMaxima {
 
 export const noMaxima: SeriesMaxima = { series: 0, valuesPerTag: 0 };
 
+/** Limits of single databases. */
+export interface SeriesQuota {
+  /** Infinity: it has none. */
+  seriesMax(database: SeriesDatabase): number;
+  /** A point was dropped because of it. */
+  refused(database: SeriesDatabase): void;
+}
+
 interface Place {
   readonly view: ReadView;
   readonly database: SeriesDatabase;
@@ -26,6 +34,8 @@ interface Place {
 }
 
 export class SeriesLimits {
+  /** Besides the maxima, which are the same for all databases. */
+  quota: SeriesQuota | undefined;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
   #max: SeriesMaxima;
@@ -53,12 +63,17 @@ export class SeriesLimits {
   refusal(place: Place, series: UnknownSeries): string | undefined {
     const { database } = place;
     const count = this.#seriesIn(database);
-    if (this.#max.series > 0 && count >= this.#max.series) {
-      return `max-series-per-database limit exceeded: (${this.#max.series})`;
-    }
+    const max = Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
+    if (count >= max) return `max-series-per-database limit exceeded: (${max})`;
     const refusal = this.#max.valuesPerTag > 0 ? this.#valuesRefusal(place, series) : undefined;
     if (refusal === undefined) this.#series.set(database.id, count + 1);
     return refusal;
+  }
+
+  /** A point is dropped for a refusal. That may have been asked for more than once. */
+  dropped(database: SeriesDatabase): void {
+    const max = this.quota?.seriesMax(database) ?? Infinity;
+    if (max < Infinity && this.#seriesIn(database) >= max) this.quota?.refused(database);
   }
 
   /** The rows of the series that were counted are written. */

@@ -189,7 +189,10 @@ export class LineWriter implements NewKeys {
       addValue(batch, slot, field.value);
     }
     const series = this.#seriesOf(slice, shape, { key: parts.key, tags });
-    if (typeof series === "string") return series;
+    if (typeof series === "string") {
+      this.limits.dropped(source.database);
+      return series;
+    }
     batch.endRow({ ...time, measurementId: shape.measurement.id, seriesId: series });
     return undefined;
   }

@@ -140,6 +140,13 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
   return batch;
 }
 
+/** The id of the policy that has the points of a chunk. */
+export function policyOfChunk(bytes: Uint8Array): number {
+  const reader = new SeriesReader(bytes);
+  if (reader.u8() !== FORMAT) throw corruption("the format of a chunk is not 1");
+  return reader.count(0, U32_MAX);
+}
+
 class DecodedBatch implements WriteBatch {
   readonly policyId: number;
   readonly windowHours: number;

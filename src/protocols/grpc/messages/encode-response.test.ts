@@ -76,6 +76,7 @@ test("encodeBatchResponse counts, and lists what was refused", () => {
     error_count: 2,
     errors: errors.map(({ index, code, message }) => ({ index, message, error_code: code })),
     error_code: "TOO_LARGE",
+    retry_after_ms: 0,
     request_id: large,
     replaced_count: 0,
   });

@@ -70,6 +70,7 @@ export function encodeBatchFailure(error: CronosError, requestId = 0): Buffer {
     varintField(7, -1),
     bytesField(9, error.code),
     ...(requestId === 0 ? [] : [varintField(10, requestId)]),
+    ...(error.retryAfterMs === undefined ? [] : [varintField(12, error.retryAfterMs)]),
   ]);
 }
 

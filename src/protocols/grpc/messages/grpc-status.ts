@@ -12,6 +12,12 @@ const codeTrailer = "cronos-code";
 /** There if the error says that nothing was run: `wasRun` of its details is false. */
 const notRunTrailer = "cronos-not-run";
 
+/**
+ * When to try again, in ms. gRPC's own retries wait for as long as the second one says, but not all
+ * of its libraries show that one to the application.
+ */
+const retryTrailers = ["cronos-retry-after-ms", "grpc-retry-pushback-ms"];
+
 const statusOfCode = {
   INVALID_ARGUMENT: status.INVALID_ARGUMENT,
   NOT_FOUND: status.NOT_FOUND,
@@ -24,6 +30,7 @@ const statusOfCode = {
   DISK_FULL: status.RESOURCE_EXHAUSTED,
   READ_ONLY: status.UNAVAILABLE,
   OVERLOADED: status.RESOURCE_EXHAUSTED,
+  LIMIT_EXCEEDED: status.RESOURCE_EXHAUSTED,
   UNAVAILABLE: status.UNAVAILABLE,
   TIMEOUT: status.DEADLINE_EXCEEDED,
   FENCED: status.UNAVAILABLE,
@@ -57,6 +64,8 @@ export function statusOf(thrown: unknown): StatusObject {
   const metadata = new Metadata();
   metadata.set(codeTrailer, error.code);
   if (error.details["wasRun"] === false) metadata.set(notRunTrailer, "1");
+  const { retryAfterMs: ms } = error;
+  if (ms !== undefined) for (const name of retryTrailers) metadata.set(name, String(ms));
   return { code: statusOfCode[error.code], details: error.message, metadata };
 }
 

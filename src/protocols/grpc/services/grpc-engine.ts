@@ -7,6 +7,7 @@ import type { Users } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { Conversation } from "../../../engine/sessions/conversation.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
+import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
@@ -22,6 +23,8 @@ export interface GrpcEngine {
   readonly encoded: EncodedEventsApi;
   /** Users and permissions; without it every client has all permissions. */
   readonly users?: Users;
+  /** Absent: nothing is limited. */
+  readonly limits?: Limits | undefined;
   /** The events of a namespace. Without it there is "global" alone. */
   eventsOf?(namespace: string): EventsApi & EncodedEventsApi;
   /** Without it the rpcs about the log are unimplemented. */

@@ -14,12 +14,15 @@ import {
   replayRequests,
   settleRequest,
 } from "../../../engine/auth/guarded-events.ts";
+import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLost, keepsAll } from "../../../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../../../engine/auth/users.ts";
+import type { Limits } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { endTransaction } from "../../clients.ts";
 import type { Client, Clients, Consumption } from "../../clients.ts";
+import { CallLimits } from "./call-limits.ts";
 import { dataOperations } from "./data-operations.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import { calledNamespace } from "./namespace-handlers.ts";
@@ -40,6 +43,8 @@ export interface OpenCallOptions {
   readonly clients: Clients;
   /** Absent: every client has all permissions. */
   readonly users?: Users | undefined;
+  /** Absent: nothing is limited. */
+  readonly limits?: Limits | undefined;
   /** Called when a call has ended. */
   readonly onCall?: ((observation: CallObservation) => void) | undefined;
 }
@@ -81,10 +86,13 @@ class OpenCall extends ServerInterceptingCall implements Client {
   readonly #method: string;
   /** Health or reflection: these calls are never paused. */
   readonly #isAboutServer: boolean;
+  /** Its requests name their namespace, and not its metadata. */
+  readonly #isAboutData: boolean;
   readonly #options: OpenCallOptions;
   readonly #startedAt: number;
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
+  #limits: CallLimits | undefined;
   /** The first message, for calls whose parameters are in it. */
   #request: object | undefined;
   /** A request has no answer yet. */
@@ -95,6 +103,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     super(call);
     this.#method = path.slice(path.lastIndexOf("/") + 1);
     this.#isAboutServer = path.startsWith("/grpc.");
+    this.#isAboutData = path.includes(".DataService/");
     this.#options = options;
     this.#startedAt = options.clock.monotonic();
     this.id = options.clients.nextId();
@@ -107,6 +116,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
       onReceiveMetadata: (metadata) => {
         this.#calledWith = metadata;
         if (this.#method === "Transact") byMetadata.set(metadata, this);
+        this.#limits = this.#limitsFor(metadata);
         this.#afterPassword(() => handler.onReceiveMetadata(metadata));
       },
       onReceiveMessage: (message: unknown) => this.#received(handler, message),
@@ -234,7 +244,30 @@ class OpenCall extends ServerInterceptingCall implements Client {
     const isTelling = typeof message === "object" && message !== null && !isBytes(message);
     if (this.#request === undefined && isTelling) this.#request = message;
     this.#isAsking = true;
+    try {
+      this.#limits?.received(message as object);
+    } catch (error) {
+      this.sendStatus(statusOf(error));
+      this.#cancel();
+      return;
+    }
     this.#afterPause(() => handler.onReceiveMessage(message));
+  }
+
+  #limitsFor(metadata: Metadata): CallLimits | undefined {
+    const { limits, users } = this.#options;
+    const method = this.#method;
+    if (limits === undefined || users === undefined || this.#isAboutServer) return undefined;
+    if (!CallLimits.isNeeded(limits, method)) return undefined;
+    const account = () => accountOf(users, this.#authorization);
+    const namespaceOf = (request: object): string | undefined => {
+      if (!this.#isAboutData) return this.#namespace;
+      const named: unknown = Reflect.get(request, "namespace");
+      if (typeof named !== "string") return undefined;
+      return named === "" ? homeNamespace(users.find(this.userName)?.access) : named;
+    };
+    const { remoteAddress } = this;
+    return new CallLimits(limits, metadata, { method, remoteAddress, account, namespaceOf });
   }
 
   /** Continues once the password of the call has been checked. */
@@ -276,6 +309,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
   #over(code: status, details: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#limits?.end();
     this.#options.clients.remove(this);
     const { onCall } = this.#options;
     onCall?.({ method: this.#method, code: status[code], details, durationMs: this.ageMs });

@@ -5,7 +5,7 @@
  * Receipts of events that became durable together are sent in one message: with one event per
  * request, a message per receipt would cost more than the publish.
  */
-import type { ServerDuplexStream } from "@grpc/grpc-js";
+import type { Metadata, ServerDuplexStream } from "@grpc/grpc-js";
 import { toCronosError } from "../../../base/errors.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import {
@@ -13,6 +13,7 @@ import {
   encodeBatchResponse,
   encodeReceipts,
 } from "../messages/encode-response.ts";
+import { admitIn } from "./call-limits.ts";
 import type { LiveCalls } from "./live-calls.ts";
 import { answerInOrder } from "./ordered-answers.ts";
 import { readRequestId } from "../messages/read-request.ts";
@@ -29,7 +30,7 @@ export function publishStreamHandler(
     answerInOrder(call, {
       ...inFlight,
       live,
-      serve: (request) => publish(events, request),
+      serve: (request) => publish(events, request, call.metadata),
       messages: (receipts) => [encodeReceipts(receipts)],
     });
 }
@@ -37,10 +38,12 @@ export function publishStreamHandler(
 async function publish(
   events: Pick<EncodedEventsApi, "publishBatchEncoded">,
   request: Buffer,
+  metadata: Metadata,
 ): Promise<Buffer> {
   let requestId = 0;
   try {
     requestId = readRequestId(request);
+    admitIn(metadata, request);
     return encodeBatchResponse(await events.publishBatchEncoded(request), requestId);
   } catch (thrown) {
     return encodeBatchFailure(toCronosError(thrown), requestId);

@@ -15,6 +15,7 @@ import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { PIECE_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
+import { admitIn } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LiveCalls } from "./live-calls.ts";
 import { eventMessage, itemMessage, queryOf } from "../messages/series-messages.ts";
@@ -33,6 +34,7 @@ type StreamCall = ServerWritableStream<StreamSeriesRequest, object>;
 
 interface SeriesParts extends SeriesServices {
   readonly access: SeriesAccess;
+  readonly limits: GrpcEngine["limits"];
 }
 
 /** No handlers for an engine without time series. */
@@ -40,7 +42,8 @@ export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServ
   const { seriesWrites: writes, queries, seriesWork, seriesAccess: access } = engine;
   if (writes === undefined || queries === undefined) return {};
   if (seriesWork === undefined || access === undefined) return {};
-  const parts: SeriesParts = { writes, queries, streams: seriesWork.streams, access };
+  const { limits } = engine;
+  const parts: SeriesParts = { writes, queries, streams: seriesWork.streams, access, limits };
   return {
     WriteSeries: (call: WriteCall, callback: sendUnaryData<WriteSeriesResponse>) => {
       unary((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
@@ -54,14 +57,16 @@ export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServ
   };
 }
 
-type AnyCall = Pick<WriteCall, "metadata" | "getPeer">;
+type AnyCall = Pick<ServerUnaryCall<object, object>, "metadata" | "getPeer" | "request">;
 
-/** Rejects with UNAUTHENTICATED. */
+/** Rejects with UNAUTHENTICATED and LIMIT_EXCEEDED. */
 async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
   const [header] = call.metadata.get("authorization");
   const credentials = seriesCredentials(new Map(), header === undefined ? header : String(header));
   await access.verify(credentials, call.getPeer());
-  return access.authenticate(credentials, call.getPeer());
+  const sender = access.authenticate(credentials, call.getPeer());
+  if (sender !== "nobody") admitIn(call.metadata, call.request, { sender });
+  return sender;
 }
 
 async function write(
@@ -72,6 +77,7 @@ async function write(
   const { database, lines } = request;
   const caller = await callerOf(parts, call);
   parts.access.authorizeWrite(caller, { database, lines, client: call.getPeer() });
+  if (caller !== "nobody") parts.limits?.admitPoints(caller, database, lines);
   const { message = "", stored, dropped, unreadable } = await parts.writes.write(request);
   return { message, stored, dropped, unreadable };
 }

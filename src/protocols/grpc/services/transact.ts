@@ -7,7 +7,7 @@
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
-import { toCronosError } from "../../../base/errors.ts";
+import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { beginRequest, exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/gate.ts";
@@ -17,6 +17,7 @@ import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts"
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
+import { admitIn } from "./call-limits.ts";
 import { checkData, findOperation, namespaceOf } from "./data-request.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -30,6 +31,15 @@ import { TransactionCursors } from "./transaction-documents.ts";
 import { changeEvents } from "./transaction-events.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
+
+const unlimited: ReadonlySet<string> = new Set([
+  "begin",
+  "commit",
+  "rollback",
+  "events.ack",
+  "events.nack",
+  "events.postpone",
+]);
 
 export function transactHandler(
   engine: GrpcEngine,
@@ -84,10 +94,23 @@ interface Step {
 async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
   try {
     const account = callerOf(engine, step.call);
+    admit(step);
     return encodeData({ value: (await run(step, account)) ?? undefined });
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
     return encodeData({ code, message });
+  }
+}
+
+/** A transaction is one batch to the limits. If it is refused, nothing of it is kept. */
+function admit({ call, conversation: { transaction }, request }: Step): void {
+  if (unlimited.has(request.operation)) return;
+  const events = request.operation === "events.publish" ? 1 : 0;
+  try {
+    admitIn(call.metadata, request, { events, batch: transaction });
+  } catch (error) {
+    if (isCronosError(error)) transaction?.end(error);
+    throw error;
   }
 }
 

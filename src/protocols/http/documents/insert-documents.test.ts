@@ -41,7 +41,7 @@ test("insertLines() reads no further than it has inserted", async () => {
     })(),
   );
   place.documents.createBucket(place.session, bucket);
-  const { inserted, failed } = await insertLines(place, bucket, lines);
+  const { inserted, failed } = await insertLines(place, bucket, { body: lines, count: () => 0 });
   assert.deepEqual([inserted, failed], [count, 0]);
   assert.ok(aheadMax <= 3000, String(aheadMax));
   await close();

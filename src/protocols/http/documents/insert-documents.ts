@@ -91,15 +91,23 @@ function itemIn(body: Buffer, { start, end }: JsonItem, what: string): Buffer {
   }
 }
 
+export interface StreamedLines {
+  readonly body: Readable;
+  /** Counts bytes that were read; returns how many ms to wait before the next ones. */
+  count(bytes: number): number;
+}
+
 /** Inserts a document for each line that is not blank. */
 export async function insertLines(
   place: CallersDocuments,
   bucket: string,
-  body: Readable,
+  { body, count }: StreamedLines,
 ): Promise<InsertedDocuments> {
   const inserting = new Inserting(place, bucket);
   let line = 0;
   for await (const given of linesOf(body)) {
+    const waitMs = count(given.length + 1);
+    if (waitMs > 0) await new Promise<void>((resolve) => place.clock.after(waitMs, resolve));
     const bytes = ++line === 1 ? plainBytes(given) : given;
     let document: Buffer;
     try {

@@ -5,6 +5,7 @@
  */
 import type { Readable } from "node:stream";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-access.ts";
+import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
@@ -23,6 +24,8 @@ export interface InfluxBackend {
   readonly writes: Pick<SeriesWriteService, "write">;
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: RequestTracker;
+  /** Absent: nothing is limited. */
+  readonly limits?: Limits | undefined;
   /** Streaming queries, and their clock. */
   readonly streams?: { readonly open: SeriesStreams["open"]; readonly clock: Clock };
 }

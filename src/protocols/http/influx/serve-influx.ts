@@ -7,7 +7,8 @@ import type { CronosError } from "../../../base/errors.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/auth/series-access.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
-import { httpError, shownRequest } from "../http-errors.ts";
+import { admitRequest } from "../admit-request.ts";
+import { httpError, secondsToRetry, shownRequest } from "../http-errors.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { acceptedType } from "./accepted-type.ts";
 import { callerOf } from "./caller.ts";
@@ -72,6 +73,11 @@ function addRoutes(
       });
       const asked = requestOf(request, gone.signal);
       const caller = route.isOpen === true ? "nobody" : await callerOf(asked, backend.access);
+      const { limits } = backend;
+      if (limits?.isOn === true && caller !== "nobody") {
+        const place = { account: caller.account, key: caller.key };
+        admitRequest(reply, { limits, place, bodyBytes: asked.body.length });
+      }
       if (route.counts !== undefined) {
         backend.requests.count(route.counts, senderOf(caller, request.ip));
       }
@@ -180,6 +186,9 @@ function answerErrors(scope: FastifyInstance, { onFault }: InfluxOptions): void 
     const text = isLongBody ? "Request Entity Too Large" : body.error.message;
     if (isCronosError(thrown, "UNAUTHENTICATED")) {
       reply.header("www-authenticate", 'Basic realm="InfluxDB"');
+    }
+    if (isCronosError(thrown, "LIMIT_EXCEEDED")) {
+      reply.header("retry-after", secondsToRetry(thrown));
     }
     return send(request, reply, influxError(status, text));
   });

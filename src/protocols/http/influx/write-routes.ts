@@ -107,10 +107,12 @@ async function writeTo(
 export async function writeLines(
   target: WriteTarget & { readonly lines: Buffer },
   request: InfluxRequest,
-  { writes, access }: InfluxBackend,
+  { writes, access, limits }: InfluxBackend,
 ): Promise<InfluxAnswer> {
   const { database, lines } = target;
-  access.authorizeWrite(request.caller, { database, lines, client: request.client });
+  const { caller, client } = request;
+  access.authorizeWrite(caller, { database, lines, client });
+  if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
   try {
     const { message } = await writes.write({ ...target, isStrict: true });
     return message === undefined ? noContent : influxError(400, message);

@@ -15,6 +15,8 @@ const runCommand = route({
   method: "POST",
   path: "/api/v1/command",
   name: "runCommand",
+  // Its commands count, as they do over RESP.
+  isUnlimited: true,
   tag: "Commands",
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,

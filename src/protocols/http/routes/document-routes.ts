@@ -8,6 +8,7 @@ import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FindAndModifyRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
 import { idsInPath } from "../documents/document-id.ts";
 import { bucketParams, document, Document, DocumentBody } from "../documents/document-schemas.ts";
@@ -58,7 +59,8 @@ const insert = route({
     place.require({ command: "insert", bucket, use: "write" });
     const style = { ...styleOf(query), status: 201 };
     if (body instanceof Readable) {
-      return answerWith({ ...style, plain: await insertLines(place, bucket, body) });
+      const lines = { body, count: (bytes: number) => chargeBytes(backend, bytes) };
+      return answerWith({ ...style, plain: await insertLines(place, bucket, lines) });
     }
     const many = await insertArray(place, bucket, body);
     if (many === undefined) {

@@ -1,5 +1,6 @@
 /** Publishing: one event, or many in one request. */
 import { inSlices } from "../../../engine/in-slices.ts";
+import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
@@ -70,8 +71,10 @@ const publish = route({
     200: json("The id was published before: nothing was stored", Receipt),
     201: json("Stored", Receipt),
   },
-  async handle({ params: { topic }, query, body }, { events, clock }) {
+  async handle({ params: { topic }, query, body }, backend) {
+    const { events, clock } = backend;
     const event = eventInput(body, { topic, now: clock.now(), field: "body" });
+    admitEvents(backend, 1);
     const receipt = await events.publish(event, query);
     return { status: receipt.duplicate ? 200 : 201, body: receipt };
   },
@@ -91,7 +94,9 @@ const publishBatch = route({
   }),
   bodyBytesMax: batchBytesMax,
   responses: { 200: json("The result", BatchReceipt) },
-  async handle({ params: { topic }, body, checkOf }, { events, clock }) {
+  async handle({ params: { topic }, body, checkOf }, backend) {
+    const { events, clock } = backend;
+    admitEvents(backend, body.events.length);
     const inputs = new BatchInputs({ topic, now: clock.now(), check: checkOf(EventBody) });
     await inSlices(body.events, (event) => inputs.add(event), clock);
     const { allowDuplicate: allow = false, replace: isReplacing = false } = body;

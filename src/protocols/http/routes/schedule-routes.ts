@@ -1,5 +1,6 @@
 /** Recurring schedules: events published by a cron line. */
 import type { ScheduleInput } from "../../../engine/events/events-api.ts";
+import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import { cronLine, payloadOf, ScheduleBody, scheduleJson } from "../event-json.ts";
@@ -112,8 +113,9 @@ const runSchedule = route({
   summary: "Publish one run now, regardless of the cron line or a pause",
   params,
   responses: { 201: json("Partition and offset of the run's event", RunReceipt) },
-  async handle({ params: { topic, name } }, { events }) {
-    return { status: 201, body: await events.runSchedule(topic, name) };
+  async handle({ params: { topic, name } }, backend) {
+    admitEvents(backend, 1);
+    return { status: 201, body: await backend.events.runSchedule(topic, name) };
   },
 });
 

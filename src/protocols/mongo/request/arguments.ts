@@ -40,6 +40,7 @@ export class CommandArguments extends Fields {
   readonly database: string;
   readonly #fields: ReadonlyMap<string, RawValue>;
   readonly #sequences: Message["sequences"];
+  readonly #bodyBytes: number;
 
   constructor({ body, sequences, database }: Pick<Message, "body" | "sequences" | "database">) {
     const fields = new Map<string, RawValue>();
@@ -53,6 +54,7 @@ export class CommandArguments extends Fields {
     this.name = name;
     this.#fields = fields;
     this.#sequences = sequences;
+    this.#bodyBytes = body.length;
     for (const sequence of sequences.keys()) {
       if (!fields.has(sequence)) continue;
       throw mqlError("FailedToParse", `Argument ${sequence} is there twice`);
@@ -68,6 +70,15 @@ export class CommandArguments extends Fields {
   /** The command as a document, without the documents that were sent beside it. */
   get all(): BsonDocument {
     return new Map([...this.#fields].map(([name, value]) => [name, readValue(value)]));
+  }
+
+  /** Of the command and the documents beside it. */
+  get bytes(): number {
+    let bytes = this.#bodyBytes;
+    for (const documents of this.#sequences.values()) {
+      for (const document of documents) bytes += document.length;
+    }
+    return bytes;
   }
 
   /** Whether there is something, even null. */

@@ -3,10 +3,11 @@
  * tries again.
  */
 import type { CronosError, ErrorCode } from "../../../base/errors.ts";
-import { toCronosError } from "../../../base/errors.ts";
+import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
+import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import { documentOf, no } from "./answer.ts";
 
@@ -25,6 +26,7 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
   FENCED: mongoCodes.NotWritablePrimary,
   UNAVAILABLE: mongoCodes.ShutdownInProgress,
   OVERLOADED: mongoCodes.IngressRequestRateLimitExceeded,
+  LIMIT_EXCEEDED: mongoCodes.IngressRequestRateLimitExceeded,
   TIMEOUT: mongoCodes.MaxTimeMSExpired,
   CORRUPTION: mongoCodes.UnknownError,
   LOCKED: mongoCodes.LockBusy,
@@ -86,7 +88,9 @@ export interface FailurePlace {
 }
 
 export function codeOf(error: unknown): number {
-  return mongoCodeOf(error) ?? codesOf[toCronosError(error).code];
+  const known = toCronosError(error);
+  if (isQuotaRefusal(known)) return mongoCodes.QuotaExceeded;
+  return mongoCodeOf(error) ?? codesOf[known.code];
 }
 
 /** An error of a change stream: drivers open it again if it has the label. */
@@ -108,7 +112,7 @@ export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDoc
   const code = codeOf(error);
   const { message, details } = toCronosError(error);
   const given = details["errorLabels"] as BsonValue | undefined;
-  const labels = isArray(given) ? given : labelsOf(code, place);
+  const labels = isArray(given) ? given : (limitLabels(error, place) ?? labelsOf(code, place));
   return documentOf({
     ok: no,
     errmsg: textOf(code, message),
@@ -117,6 +121,12 @@ export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDoc
     ...detailsOf(error),
     errorLabels: labels.length === 0 ? undefined : labels,
   });
+}
+
+/** A rate has ended the transaction, so it is not the command that can be sent again. */
+function limitLabels(error: unknown, place: FailurePlace): readonly string[] | undefined {
+  if (place.isInTransaction !== true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
+  return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
 }
 
 /** For a code, also that of a write concern. */

@@ -1,6 +1,7 @@
 /** Commands about the connection itself: PING, ECHO, HELLO, AUTH, QUIT, RESET, SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
+import { admitLogin } from "../admit-command.ts";
 import { clientLine } from "../client-line.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
@@ -115,6 +116,7 @@ function auth(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     );
   }
   authenticate(client, user, password);
+  admitLogin(client);
   reply.ok();
 }
 
@@ -179,6 +181,7 @@ function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
   }
   if (options.name !== undefined) client.name = checkedName(options.name);
   setVersion(client, reply, version);
+  if (options.password !== undefined) admitLogin(client);
   reply.map(7);
   reply.text("server");
   reply.text("cronosdb");

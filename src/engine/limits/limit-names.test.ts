@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { checkLimitValues, kindNames, limitNames } from "./limit-names.ts";
+
+test("checkLimitValues() takes what the table of docs/limits.md says, and advises else", () => {
+  const page = readFileSync(new URL("../../../../docs/limits.md", import.meta.url), "utf8");
+  for (const limit of limitNames) {
+    const row = page.split("\n").find((line) => line.startsWith(`| \`${limit}\` |`)) ?? "";
+    const cells = row.split(" | ").slice(1);
+    assert.equal(cells.length, kindNames.length, limit);
+    for (const [at, kind] of kindNames.entries()) {
+      const check = (): void => checkLimitValues(kind, { [limit]: 1 });
+      const message = new RegExp(`^Limit ${limit} is not for ${kind}: .*set`);
+      if (cells[at]?.startsWith("no:") === true) assert.throws(check, { message });
+      else check();
+    }
+  }
+});
+
+test("checkLimitValues() refuses what is no limit", () => {
+  assert.throws(() => checkLimitValues("keys", {}), /at least one of requestsPerSecond, /);
+  for (const connections of [0, -1, 1.5, 2 ** 53, Number.NaN]) {
+    assert.throws(() => checkLimitValues("users", { connections }), /Invalid connections/);
+  }
+});

@@ -1,0 +1,104 @@
+/**
+ * Who can have which limit. Rates and connections are about requests, so everybody who sends or
+ * gets requests can have them. What is stored belongs to a namespace or a database, whoever wrote
+ * it, so only these have quotas.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { invalid } from "../../base/invalid-argument.ts";
+
+/** Each with its singular. Rows have these names: they never change. */
+export const subjectKinds = {
+  users: "user",
+  keys: "API key",
+  namespaces: "namespace",
+  databases: "database",
+} as const;
+export type SubjectKind = keyof typeof subjectKinds;
+export const kindNames = Object.keys(subjectKinds) as SubjectKind[];
+
+/** That of an API key is "database/key". */
+export interface SubjectName {
+  readonly kind: SubjectKind;
+  readonly name: string;
+}
+
+interface LimitDefinition {
+  /** As it follows a number. */
+  readonly unit: string;
+  readonly kinds: readonly SubjectKind[];
+  /** What to do for other kinds. */
+  readonly instead: string;
+}
+
+export const limitDefinitions = {
+  requestsPerSecond: {
+    unit: "requests a second",
+    kinds: ["users", "keys", "namespaces"],
+    instead: "set it for the users and keys that use the database",
+  },
+  bytesPerSecond: { unit: "bytes a second", kinds: kindNames, instead: "" },
+  eventsPerSecond: {
+    unit: "events a second",
+    kinds: ["users", "namespaces"],
+    instead: "time series have points: set pointsPerSecond",
+  },
+  pointsPerSecond: {
+    unit: "points a second",
+    kinds: ["users", "keys", "databases"],
+    instead: "time series are in no namespace: set it for their database, a user or a key",
+  },
+  connections: {
+    unit: "connections",
+    kinds: ["users", "keys", "namespaces"],
+    instead: "set it for the users and keys that use the database",
+  },
+  pendingEvents: {
+    unit: "pending events",
+    kinds: ["namespaces"],
+    instead: "events belong to a namespace: set it for that, such as the home of a user",
+  },
+  storageBytes: {
+    unit: "bytes of storage",
+    kinds: ["namespaces", "databases"],
+    instead: "data belongs to a namespace or a database of time series: set it for that",
+  },
+  series: {
+    unit: "series",
+    kinds: ["databases"],
+    instead: "series belong to a database: set it for that",
+  },
+} as const satisfies Record<string, LimitDefinition>;
+
+export type LimitName = keyof typeof limitDefinitions;
+export const limitNames = Object.keys(limitDefinitions) as LimitName[];
+
+/** What is absent has no limit. */
+export type LimitValues = { readonly [Name in LimitName]?: number };
+
+/** The limits that subjects of a kind can have. */
+export function limitsOfKind(kind: SubjectKind): readonly LimitName[] {
+  return limitNames.filter((limit) => definitionOf(limit).kinds.includes(kind));
+}
+
+/** Throws INVALID_ARGUMENT unless a subject of this kind can have these. */
+export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
+  const given = limitNames.filter((limit) => values[limit] !== undefined);
+  if (given.length === 0) {
+    throw invalid("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);
+  }
+  for (const limit of given) {
+    const { kinds, instead } = definitionOf(limit);
+    if (!kinds.includes(kind)) {
+      const text = `Limit ${limit} is not for ${kind}: ${instead}`;
+      throw new CronosError("INVALID_ARGUMENT", text, { details: { field: limit } });
+    }
+    const value = values[limit] ?? 0;
+    if (!Number.isSafeInteger(value) || value < 1) {
+      throw invalid(limit, value, "a whole number from 1; leave it out for no limit");
+    }
+  }
+}
+
+function definitionOf(limit: LimitName): LimitDefinition {
+  return limitDefinitions[limit];
+}

@@ -1,0 +1,85 @@
+/**
+ * The bytes of the points of each database: its blocks, and the chunks of what is not sealed yet.
+ * They are measured again each second in which something was written, in steps.
+ */
+import type { Key } from "../../base/key.ts";
+import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
+import { chunkPrefix, rangeOf, windowPrefix } from "../../models/series/catalog/rows.ts";
+import { policyOfChunk } from "../../models/series/points/chunk.ts";
+import { readWindows } from "../../models/series/points/window-stats.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+
+const REST_MS = 1_000;
+/** A step ends with one of these: about a millisecond. */
+const STEP_ROWS = 1_000;
+const STEP_BYTES = 4 * 1024 * 1024;
+
+export interface PointBytesParts {
+  readonly shard: Pick<Shard, "tip" | "written">;
+  readonly clock: Pick<Clock, "monotonic">;
+}
+
+export class PointBytes {
+  readonly #parts: PointBytesParts;
+  /** By the id of the policy. */
+  #bytes: ReadonlyMap<number, number> = new Map();
+  #steps: Iterator<void> | undefined;
+  /** Shard.written when the last measuring began, and when that ended. */
+  #written = -1;
+  #endedAt = -Infinity;
+
+  constructor(parts: PointBytesParts) {
+    this.#parts = parts;
+  }
+
+  get isDue(): boolean {
+    const { shard, clock } = this.#parts;
+    if (this.#steps !== undefined) return true;
+    return shard.written !== this.#written && clock.monotonic() - this.#endedAt >= REST_MS;
+  }
+
+  of({ policies }: SeriesDatabase): number {
+    return policies.reduce((sum, { id }) => sum + (this.#bytes.get(id) ?? 0), 0);
+  }
+
+  step(): void {
+    const steps = this.#steps ?? this.#measure();
+    // After a failure it begins again.
+    this.#steps = undefined;
+    if (steps.next().done !== true) this.#steps = steps;
+  }
+
+  /** Blocks first: points that are sealed meanwhile are missed once, and not counted twice. */
+  *#measure(): Generator<void, void> {
+    const { shard, clock } = this.#parts;
+    const { written } = shard;
+    const bytes = new Map<number, number>();
+    const add = (policyId: number, more: number): void => {
+      bytes.set(policyId, (bytes.get(policyId) ?? 0) + more);
+    };
+    yield* this.#read(windowPrefix, (key) => {
+      const [window] = readWindows(shard.tip, { start: key, end: `${key}\0` });
+      if (window !== undefined) add(window.policyId, window.stats.bytes);
+    });
+    yield* this.#read(chunkPrefix, (_key, value) => add(policyOfChunk(value), value.length));
+    [this.#bytes, this.#written, this.#endedAt] = [bytes, written, clock.monotonic()];
+  }
+
+  *#read(prefix: Key, take: (key: Key, value: Uint8Array) => void): Generator<void, void> {
+    const { end } = rangeOf(prefix);
+    for (let start: Key | undefined = prefix; start !== undefined; ) {
+      const rows = this.#parts.shard.tip.range(start, end);
+      let [count, bytes] = [0, 0];
+      start = undefined;
+      for (const [key, value] of rows) {
+        take(key, value);
+        bytes += value.length;
+        if (++count < STEP_ROWS && bytes < STEP_BYTES) continue;
+        start = `${key}\0`;
+        break;
+      }
+      if (start !== undefined) yield;
+    }
+  }
+}

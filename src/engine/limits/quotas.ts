@@ -1,0 +1,223 @@
+/**
+ * Keeps namespaces and databases within what they may hold. The checks are in the shard and the
+ * models, so that no way of writing gets around them; each is there only while a subject needs it.
+ *
+ *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
+ *   events                          every publish of a client (topic-counts.ts)
+ *   points                          before a write, by what was measured last (point-bytes.ts)
+ *   series                          every new one
+ *
+ * Only what adds is refused. Deletions, acknowledgements and the server's own work add nothing that
+ * is checked.
+ */
+import { toCronosError } from "../../base/errors.ts";
+import type { EventsModel, StoredEvents } from "../../models/events/events-model.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { RareWarnings } from "../rare-warnings.ts";
+import type { SeriesWriteService } from "../series/results/write-service.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import type { LimitName } from "./limit-names.ts";
+import { PointBytes } from "./point-bytes.ts";
+import { RowBytes } from "./row-bytes.ts";
+import { rowChanges } from "./row-changes.ts";
+import { RowOwners } from "./row-owners.ts";
+import type { Subject } from "./subject.ts";
+import type { Subjects } from "./subjects.ts";
+import { TopicCounts } from "./topic-counts.ts";
+
+export interface QuotasParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly model: EventsModel;
+  readonly namespaces: NamespacesService;
+  readonly series: SeriesModels;
+  readonly seriesWrites: Pick<SeriesWriteService, "limitSeries">;
+  readonly warnings: RareWarnings;
+}
+
+/** What a namespace with quotas holds, together with those below it. */
+interface NamespaceUse {
+  readonly subject: Subject;
+  readonly topics: TopicCounts;
+  /** Only with a quota of storage. */
+  readonly rows: RowBytes | undefined;
+}
+
+/** Work that is done in steps of a few ms. */
+interface Measure {
+  readonly isDue: boolean;
+  step(): void;
+}
+
+/** Between two looks for something to measure. */
+const LOOK_MS = 1_000;
+/** A pause is so many times as long as the step before it: measuring takes 5% of the time. */
+const PAUSE_FACTOR = 19;
+const FAILURE_PAUSE_MS = 60_000;
+
+export class Quotas {
+  readonly #parts: QuotasParts;
+  readonly #subjects: Subjects;
+  readonly #points: PointBytes;
+  #uses = new Map<Subject, NamespaceUse>();
+  #owners: RowOwners<NamespaceUse> | undefined;
+  #measures: readonly Measure[] = [];
+  /** Those that get a step before any gets its next one. */
+  #round: Measure[] = [];
+  #namespacesVersion: number;
+  #timer: Timer | undefined;
+  #isRunning = false;
+
+  constructor(parts: QuotasParts, subjects: Subjects) {
+    this.#parts = parts;
+    this.#subjects = subjects;
+    this.#points = new PointBytes(parts);
+    this.#namespacesVersion = parts.namespaces.version;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    const databases = this.#subjects.of("databases");
+    this.#parts.seriesWrites.limitSeries({
+      seriesMax: ({ name }) => databases.get(name)?.max.series ?? Infinity,
+      refused: ({ name }) => databases.get(name)?.countRefusal("series"),
+    });
+    this.changed();
+  }
+
+  close(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+  }
+
+  /** Limits were set or removed. */
+  changed(): void {
+    if (!this.#isRunning) return;
+    const { shard, model } = this.#parts;
+    const namespaces = [...this.#subjects.of("namespaces").values()].filter(({ max }) => {
+      return max.storageBytes !== undefined || max.pendingEvents !== undefined;
+    });
+    this.#uses = new Map(namespaces.map((subject) => [subject, this.#useOf(subject)]));
+    const rows = [...this.#uses.values()].flatMap((use) => use.rows ?? []);
+    this.#owners = namespaces.length === 0 ? undefined : this.#newOwners();
+    // Also without quotas of storage: it is how new namespaces are heard of.
+    shard.guard = namespaces.length === 0 ? undefined : (operation) => this.#checkRows(operation);
+    model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
+    const databases = [...this.#subjects.of("databases").values()];
+    const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
+    this.#measures = hasPoints ? [...rows, this.#points] : rows;
+    this.#round = [];
+    this.#wait(0);
+  }
+
+  /** 0 on a node that follows. */
+  used(subject: Subject, limit: LimitName): number {
+    if (!this.#isRunning) return 0;
+    if (subject.kind === "databases") return this.#usedOfDatabase(subject.name, limit);
+    const use = this.#uses.get(subject);
+    if (use === undefined) return 0;
+    this.#followNamespaces();
+    use.topics.count();
+    if (limit === "pendingEvents") return use.topics.pending;
+    use.rows?.begin();
+    return storageOf(use);
+  }
+
+  /** Throws LIMIT_EXCEEDED if a database has used up its storage. */
+  checkDatabase(name: string): void {
+    const subject = this.#subjects.of("databases").get(name);
+    const max = subject?.max.storageBytes;
+    if (subject === undefined || max === undefined) return;
+    if (this.#usedOfDatabase(name, "storageBytes") >= max) throw subject.refuse("storageBytes");
+  }
+
+  #useOf(subject: Subject): NamespaceUse {
+    const { shard } = this.#parts;
+    const known = this.#uses.get(subject);
+    const topics = known?.topics ?? new TopicCounts(this.#parts, subject.name);
+    if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
+    return { subject, topics, rows: known?.rows ?? new RowBytes(shard, subject.name) };
+  }
+
+  #newOwners(): RowOwners<NamespaceUse> {
+    return new RowOwners(this.#parts, (path) => {
+      return this.#subjects.over(path).flatMap((subject) => this.#uses.get(subject) ?? []);
+    });
+  }
+
+  /** After a namespace was moved or removed, or writes were lost, nothing is where it was. */
+  #followNamespaces(): void {
+    const { version } = this.#parts.namespaces;
+    if (version === this.#namespacesVersion) return;
+    this.#namespacesVersion = version;
+    for (const { rows } of this.#uses.values()) rows?.measureAgain();
+    if (this.#owners !== undefined) this.#owners = this.#newOwners();
+  }
+
+  #checkRows(operation: Operation): void {
+    this.#followNamespaces();
+    if (this.#owners === undefined) return;
+    const changes = rowChanges(operation, this.#parts.shard.tip, this.#owners);
+    for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
+    for (const [{ rows }, change] of changes) rows?.add(change);
+  }
+
+  #checkEvents({ namespaceId, pending, bytes }: StoredEvents): void {
+    this.#followNamespaces();
+    const uses = this.#owners?.ofNamespace(namespaceId) ?? [];
+    for (const { topics } of uses) topics.add(pending, bytes);
+    for (const use of uses) {
+      const { subject, topics } = use;
+      const max = subject.max.pendingEvents ?? Infinity;
+      if (pending > 0 && (topics.pending > max || topics.isOld)) topics.count();
+      if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
+      this.#checkStorage(use, 0);
+    }
+  }
+
+  #checkStorage(use: NamespaceUse, rowBytes: number): void {
+    const { subject, topics, rows } = use;
+    const max = subject.max.storageBytes ?? Infinity;
+    rows?.begin();
+    if (topics.isOld || storageOf(use) + rowBytes > max) topics.count();
+    if (storageOf(use) + rowBytes > max) throw subject.refuse("storageBytes");
+  }
+
+  #usedOfDatabase(name: string, limit: LimitName): number {
+    const { catalog, index } = this.#parts.series;
+    const database = catalog.database(name);
+    if (database === undefined) return 0;
+    if (limit === "storageBytes") return this.#points.of(database);
+    return [...catalog.measurements(database)].reduce((sum, { id }) => {
+      return sum + index.seriesCount(id);
+    }, 0);
+  }
+
+  #wait(ms: number): void {
+    this.#timer?.cancel();
+    if (this.#measures.length > 0) this.#timer = this.#parts.clock.after(ms, () => this.#step());
+  }
+
+  #step(): void {
+    const { clock, warnings } = this.#parts;
+    const began = clock.monotonic();
+    try {
+      this.#followNamespaces();
+      if (this.#round.length === 0) this.#round = this.#measures.filter(({ isDue }) => isDue);
+      const measure = this.#round.pop();
+      measure?.step();
+      const pauseMs = Math.max(1, (clock.monotonic() - began) * PAUSE_FACTOR);
+      this.#wait(measure === undefined ? LOOK_MS : pauseMs);
+    } catch (error) {
+      warnings.tell("quotas", `Storage could not be measured: ${toCronosError(error).message}`);
+      this.#wait(FAILURE_PAUSE_MS);
+    }
+  }
+}
+
+function storageOf({ rows, topics }: NamespaceUse): number {
+  return (rows?.bytes ?? 0) + topics.bytes;
+}

@@ -1,0 +1,152 @@
+/**
+ * What an operation does to the storage of namespaces with a quota. Told by the rows that it writes
+ * and not by its name, like shard/frees-space.ts, so that it holds for every command there is.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { idsOfBucket, kindOfRow } from "./row-owners.ts";
+import type { RowKind, RowOwners } from "./row-owners.ts";
+
+/** Rows of deleted ranges, and their bytes, that are read for an operation. */
+const RANGE_ROWS_MAX = 1_000;
+const RANGE_BYTES_MAX = 1024 * 1024;
+
+/** Of one owner. */
+export class RowChange {
+  /** By how many bytes each row grows; below 0: shrinks. */
+  readonly rows: [key: Key, bytes: number][] = [];
+  bytes = 0;
+  /** It changes more than `rows` tell. */
+  isIncomplete = false;
+  /** Without entries of indexes: an index that was allowed is built to its end. */
+  ownBytes = 0;
+  /** It creates a bucket or an index. */
+  defines = false;
+
+  /** Whether a quota may refuse it. */
+  get adds(): boolean {
+    return this.defines || this.ownBytes > 0;
+  }
+}
+
+/** What a row counts for. The figures of buckets have the bytes of documents without keys. */
+export function bytesOfRow(key: Key, value: Uint8Array, kind: RowKind): number {
+  return kind === "document" ? value.length : key.length + value.length;
+}
+
+/** `before` is what was there before the operation. */
+export function rowChanges<Owner>(
+  operation: Pick<Operation, "peek" | "get">,
+  before: ReadView,
+  owners: RowOwners<Owner>,
+): ReadonlyMap<Owner, RowChange> {
+  owners.forgetOld();
+  const touched = new TouchedRows(before, owners);
+  operation.peek(touched);
+  for (const [key, { kind, owners: own }] of touched.rows) {
+    const [old, next] = [touched.bytesIn(before, key), touched.bytesIn(operation, key)];
+    if (old === next) continue;
+    for (const change of touched.changesOf(own)) {
+      change.rows.push([key, next - old]);
+      change.bytes += next - old;
+      if (kind !== "entry") change.ownBytes += next - old;
+    }
+  }
+  return touched.changes;
+}
+
+class TouchedRows<Owner> implements WriteSink {
+  readonly rows = new Map<Key, { readonly kind: RowKind; readonly owners: readonly Owner[] }>();
+  readonly changes = new Map<Owner, RowChange>();
+  readonly #before: ReadView;
+  readonly #owners: RowOwners<Owner>;
+  #rangeRows = 0;
+  #rangeBytes = 0;
+
+  constructor(before: ReadView, owners: RowOwners<Owner>) {
+    this.#before = before;
+    this.#owners = owners;
+  }
+
+  put(key: Key, value: Uint8Array): void {
+    const kind = kindOfRow(key);
+    if (kind === "namespace") this.#incomplete(this.#owners.noteNamespace(key, value));
+    else if (kind === "bucket") this.#putBucket(key, value);
+    else if (kind !== undefined) this.#touch(key, kind);
+  }
+
+  delete(key: Key): void {
+    const kind = kindOfRow(key);
+    if (kind === "bucket") this.#incomplete(this.#owners.ofRow(key, kind));
+    else if (kind !== undefined && kind !== "namespace") this.#touch(key, kind);
+  }
+
+  /** No model deletes a range with rows of several namespaces. */
+  deleteRange(start: Key, end: Key | undefined): void {
+    const kind = kindOfRow(start);
+    if (kind === undefined || kind === "namespace") return;
+    const owners = this.#owners.ofRow(start, kind);
+    if (owners.length === 0) return;
+    if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
+  }
+
+  changesOf(owners: readonly Owner[]): readonly RowChange[] {
+    return owners.map((owner) => {
+      const change = this.changes.get(owner) ?? new RowChange();
+      this.changes.set(owner, change);
+      return change;
+    });
+  }
+
+  /** Of a row that was touched. A damaged one can be replaced and deleted, as without a quota. */
+  bytesIn(view: Pick<ReadView, "get">, key: Key): number {
+    const { kind = "data", owners = [] } = this.rows.get(key) ?? {};
+    try {
+      const value = view.get(key);
+      return value === undefined ? 0 : bytesOfRow(key, value, kind);
+    } catch (error) {
+      if (!isCronosError(error, "CORRUPTION")) throw error;
+      this.#incomplete(owners);
+      return 0;
+    }
+  }
+
+  #touch(key: Key, kind: RowKind): void {
+    const owners = this.#owners.ofRow(key, kind);
+    if (owners.length > 0) this.rows.set(key, { kind, owners });
+  }
+
+  /** False: not all of it. */
+  #touchRange(start: Key, end: Key | undefined, kind: RowKind): boolean {
+    try {
+      for (const [key, value] of this.#before.range(start, end)) {
+        this.#touch(key, kind);
+        this.#rangeBytes += value.length;
+        if (++this.#rangeRows > RANGE_ROWS_MAX || this.#rangeBytes > RANGE_BYTES_MAX) return false;
+      }
+      return true;
+    } catch (error) {
+      if (isCronosError(error, "CORRUPTION")) return false;
+      throw error;
+    }
+  }
+
+  #putBucket(key: Key, value: Uint8Array): void {
+    const ids = idsOfBucket(key, value);
+    this.#owners.noteBucket(key, ids);
+    const old = this.#before.get(key);
+    const known = old === undefined ? [] : idsOfBucket(key, old);
+    if (ids.every((id) => known.includes(id))) return;
+    // It may have come from another namespace, with its documents.
+    for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
+  }
+
+  #incomplete(owners: readonly Owner[]): readonly RowChange[] {
+    const changes = this.changesOf(owners);
+    for (const change of changes) change.isIncomplete = true;
+    return changes;
+  }
+}

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { BucketCatalog } from "../../models/documents/catalog.ts";
+import { changeKey, documentsHead, entriesHead } from "../../models/documents/rows.ts";
+import { Keyspace } from "../../models/keys/rows.ts";
+import { childKey, encodeNamespace, TOP } from "../../models/namespaces/rows.ts";
+import { ZSpace } from "../../models/zmap/rows.ts";
+import { kindOfRow, RowOwners } from "./row-owners.ts";
+
+test("RowOwners finds the namespace of each kind of row, also of one that is new", async () => {
+  const { shard } = await openTestShard();
+  const bucket = await shard.execute((tx) => {
+    return new BucketCatalog().create(tx, { namespaceId: 5, name: "b", uuid: Buffer.alloc(16) });
+  });
+  const namespaces = { pathOf: (id: number) => (id === 5 ? "team" : undefined) };
+  const owners = new RowOwners({ shard, namespaces }, (path) => [path]);
+  const ownerOf = (key: string): string | undefined => {
+    const kind = kindOfRow(key);
+    return kind && owners.ofRow(key, kind).join();
+  };
+  const keys = new Keyspace(5);
+  const document = documentsHead(bucket.id);
+  const own = [keys.header("k"), keys.hashFields("k"), new ZSpace(5).row(""), document];
+  assert.deepEqual(own.map(ownerOf), ["team", "team", "team", "team"]);
+  const others = [keys.expiry("k", 1), changeKey(1), entriesHead(99), new ZSpace(6).row("k")];
+  assert.deepEqual(others.map(ownerOf), [undefined, undefined, "", ""]);
+  owners.noteNamespace(childKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
+  owners.noteNamespace(childKey(TOP, "top"), encodeNamespace({ id: 7, isRemoved: false }));
+  assert.deepEqual([6, 7].flatMap((id) => owners.ofNamespace(id)), ["team.new", "top"]);
+  await shard.close();
+});

@@ -1,0 +1,119 @@
+/**
+ * Finds the namespace of a row, and with it the quotas that it counts for. Rows of keys and ordered
+ * maps have the namespace's id in their key, those of documents the id of a bucket or an index.
+ */
+import { readKeyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { decodeBucket } from "../../models/documents/bucket.ts";
+import { bufferOf } from "../../models/documents/catalog.ts";
+import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
+import { readBucketKey, vectorsHead } from "../../models/documents/rows.ts";
+import { rowKinds } from "../../models/keys/rows.ts";
+import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
+import { ZSpace } from "../../models/zmap/rows.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+
+/** "data": of keys and ordered maps. "bucket" and "namespace" are definitions. */
+export type RowKind = "data" | "document" | "entry" | "bucket" | "namespace";
+
+const ID_BYTES = 4;
+const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
+const zmapPrefix = withoutId(new ZSpace(0).start);
+const kinds: ReadonlyMap<Key, RowKind> = new Map([
+  [rowKinds.header, "data"],
+  [rowKinds.field, "data"],
+  [withoutId(documentsHead(0)), "document"],
+  [withoutId(entriesHead(0)), "entry"],
+  [withoutId(vectorsHead(0)), "entry"],
+  [bucketsOf().start, "bucket"],
+  [withoutId(childrenOf(0).start), "namespace"],
+] as const);
+/** Ids of buckets and indexes that are gone are forgotten when they may be as many as the rest. */
+const SPARE_IDS = 1_000;
+
+/** Undefined: it is of no interest to quotas. */
+export function kindOfRow(key: Key): RowKind | undefined {
+  return key.startsWith(zmapPrefix) ? "data" : kinds.get(key.slice(0, 2));
+}
+
+/** The ids in the definition of a bucket: its own, and those of its indexes. */
+export function idsOfBucket(key: Key, value: Uint8Array): readonly number[] {
+  const { namespaceId, name } = readBucketKey(key);
+  const { id, indexes } = decodeBucket(bufferOf(value), namespaceId, name);
+  return [id, ...indexes.map((index) => index.id)];
+}
+
+export interface RowOwnersParts {
+  readonly shard: Pick<Shard, "tip">;
+  readonly namespaces: Pick<NamespacesService, "pathOf">;
+}
+
+/** Valid until a namespace is moved or removed, or the owners of a path change. */
+export class RowOwners<Owner> {
+  readonly #parts: RowOwnersParts;
+  readonly #ownersAt: (path: string) => readonly Owner[];
+  readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
+  /** Ids of namespaces by the ids of buckets and indexes, once a row of them was written. */
+  #buckets: Map<number, number> | undefined;
+  #idsMax = 0;
+
+  constructor(parts: RowOwnersParts, ownersAt: (path: string) => readonly Owner[]) {
+    this.#parts = parts;
+    this.#ownersAt = ownersAt;
+  }
+
+  ofNamespace(id: number): readonly Owner[] {
+    return this.#namespace(id).owners;
+  }
+
+  /** Not for the row of a namespace. */
+  ofRow(key: Key, kind: RowKind): readonly Owner[] {
+    const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
+    const isInBucket = kind === "document" || kind === "entry";
+    const namespaceId = isInBucket ? this.#knownBuckets().get(id) : id;
+    return namespaceId === undefined ? [] : this.ofNamespace(namespaceId);
+  }
+
+  /** An operation writes a namespace, and may go on to write into it. */
+  noteNamespace(key: Key, value: Uint8Array): readonly Owner[] {
+    const parentId = readKeyU32(key, 2);
+    const parent = parentId === TOP ? undefined : this.#namespace(parentId).path;
+    const path = parent === undefined ? childName(key) : `${parent}.${childName(key)}`;
+    const owners = this.#ownersAt(path);
+    this.#namespaces.set(decodeNamespace(value).id, { path, owners });
+    return owners;
+  }
+
+  /** The same for a bucket. */
+  noteBucket(key: Key, ids: readonly number[]): void {
+    const buckets = this.#knownBuckets();
+    for (const id of ids) buckets.set(id, readKeyU32(key, 2));
+  }
+
+  /** To be called between two operations. */
+  forgetOld(): void {
+    if ((this.#buckets?.size ?? 0) > this.#idsMax) this.#buckets = undefined;
+  }
+
+  #namespace(id: number): { path?: string; owners: readonly Owner[] } {
+    let known = this.#namespaces.get(id);
+    if (known === undefined) {
+      const path = this.#parts.namespaces.pathOf(id);
+      known = path === undefined ? { owners: [] } : { path, owners: this.#ownersAt(path) };
+      this.#namespaces.set(id, known);
+    }
+    return known;
+  }
+
+  #knownBuckets(): Map<number, number> {
+    if (this.#buckets !== undefined) return this.#buckets;
+    const buckets = new Map<number, number>();
+    const { start, end } = bucketsOf();
+    for (const [key, value] of this.#parts.shard.tip.range(start, end)) {
+      for (const id of idsOfBucket(key, value)) buckets.set(id, readKeyU32(key, 2));
+    }
+    this.#idsMax = 2 * buckets.size + SPARE_IDS;
+    return (this.#buckets = buckets);
+  }
+}

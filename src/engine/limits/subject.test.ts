@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CronosError } from "../../base/errors.ts";
+import { isQuotaRefusal, Subject } from "./subject.ts";
+
+test("Subject.refuse() counts, and has the time to wait in its text, too", () => {
+  const told: string[] = [];
+  const subject = new Subject({ kind: "namespaces", name: "team" }, (limit) => told.push(limit));
+  subject.change({ eventsPerSecond: 5, storageBytes: 10 }, 0);
+  const errors = [subject.refuse("eventsPerSecond", 250), subject.refuse("storageBytes")];
+  assert.equal(
+    errors[0]?.message,
+    "Limit of namespace team exceeded: at most 5 events a second; retry after 250 ms",
+  );
+  const sent = errors.map(({ code, message }) => new CronosError(code, message));
+  assert.deepEqual(sent.map(({ retryAfterMs }) => retryAfterMs), [250, 10_000]);
+  assert.deepEqual(errors.map(isQuotaRefusal), [false, true]);
+  assert.deepEqual([...subject.refused.keys()], told);
+  assert.equal(new CronosError("NOT_FOUND", "retry after 1 ms").retryAfterMs, undefined);
+});
+
+test("Subject counts the bytes of a request once: as it came, or as points of a database", () => {
+  const amounts = (["users", "databases"] as const).map((kind) => {
+    const subject = new Subject({ kind, name: "x" }, () => {});
+    subject.change({ bytesPerSecond: 1 }, 0);
+    return subject.rates.map(({ amount }) => amount);
+  });
+  assert.deepEqual(amounts, [["bytes"], ["databaseBytes"]]);
+});

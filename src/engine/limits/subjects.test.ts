@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { binary } from "../auth/guarded-events.ts";
+import { Subjects } from "./subjects.ts";
+
+async function setUp() {
+  const { shard } = await openTestShard();
+  const clock = { monotonic: () => 0 };
+  const open = () => new Subjects({ shard, clock, onChange: () => {}, onRefused: () => {} });
+  return { shard, open, subjects: open() };
+}
+
+test("Subjects are there again after they were read again", async () => {
+  const { shard, open, subjects } = await setUp();
+  await subjects.put({ kind: "keys", name: "home/a:b" }, { pointsPerSecond: 5 });
+  await subjects.put({ kind: "users", name: "zoë" }, { connections: 1 });
+  await subjects.put({ kind: "users", name: "zoë" }, { bytesPerSecond: 2 });
+  await subjects.put({ kind: "users", name: "gone" }, { connections: 1 });
+  assert.equal(await subjects.delete({ kind: "users", name: "gone" }), true);
+  assert.equal(await subjects.delete({ kind: "keys", name: "gone" }), false);
+  await shard.execute((tx) => tx.put("Llater kind:x", Buffer.from("{}")));
+  for (const each of [subjects, open()]) {
+    assert.deepEqual(each.all.map(({ kind, name, max }) => [kind, name, max]), [
+      ["users", "zoë", { bytesPerSecond: 2 }],
+      ["keys", "home/a:b", { pointsPerSecond: 5 }],
+    ]);
+    assert.equal(each.of("users").get(binary("zoë"))?.name, "zoë");
+  }
+  await assert.rejects(subjects.delete({ kind: "users", name: "x".repeat(2000) }), /at most 1800/);
+  await shard.close();
+});
+
+test("Subjects.over() finds a namespace and those above it, by whole names", async () => {
+  const { shard, subjects } = await setUp();
+  for (const name of ["a", "a.b.c", "ab"]) {
+    await subjects.put({ kind: "namespaces", name }, { connections: 1 });
+  }
+  const over = (path: string): string => subjects.over(path).map(({ name }) => name).join();
+  const paths = ["a", "a.b", "a.b.c.d", "ab.c", "abc", "", ".", "b.a"];
+  assert.deepEqual(paths.map(over), ["a", "a", "a,a.b.c", "ab", "", "", "", ""]);
+  await shard.close();
+});

@@ -1,0 +1,158 @@
+/**
+ * The subjects that have limits: rows, and all of them in memory.
+ *
+ *   row key                          value
+ *   "L" + kind + ":" + name, UTF-8   JSON of LimitValues (limit-names.ts)
+ *
+ * Limits belong to a name, like the rules of users: they stay when what has the name is removed,
+ * and apply to what gets it next. A change is seen once it is durable.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { binary } from "../auth/guarded-events.ts";
+import { kindNames } from "./limit-names.ts";
+import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
+import { Subject } from "./subject.ts";
+
+const prefix: Key = "L";
+export const SUBJECTS_MAX = 10_000;
+const NAME_BYTES_MAX = 1_800;
+
+export interface SubjectsParts {
+  readonly shard: Shard;
+  readonly clock: Pick<Clock, "monotonic">;
+  readonly onChange: () => void;
+  readonly onRefused: (kind: SubjectKind, limit: LimitName) => void;
+}
+
+export class Subjects {
+  readonly #parts: SubjectsParts;
+  /** By row key. */
+  readonly #all = new Map<Key, Subject>();
+  /** Names of users are binary here, as in engine/auth. */
+  readonly #byKind = new Map(kindNames.map((kind) => [kind, new Map<string, Subject>()]));
+
+  constructor(parts: SubjectsParts) {
+    this.#parts = parts;
+    this.#load(parts.shard.tip);
+    parts.shard.attach({
+      rebuild: (view) => {
+        if (this.#load(view)) parts.onChange();
+      },
+    });
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  /** By kind, then by name. */
+  get all(): readonly Subject[] {
+    return kindNames.flatMap((kind) => {
+      return [...this.of(kind).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    });
+  }
+
+  of(kind: SubjectKind): ReadonlyMap<string, Subject> {
+    return this.#byKind.get(kind) ?? new Map();
+  }
+
+  /** The namespace and those above it, as far as they have limits. */
+  over(namespace: string): Subject[] {
+    const limited = this.of("namespaces");
+    const found: Subject[] = [];
+    for (let depth = 0, end = 0; limited.size > 0 && depth < DEPTH_MAX && end >= 0; depth++) {
+      end = namespace.indexOf(".", end + 1);
+      const subject = limited.get(end < 0 ? namespace : namespace.slice(0, end));
+      if (subject !== undefined) found.push(subject);
+    }
+    return found;
+  }
+
+  /** Replaces all limits of a subject. Resolves once that is durable. */
+  async put(name: SubjectName, max: LimitValues): Promise<Subject> {
+    const key = rowKey(name);
+    const value = Buffer.from(JSON.stringify(max));
+    await this.#parts.shard.execute((tx) => {
+      if (tx.get(key) === undefined && this.size >= SUBJECTS_MAX) {
+        throw new CronosError("TOO_LARGE", `At most ${SUBJECTS_MAX} subjects can have limits`);
+      }
+      // Who fills the disk can be stopped when it is full, too.
+      tx.useReserve(key.length + value.length);
+      tx.put(key, value);
+    });
+    const subject = this.#set(name, max);
+    this.#parts.onChange();
+    return subject;
+  }
+
+  /** Resolves, once that is durable, with whether it had limits. */
+  async delete(name: SubjectName): Promise<boolean> {
+    const key = rowKey(name);
+    const wasThere = await this.#parts.shard.execute((tx) => {
+      if (tx.get(key) === undefined) return false;
+      tx.delete(key);
+      return true;
+    });
+    this.#forget(key);
+    this.#parts.onChange();
+    return wasThere;
+  }
+
+  /** Returns whether anything has changed: a node that follows does this for many requests. */
+  #load(view: ReadView): boolean {
+    const gone = new Set(this.#all.keys());
+    let hasChanged = false;
+    for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
+      gone.delete(key);
+      const text = Buffer.from(value).toString();
+      if (text === JSON.stringify(this.#all.get(key)?.max)) continue;
+      const name = nameIn(key);
+      // A kind of a later version.
+      if (name === undefined) continue;
+      this.#set(name, JSON.parse(text) as LimitValues);
+      hasChanged = true;
+    }
+    for (const key of gone) this.#forget(key);
+    return hasChanged || gone.size > 0;
+  }
+
+  #set(name: SubjectName, max: LimitValues): Subject {
+    const { clock, onRefused } = this.#parts;
+    const key = rowKey(name);
+    const subject = this.#all.get(key) ?? new Subject(name, (limit) => onRefused(name.kind, limit));
+    subject.change(max, clock.monotonic());
+    this.#all.set(key, subject);
+    this.#byKind.get(name.kind)?.set(lookupName(name), subject);
+    return subject;
+  }
+
+  #forget(key: Key): void {
+    const subject = this.#all.get(key);
+    if (subject === undefined) return;
+    this.#all.delete(key);
+    this.#byKind.get(subject.kind)?.delete(lookupName(subject));
+  }
+}
+
+function lookupName({ kind, name }: SubjectName): string {
+  return kind === "users" ? binary(name) : name;
+}
+
+function rowKey({ kind, name }: SubjectName): Key {
+  const bytes = binary(name);
+  if (bytes.length <= NAME_BYTES_MAX) return `${prefix}${kind}:${bytes}`;
+  const text = `Name must have at most ${NAME_BYTES_MAX} bytes to have limits: it has`;
+  throw new CronosError("INVALID_ARGUMENT", `${text} ${bytes.length}`);
+}
+
+function nameIn(key: Key): SubjectName | undefined {
+  const colon = key.indexOf(":");
+  const kind = kindNames.find((each) => each === key.slice(prefix.length, colon));
+  return kind && { kind, name: Buffer.from(key.slice(colon + 1), "latin1").toString() };
+}

@@ -1,0 +1,65 @@
+/**
+ * The pending events and the bytes of the topics in a namespace and below it. Between two counts
+ * what is published is added and nothing is taken away, so a count is needed only before a refusal.
+ */
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+
+/** Schedules publish, and events are moved, without a word. */
+const OLD_MS = 1_000;
+/** So many partitions are counted whenever somebody asks; for more, each 100 cost a ms of rest. */
+const FEW_PARTITIONS = 1_000;
+const PARTITIONS_PER_MS = 100;
+/** Finding a namespace takes as long as counting so many partitions. */
+const NAMESPACE_PARTITIONS = 20;
+
+export interface TopicCountsParts {
+  readonly shard: Pick<Shard, "tip">;
+  readonly clock: Pick<Clock, "monotonic">;
+  readonly model: Pick<EventsModel, "catalog">;
+}
+
+export class TopicCounts {
+  pending = 0;
+  bytes = 0;
+  readonly #parts: TopicCountsParts;
+  readonly #path: string;
+  #countedAt = -Infinity;
+  #restMs = 0;
+
+  constructor(parts: TopicCountsParts, path: string) {
+    this.#parts = parts;
+    this.#path = path;
+  }
+
+  get isOld(): boolean {
+    return this.#parts.clock.monotonic() - this.#countedAt >= OLD_MS;
+  }
+
+  add(pending: number, bytes: number): void {
+    this.pending += pending;
+    this.bytes += bytes;
+  }
+
+  /** Makes the figures exact, unless that was done a moment ago and is much work. */
+  count(): void {
+    const { shard, clock, model } = this.#parts;
+    const now = clock.monotonic();
+    if (now - this.#countedAt < this.#restMs) return;
+    let [pending, bytes, work] = [0, 0, 0];
+    for (const id of namespaceIdsFrom(shard.tip, this.#path)) {
+      work += NAMESPACE_PARTITIONS;
+      for (const { partitions } of model.catalog.topicsIn(id)) {
+        work += partitions.length;
+        for (const partition of partitions) {
+          pending += partition.pending;
+          bytes += partition.bytes;
+        }
+      }
+    }
+    [this.pending, this.bytes, this.#countedAt] = [pending, bytes, now];
+    this.#restMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
+  }
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Metadata } from "@grpc/grpc-js";
+import { limitedEngine } from "../../../../test/support/limited-engine.ts";
+import { bytesField } from "../../../base/protobuf.ts";
+import { admitIn, CallLimits } from "./call-limits.ts";
+
+test("CallLimits counts each request of a call once, and its connection to the end", async (t) => {
+  const { engine } = await limitedEngine();
+  t.after(() => engine.close());
+  const { limits, users } = engine;
+  const rpcs = ["Ack", "Publish", "Transact"];
+  const needed = () => rpcs.map((rpc) => CallLimits.isNeeded(limits, rpc));
+  assert.deepEqual(needed(), [false, false, true]);
+  const many = { requestsPerSecond: 99, eventsPerSecond: 99, connections: 99 };
+  await limits.set({ kind: "users", name: "default" }, many);
+  assert.deepEqual(needed(), [false, true, true]);
+  const used = () => limits.list().map((each) => each.used);
+  const open = (method: string, metadata = new Metadata()): CallLimits => {
+    const whose = { account: () => users.default, namespaceOf: () => "global" };
+    return new CallLimits(limits, metadata, { ...whose, method, remoteAddress: "a:1" });
+  };
+
+  const subscription = open("Subscribe");
+  for (let messages = 0; messages < 3; messages++) subscription.received({});
+  assert.deepEqual(used(), [1, 0, 1]);
+  const metadata = new Metadata();
+  const stream = open("PublishStream", metadata);
+  // Two events, a flag, and a field that is cut.
+  const batch = Buffer.concat([bytesField(1, "a"), bytesField(1, "b"), Buffer.of(16, 1, 10, 9)]);
+  stream.received(batch);
+  admitIn(metadata, batch);
+  subscription.end();
+  assert.deepEqual(used(), [2, 2, 1]);
+  stream.end();
+  admitIn(metadata, batch);
+  assert.deepEqual(used(), [2, 2, 0]);
+});

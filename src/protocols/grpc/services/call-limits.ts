@@ -1,0 +1,121 @@
+/**
+ * A gRPC call and the limits of its user and namespace (engine/limits). Most calls are one request,
+ * admitted before their handler sees it. The handlers ask for the rest: each message of a stream of
+ * requests, and calls about time series, whose sender may have an API key.
+ */
+import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
+import { isBytes } from "../../../base/any-realm.ts";
+import type { Account } from "../../../engine/auth/users.ts";
+import type { Limits, Sender } from "../../../engine/limits/limits.ts";
+import { Seat } from "../../../engine/limits/seat.ts";
+import { FieldReader } from "../../../models/events/messages/field-reader.ts";
+
+/** Rpcs whose handlers call admitIn(). */
+const askingItself = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
+/** Acknowledgements. */
+const free = /^(?:Ack|CommitOffset)$/;
+
+/** Bytes of decoded requests, as they came. */
+const sizes = new WeakMap<object, number>();
+const byMetadata = new WeakMap<Metadata, CallLimits>();
+
+/** The service, which remembers the sizes of its requests while there are limits. */
+export function withSizes(service: ServiceDefinition, limits?: Limits): ServiceDefinition {
+  const entries = Object.entries(service).map(([name, method]) => {
+    const decode = method.requestDeserialize;
+    const requestDeserialize = (bytes: Buffer): object => {
+      const request = decode(bytes) as object;
+      if (limits?.isOn === true && request !== bytes) sizes.set(request, bytes.length);
+      return request;
+    };
+    return [name, { ...method, requestDeserialize }] as const;
+  });
+  return Object.fromEntries(entries);
+}
+
+/** What the limits need to know of a call. */
+export interface LimitedCall {
+  readonly method: string;
+  readonly remoteAddress: string;
+  /** Undefined: its handler will refuse it. */
+  account(): Account | undefined;
+  /** Undefined: it is about time series. */
+  namespaceOf(request: object): string | undefined;
+}
+
+/** What only the handler knows of a request. */
+export interface RequestFacts {
+  readonly sender?: Sender;
+  readonly events?: number;
+  readonly batch?: object | undefined;
+}
+
+export class CallLimits {
+  readonly #limits: Limits;
+  readonly #call: LimitedCall;
+  #seat: Seat | undefined;
+  #hasBegun = false;
+  #hasEnded = false;
+
+  /** False: there will be nothing to do for this call. */
+  static isNeeded(limits: Limits, method: string): boolean {
+    // Streams of requests may outlast the time without limits.
+    if (method === "PublishStream" || method === "Transact") return true;
+    return limits.isOn && !free.test(method);
+  }
+
+  constructor(limits: Limits, metadata: Metadata, call: LimitedCall) {
+    this.#limits = limits;
+    this.#call = call;
+    if (askingItself.test(call.method)) byMetadata.set(metadata, this);
+  }
+
+  /** For each message. Throws LIMIT_EXCEEDED. */
+  received(request: object): void {
+    // Later messages of a subscription only steer it.
+    if (this.#hasBegun) return;
+    this.#hasBegun = true;
+    if (!askingItself.test(this.#call.method)) this.admit(request, {});
+  }
+
+  admit(request: object, facts: RequestFacts): void {
+    if (!this.#limits.isOn || this.#hasEnded) return;
+    const call = this.#call;
+    const { account, key } = facts.sender ?? { account: call.account() };
+    if (account === undefined && key === undefined) return;
+    const namespace = call.namespaceOf(request);
+    const { events = eventsIn(call.method, request), batch } = facts;
+    const bytes = isBytes(request) ? request.length : (sizes.get(request) ?? 0);
+    this.#limits.admit({
+      account,
+      key,
+      namespaces: namespace === undefined ? [] : [namespace],
+      amounts: { requests: 1, bytes, events },
+      seat: (this.#seat ??= new Seat(call.remoteAddress)),
+      batch,
+    });
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#seat?.leave();
+  }
+}
+
+/** Admits a request of the call with this metadata. Throws LIMIT_EXCEEDED. */
+export function admitIn(metadata: Metadata, request: object, facts: RequestFacts = {}): void {
+  byMetadata.get(metadata)?.admit(request, facts);
+}
+
+function eventsIn(method: string, request: object): number {
+  if (method === "Publish" || method === "RunSchedule") return 1;
+  if (!method.startsWith("Publish") || !isBytes(request)) return 0;
+  const reader = new FieldReader().over(request, 0, request.length);
+  let events = 0;
+  try {
+    while (reader.next()) if (reader.field === 1) events++;
+  } catch {
+    // The handler reports the error.
+  }
+  return events;
+}

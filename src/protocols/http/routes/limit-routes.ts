@@ -1,0 +1,88 @@
+/** Limits and quotas. These routes are never limited: nobody can lock themselves out of them. */
+import { CronosError } from "../../../base/errors.ts";
+import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { requireAccess } from "../../../engine/auth/gate.ts";
+import { kindNames, limitDefinitions, limitNames } from "../../../engine/limits/limit-names.ts";
+import type { LimitName } from "../../../engine/limits/limit-names.ts";
+import { limitsFor } from "../../../engine/limits/limits-for.ts";
+import type { Limits } from "../../../engine/limits/limits.ts";
+import type { HttpBackend, Route } from "../route.ts";
+import { json, limitsPath, ok, route } from "../route.ts";
+import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import type { OptionalSchema } from "../schema.ts";
+
+const subjectFields = {
+  kind: oneOf(kindNames),
+  name: string({ description: "Of an API key: DATABASE/KEY", minLength: 1 }),
+};
+
+const Limit = object(
+  {
+    ...subjectFields,
+    limit: oneOf(limitNames),
+    max: integer(),
+    used: integer({ description: "Now; of a rate, in the last second" }),
+    refused: integer({ description: "Since this node began to lead, or the server to run" }),
+  },
+  { title: "Limit" },
+);
+const LimitList = object({ limits: array(Limit) }, { title: "LimitList" });
+
+const valueFields = Object.fromEntries(
+  limitNames.map((limit) => {
+    const description = `For ${limitDefinitions[limit].kinds.join(", ")}`;
+    return [limit, optional(integer({ description, minimum: 1 }))];
+  }),
+) as Record<LimitName, OptionalSchema<number>>;
+
+const list = route({
+  method: "GET",
+  path: limitsPath,
+  name: "listLimits",
+  isUnlimited: true,
+  tag: "Limits",
+  summary: "Limits with their use and their refusals: all, or those that apply to the caller",
+  responses: { 200: json("By kind, name and limit", LimitList) },
+  async handle(_request, { limits, sender, seriesAccess: access }) {
+    if (limits === undefined) return ok({ limits: [] });
+    if (sender === undefined || access === undefined) return ok({ limits: limits.list() });
+    return ok({ limits: limitsFor(sender, { limits, access }) });
+  },
+});
+
+const put = route({
+  method: "PUT",
+  path: `${limitsPath}/{kind}/{name}`,
+  name: "putLimits",
+  isUnlimited: true,
+  tag: "Limits",
+  summary: "Replace the limits of a user, an API key, a namespace or a database",
+  params: object(subjectFields),
+  body: object(valueFields, { title: "LimitValues", description: "What is absent has no limit" }),
+  responses: { 200: json("Its limits", LimitList) },
+  async handle({ params, body }, backend) {
+    return ok({ limits: await changeable(backend).set(params, body) });
+  },
+});
+
+const remove = route({
+  method: "DELETE",
+  path: `${limitsPath}/{kind}/{name}`,
+  name: "deleteLimits",
+  isUnlimited: true,
+  tag: "Limits",
+  summary: "Remove all limits of a user, an API key, a namespace or a database",
+  params: object(subjectFields),
+  responses: { 200: json("Whether it had any", object({ deleted: boolean() })) },
+  async handle({ params }, backend) {
+    return ok({ deleted: await changeable(backend).remove(params) });
+  },
+});
+
+export const limitRoutes: readonly Route[] = [list, put, remove];
+
+function changeable({ limits, sender }: HttpBackend): Limits {
+  if (sender?.account !== undefined) requireAccess(sender.account, adminRequest("config|set"));
+  if (limits !== undefined) return limits;
+  throw new CronosError("NOT_FOUND", "This server has no limits");
+}

@@ -1,0 +1,71 @@
+/**
+ * Commands and the limits of their user and namespace (engine/limits).
+ *
+ * A command that sets the state of a connection is never refused: those behind it in a pipeline
+ * would run as another user, in another namespace or outside of their transaction.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
+import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
+import { transactionRole } from "./in-transaction.ts";
+
+const freeGroups: ReadonlySet<CommandGroup> = new Set(["connection", "transactions", "session"]);
+const freeNames: ReadonlySet<string> = new Set([
+  "readonly",
+  "readwrite",
+  "asking",
+  // Monitoring, and what clients ask before they call a connection ready.
+  "info",
+  // Without its answer an event would only come again.
+  "EVENT.ACK",
+  "EVENT.NACK",
+  "EVENT.POSTPONE",
+  "EVENT.EXTEND",
+  // What ends the use of something.
+  "unsubscribe",
+  "punsubscribe",
+  "sunsubscribe",
+  "EVENT.UNSUBSCRIBE",
+  "SERIES.UNSTREAM",
+  "BUCKET.CLOSE",
+]);
+
+/** Throws LIMIT_EXCEEDED. What MULTI queues is admitted at EXEC, as one batch. */
+export function admitCommand(client: RespClient, limits: Limits, command: SentCommand): void {
+  const { queue, session, account, seat } = client;
+  const { name } = command.spec;
+  if (queue !== undefined && transactionRole(name) !== "own") return;
+  const { transaction } = session;
+  const batch = transaction ?? queue;
+  let namespace = session.namespaceName;
+  try {
+    for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
+      const used = namespaceUsedBy(each);
+      if (used !== undefined) namespace = used;
+      else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
+        limits.admit({ account, namespaces: [namespace], amounts: amountsOf(each), seat, batch });
+      }
+    }
+  } catch (error) {
+    // Or a COMMIT that is on its way already would keep the rest.
+    if (isCronosError(error)) transaction?.end(error);
+    throw error;
+  }
+}
+
+/** Counts the connection for the user that it has become. Throws LIMIT_EXCEEDED. */
+export function admitLogin({ server: { limits }, account, seat }: RespClient): void {
+  if (limits?.isOn !== true) return;
+  seat.leave();
+  limits.admit({ account, amounts: {}, seat });
+}
+
+function namespaceUsedBy({ spec, args: [word, path] }: SentCommand): string | undefined {
+  const isUse = spec.group === "namespace" && word?.toString().toLowerCase() === "use";
+  return isUse ? path?.toString() : undefined;
+}
+
+function amountsOf({ name, spec, args }: SentCommand) {
+  const bytes = args.reduce((sum, arg) => sum + arg.length, name.length);
+  return { requests: 1, bytes, events: spec.name === "EVENT.PUBLISH" ? 1 : 0 };
+}

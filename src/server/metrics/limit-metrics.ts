@@ -1,0 +1,41 @@
+/**
+ * The metrics of limits. Their labels are the kind of subject and the name of the limit, but not
+ * who it is: there may be thousands, and /metrics needs no password.
+ */
+import { Counter, Gauge } from "prom-client";
+import type { Registry } from "prom-client";
+import type { LimitFigures } from "../../engine/limits/limits.ts";
+
+export class LimitMetrics {
+  readonly #subjects: Gauge;
+  readonly #usedRatio: Gauge;
+  readonly #refused: Counter;
+
+  constructor(registry: Registry) {
+    const common = { labelNames: ["kind", "limit"], registers: [registry] };
+    this.#subjects = new Gauge({
+      ...common,
+      name: "cronosdb_limits",
+      help: "Users, API keys, namespaces or databases that have a limit",
+    });
+    this.#usedRatio = new Gauge({
+      ...common,
+      name: "cronosdb_limit_used_ratio_max",
+      help: "Use divided by limit, of the one that is nearest to it",
+    });
+    this.#refused = new Counter({
+      ...common,
+      name: "cronosdb_limit_refusals_total",
+      help: "Requests refused by a limit; for the limit of series, points",
+    });
+  }
+
+  set(figures: readonly LimitFigures[]): void {
+    this.#refused.reset();
+    for (const { kind, limit, subjects, usedRatioMax, refused } of figures) {
+      this.#subjects.set({ kind, limit }, subjects);
+      this.#usedRatio.set({ kind, limit }, usedRatioMax);
+      this.#refused.inc({ kind, limit }, refused);
+    }
+  }
+}

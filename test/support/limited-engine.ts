@@ -1,0 +1,34 @@
+/** A database in memory whose limits have a time that moves only when a test says so. */
+import { Engine } from "../../src/engine/engine.ts";
+import { noMetrics } from "../../src/engine/metrics.ts";
+import { engineSettings } from "../../src/engine/settings.ts";
+import { MemoryLog } from "../../src/log/memory/memory-log.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { RealRandom } from "../../src/ports/real-random.ts";
+import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+
+/** Its timers are real. */
+export class HeldClock extends RealClock {
+  ms = 0;
+
+  override monotonic(): number {
+    return this.ms;
+  }
+}
+
+export async function limitedEngine() {
+  const time = new HeldClock();
+  const engine = await Engine.start({
+    log: new MemoryLog(),
+    base: openMemoryTree(),
+    clock: new RealClock(),
+    queryClock: time,
+    random: new RealRandom(),
+    settings: engineSettings({}),
+    metrics: noMetrics,
+    warn: () => {},
+    release: async () => {},
+    freeBytes: async () => 0,
+  });
+  return { engine, time };
+}
