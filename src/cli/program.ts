@@ -5,6 +5,7 @@ import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
 import { clusterCommand } from "./cluster-command.ts";
 import { tellMistakes } from "./command-errors.ts";
+import { candidatesCommand, completionCommand } from "./completion-command.ts";
 import { exportCommand } from "./export-command.ts";
 import { importCommand } from "./import-command.ts";
 import { inspectCommand } from "./inspect-command.ts";
@@ -12,6 +13,8 @@ import { repairCommand } from "./repair-command.ts";
 import { resetPasswordCommand } from "./reset-password-command.ts";
 import { restoreCommand } from "./restore-command.ts";
 import { serveCommand } from "./serve-command.ts";
+import { shellCommand, wordCommands } from "./shell-command.ts";
+import type { CommandHost } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
 export async function runProgram(version: string): Promise<void> {
@@ -19,21 +22,8 @@ export async function runProgram(version: string): Promise<void> {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;
   });
-  const program = new Command("cronosdb")
-    .description("A time-driven database: events that fire on time")
-    .version(version)
-    .exitOverride()
-    .addCommand(serveCommand())
-    .addCommand(clusterCommand())
-    .addCommand(benchCommand())
-    .addCommand(inspectCommand())
-    .addCommand(repairCommand())
-    .addCommand(backupCommand())
-    .addCommand(importCommand())
-    .addCommand(exportCommand())
-    .addCommand(restoreCommand())
-    .addCommand(resetPasswordCommand());
-  tellMistakes(program);
+  const exit = (status: number): void => void (process.exitCode = status);
+  const program = programOf(version, { machine: process, exit });
   try {
     await program.parseAsync();
   } catch (error) {
@@ -41,4 +31,32 @@ export async function runProgram(version: string): Promise<void> {
     // Help and version are not errors; the text of an error has already been written.
     process.exitCode = error.exitCode === 0 ? exitCodes.ok : exitCodes.settings;
   }
+}
+
+export function programOf(version: string, host: CommandHost): Command {
+  const program = new Command("cronosdb")
+    .description("A time-driven database: events that fire on time")
+    .version(version)
+    .exitOverride()
+    .commandsGroup("Start:")
+    .addCommand(serveCommand())
+    .addCommand(shellCommand(host))
+    .addCommand(completionCommand(host))
+    .helpCommand(true)
+    .commandsGroup("Events and the running server; the same words work in the shell:");
+  for (const command of wordCommands(host)) program.addCommand(command);
+  program
+    .commandsGroup("Data and operation:")
+    .addCommand(backupCommand())
+    .addCommand(restoreCommand())
+    .addCommand(importCommand())
+    .addCommand(exportCommand())
+    .addCommand(clusterCommand())
+    .addCommand(benchCommand())
+    .addCommand(inspectCommand())
+    .addCommand(repairCommand())
+    .addCommand(resetPasswordCommand())
+    .addCommand(candidatesCommand(host, program), { hidden: true });
+  tellMistakes(program);
+  return program;
 }

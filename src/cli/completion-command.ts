@@ -1,0 +1,31 @@
+/** `cronosdb completion`: the scripts for bash, zsh and fish, and the answers that they ask for. */
+import { Argument, Command } from "commander";
+import type { CommandHost } from "./shell-command.ts";
+
+const shells = ["bash", "zsh", "fish"] as const;
+
+const help = `
+bash  in ~/.bashrc:                 source <(cronosdb completion bash)
+zsh   in ~/.zshrc, after compinit:  source <(cronosdb completion zsh)
+fish  once:  cronosdb completion fish > ~/.config/fish/completions/cronosdb.fish`;
+
+export function completionCommand({ machine }: CommandHost): Command {
+  return new Command("completion")
+    .description("Write the script that completes commands, topics and groups in your shell")
+    .addArgument(new Argument("<shell>", "Your shell").choices(shells))
+    .addHelpText("after", help)
+    .exitOverride()
+    .action(async (shell: (typeof shells)[number]) => {
+      const { completionScripts } = await import("./shell/completion-scripts.ts");
+      machine.stdout.write(completionScripts[shell]);
+    });
+}
+
+/** What the scripts run at each Tab. It is left out of the help. */
+export function candidatesCommand({ machine }: CommandHost, program: Command): Command {
+  return new Command("candidates").argument("[words...]").action(async (args: string[]) => {
+    const { completeArguments } = await import("./shell/complete-arguments.ts");
+    const found = await completeArguments(machine, program, args);
+    machine.stdout.write(found.map((each) => `${each}\n`).join(""));
+  });
+}

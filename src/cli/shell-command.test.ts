@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ShellMachine } from "../../test/support/shell-machine.ts";
+import { wordCommands } from "./shell-command.ts";
+
+test("wordCommands() have the help of their words, with examples for a command line", () => {
+  let text = "";
+  const commands = wordCommands({ machine: new ShellMachine(), exit: () => {} });
+  const publish = commands.find((command) => command.name() === "publish");
+  publish?.configureOutput({ writeOut: (part) => void (text += part) }).outputHelp();
+  assert.match(text, /^Usage: publish TOPIC \[ID\] \[PAYLOAD\] … \[options\]\n/);
+  assert.match(text, /^ {2}in DURATION {2}/m);
+  assert.match(text, /^Example: cronosdb publish .* '\{"to":"ann"\}'$/m);
+});

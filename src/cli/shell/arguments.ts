@@ -1,0 +1,43 @@
+/** What was said after a plain word. */
+import { assert } from "../../base/assert.ts";
+import type { ParameterName } from "./parameters.ts";
+import type { Run } from "./session.ts";
+import type { Token } from "./tokens.ts";
+
+export type WordAction = (run: Run, given: Arguments) => Promise<void>;
+
+/** Times are Unix ms, durations ms, rates per second. */
+export type Value = Token | number | true;
+
+export class Arguments {
+  readonly values = new Map<ParameterName, Value>();
+  readonly tags = new Map<string, string>();
+  /** Of a word that takes a statement instead. */
+  query: string | undefined;
+
+  has(name: ParameterName): boolean {
+    return this.values.has(name);
+  }
+
+  text(name: ParameterName): string | undefined {
+    const value = this.values.get(name);
+    return typeof value === "object" ? value.text : undefined;
+  }
+
+  bytes(name: ParameterName): Buffer | undefined {
+    const value = this.values.get(name);
+    return typeof value === "object" ? value.bytes : undefined;
+  }
+
+  number(name: ParameterName): number | undefined {
+    const value = this.values.get(name);
+    return typeof value === "number" ? value : undefined;
+  }
+
+  /** Of a place that cannot be left out. */
+  needed(name: ParameterName): string {
+    const text = this.text(name);
+    assert(text !== undefined, `The word must have ${name} as a place`);
+    return text;
+  }
+}

@@ -1,0 +1,74 @@
+/** Puts lines together to commands: only InfluxQL has several, until `;` or an empty one. */
+import { wrongUse } from "./failures.ts";
+import { endsQuery, statementOf } from "./statement.ts";
+
+/** A value of 16 MB, with escapes. */
+const COMMAND_CHARS_MAX = 64 * 1024 * 1024;
+
+export class CommandBuffer {
+  #text = "";
+
+  /** A statement has begun. */
+  get isOpen(): boolean {
+    return this.#text !== "";
+  }
+
+  /** Its lines so far, each with its end. */
+  get text(): string {
+    return this.#text;
+  }
+
+  /** The command that this line completes. */
+  add(line: string): string | undefined {
+    if (!this.isOpen && statementOf(line).kind !== "query") return line;
+    this.#text += `${line}\n`;
+    if (this.#text.length > COMMAND_CHARS_MAX) {
+      this.take();
+      throw tooLong();
+    }
+    return endsQuery(line) ? this.take() : undefined;
+  }
+
+  take(): string {
+    const text = this.#text.trimEnd();
+    this.#text = "";
+    return text;
+  }
+}
+
+export interface ScriptCommand {
+  readonly text: string;
+  /** Where it begins, from 1. */
+  readonly line: number;
+}
+
+/** The commands of a script, each as soon as it is complete. */
+export async function* commandsIn(
+  parts: AsyncIterable<string> | Iterable<string>,
+): AsyncGenerator<ScriptCommand> {
+  const buffer = new CommandBuffer();
+  let [count, line] = [0, 0];
+  for await (const each of linesIn(parts)) {
+    count++;
+    if (!buffer.isOpen) line = count;
+    const text = buffer.add(each);
+    if (text !== undefined) yield { text, line };
+  }
+  if (buffer.isOpen) yield { text: buffer.take(), line };
+}
+
+async function* linesIn(parts: AsyncIterable<string> | Iterable<string>): AsyncGenerator<string> {
+  let begun = "";
+  for await (const part of parts) {
+    const lines = part.split("\n");
+    lines[0] = begun + lines[0];
+    begun = lines.pop() ?? "";
+    if (begun.length > COMMAND_CHARS_MAX) throw tooLong();
+    for (const line of lines) yield line.replace(/\r$/, "");
+  }
+  if (begun !== "") yield begun;
+}
+
+function tooLong(): Error {
+  return wrongUse(`A command must have at most ${COMMAND_CHARS_MAX} characters`);
+}

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shellFixture } from "../../../test/support/shell-fixture.ts";
+
+test("completeArguments() knows commands, flags, files and the names of the server", async (t) => {
+  const { output, api } = await shellFixture(t);
+  await api("PUT", "topics/emails");
+  const cases = {
+    sche: "schedules",
+    cand: "",
+    "import cs": "csv",
+    "serve --data-d": "--data-dir",
+    "serve --data-dir ": ":files",
+    "backup ": ":files",
+    "completion z": "zsh",
+    "dead --json --tz UTC e": "emails",
+    "dead emails --output c": "csv",
+    "topics --namespace ": "global",
+    "publish emails a file ": ":files",
+    "dead --server=ftp://wrong ": "",
+  };
+  for (const [line, expected] of Object.entries(cases)) {
+    assert.equal((await output(`candidates -- ${line}`)).trimEnd(), expected, line);
+  }
+});

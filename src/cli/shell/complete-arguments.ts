@@ -1,0 +1,92 @@
+/** Completion of a command line of `cronosdb`, from its tree of commands and from the server. */
+import type { Command, Option } from "commander";
+import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
+import { filesAnswer } from "./completion-scripts.ts";
+import type { Machine } from "./machine.ts";
+import { safeLine } from "./safe-text.ts";
+import { databaseNames, namespaceNames } from "./server-names.ts";
+import { Run, Session } from "./session.ts";
+import { tokenOf } from "./tokens.ts";
+import { wordNamed } from "./words.ts";
+
+interface Line {
+  readonly command: Command;
+  /** Values of flags, as commander names them. */
+  readonly options: Readonly<Record<string, string>>;
+  readonly operands: readonly string[];
+  /** The flag whose value is being typed. */
+  readonly open: Option | undefined;
+}
+
+/** `args` end with the one at the cursor. Never rejects: an error would land in the user's line. */
+export async function completeArguments(
+  machine: Machine,
+  program: Command,
+  args: readonly string[],
+): Promise<string[]> {
+  const begun = args.at(-1) ?? "";
+  const line = readLine(program, args.slice(0, -1));
+  const found = await candidates(machine, line, begun).catch(() => []);
+  if (found === undefined) return [filesAnswer];
+  return [...new Set(found)].filter((each) => {
+    return each.startsWith(begun) && safeLine(each) === each && each !== filesAnswer;
+  });
+}
+
+function readLine(program: Command, args: readonly string[]): Line {
+  let command = program;
+  let open: Option | undefined;
+  const options: Record<string, string> = {};
+  const operands: string[] = [];
+  for (const arg of args) {
+    const [name = "", ...value] = arg.split("=");
+    const option = command.options.find(({ long, short }) => long === name || short === name);
+    const below = command.commands.find((each) => each.name() === arg);
+    if (open !== undefined) options[open.attributeName()] = arg;
+    else if (option !== undefined && value.length > 0)
+      options[option.attributeName()] = value.join("=");
+    else if (below !== undefined) command = below;
+    else if (option === undefined) operands.push(arg);
+    open =
+      open === undefined && option?.required === true && value.length === 0 ? option : undefined;
+  }
+  return { command, options, operands, open };
+}
+
+/** Undefined: files. */
+async function candidates(
+  machine: Machine,
+  { command, options, operands, open }: Line,
+  begun: string,
+): Promise<readonly string[] | undefined> {
+  const fromServer = async (ask: (run: Run) => Promise<string[]>): Promise<string[]> => {
+    const { server = command.name() === "shell" ? operands[0] : undefined } = options;
+    const session = new Session(machine, { ...options, server });
+    const run = new Run(session, AbortSignal.timeout(COMPLETION_MS_MAX));
+    return ask(run).finally(() => session.close());
+  };
+  if (open?.long === "--db") return fromServer(databaseNames);
+  if (open?.long === "--namespace") return fromServer((run) => namespaceNames(run, begun));
+  if (open !== undefined)
+    return open.argChoices ?? (/file|dir|backup/.test(open.flags) ? undefined : []);
+  if (begun.startsWith("-")) {
+    return command
+      .createHelp()
+      .visibleOptions(command)
+      .flatMap(({ long }) => long ?? []);
+  }
+  if (command.commands.length > 0) {
+    return command
+      .createHelp()
+      .visibleCommands(command)
+      .map((each) => each.name());
+  }
+  const word = command.parent?.parent === null ? wordNamed(command.name()) : undefined;
+  if (word === undefined) {
+    const argument =
+      command.registeredArguments[operands.length] ?? command.registeredArguments.at(-1);
+    return argument === undefined || argument.name() === "url" ? [] : argument.argChoices;
+  }
+  if (operands.at(-1) === "file" && word.clauses.includes("file")) return undefined;
+  return fromServer((run) => completeWord(run, { word, tokens: operands.map(tokenOf), begun }));
+}

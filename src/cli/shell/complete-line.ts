@@ -1,0 +1,142 @@
+/** Completion at the prompt. What the server does not tell in time, or at all, is left out. */
+import { readdir } from "node:fs/promises";
+import type { CompleterResult } from "node:readline";
+import { quoteName } from "../../influxql/quote.ts";
+import { Arguments } from "./arguments.ts";
+import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
+import { safeLine } from "./safe-text.ts";
+import { columnNames, commandNames, databaseNames, keyNames } from "./server-names.ts";
+import { measurementNames, namespaceNames, valuesOf } from "./server-names.ts";
+import { Run } from "./session.ts";
+import type { Session } from "./session.ts";
+import { shellCommands } from "./shell-commands.ts";
+import { queryWords, statementOf } from "./statement.ts";
+import { formats } from "./formats.ts";
+import { tokensOf, typedAs } from "./tokens.ts";
+import { words } from "./words.ts";
+import { townOf } from "./zone.ts";
+
+const CANDIDATES_MAX = 400;
+
+/** By the word before. */
+const queryFollowers: Readonly<Record<string, string>> = {
+  show: "DATABASES MEASUREMENTS FIELD TAG SERIES RETENTION CONTINUOUS QUERIES USERS STATS SHARDS",
+  create: "DATABASE RETENTION CONTINUOUS USER SUBSCRIPTION BINDING",
+  drop: "DATABASE MEASUREMENT SERIES RETENTION CONTINUOUS USER SUBSCRIPTION BINDING",
+  alter: "DATABASE MEASUREMENT RETENTION",
+  field: "KEYS",
+  tag: "KEYS VALUES",
+  retention: "POLICY POLICIES",
+  continuous: "QUERY QUERIES",
+  group: "BY",
+  order: "BY",
+};
+const queryKeywords = "FROM WHERE GROUP ORDER LIMIT AND OR AS INTO FILL DESC ON WITH".split(" ");
+
+/** `earlier` are the lines of a statement that goes on in this one. Never rejects. */
+export async function completeLine(
+  session: Session,
+  line: string,
+  earlier = "",
+): Promise<CompleterResult> {
+  const run = new Run(session, AbortSignal.timeout(COMPLETION_MS_MAX));
+  const isQuery = earlier !== "" || /^\s*watch\s+select\s/i.test(line) || isOfQuery(line);
+  const begun = (isQuery ? /"?[\p{L}\p{N}_]*$/u : /\S*$/).exec(line.slice(-300))?.[0] ?? "";
+  const before = earlier + line.slice(0, line.length - begun.length);
+  const plain = begun.replace(/^"/, "");
+  const found = await (isQuery ? inQuery : inCommand)(run, before, plain).catch(() => []);
+  const fitting = [...new Set(found)].filter((each) => {
+    return each.replace(/^"/, "").startsWith(plain) && safeLine(each) === each;
+  });
+  const [only, ...more] = fitting.slice(0, CANDIDATES_MAX);
+  if (only === undefined) return [[], begun];
+  return [more.length === 0 && !only.endsWith("/") ? [`${only} `] : [only, ...more], begun];
+}
+
+function isOfQuery(line: string): boolean {
+  return /\s/.test(line.trimStart()) && statementOf(line).kind === "query";
+}
+
+async function inCommand(run: Run, before: string, begun: string): Promise<readonly string[]> {
+  const statement = statementOf(before);
+  switch (statement.kind) {
+    case "nothing":
+      return firstWords(run, begun);
+    case "shell":
+      return statement.rest === "" ? afterShellCommand(run, statement.name, begun) : [];
+    case "word": {
+      const { word, rest } = statement;
+      const names = await completeWord(run, { word, tokens: tokensOf(rest), begun });
+      const isShow = word.name === "show" && rest === "" && begun !== "";
+      return [...names.map(typedAs), ...(isShow ? inCaseOf(begun, followersOf("show")) : [])];
+    }
+    case "redis":
+      return afterRedisCommand(run, before.trim().toLowerCase(), begun);
+    default:
+      return [];
+  }
+}
+
+async function firstWords(run: Run, begun: string): Promise<readonly string[]> {
+  const own = [...words.map(({ name }) => name), ...shellCommands.flatMap(({ names }) => names)];
+  // The hundreds of commands of the server would bury them.
+  if (begun === "" || begun.startsWith("\\")) return own;
+  const ofServer = (await commandNames(run).catch(() => [])).filter((name) => !name.includes("|"));
+  return [...own, ...inCaseOf(begun, [...queryWords, "insert", ...ofServer])];
+}
+
+async function afterShellCommand(
+  run: Run,
+  name: string,
+  begun: string,
+): Promise<readonly string[]> {
+  if (name === "use") return (await databaseNames(run)).map((each) => quoteName(each));
+  if (name === "help") return firstWords(run, begun);
+  if (name === "\\o") return formats;
+  if (name === "\\x" || name === "\\t") return ["on", "off"];
+  if (name === "\\tz") {
+    const zones = ["UTC", ...Intl.supportedValuesOf("timeZone")];
+    return begun === "" ? [] : [...zones, ...zones.map(townOf)];
+  }
+  if (name !== "\\i") return [];
+  const folder = begun.slice(0, begun.lastIndexOf("/") + 1);
+  const entries = await readdir(folder || ".", { withFileTypes: true });
+  return entries.map((entry) => folder + entry.name + (entry.isDirectory() ? "/" : ""));
+}
+
+async function afterRedisCommand(run: Run, before: string, begun: string): Promise<string[]> {
+  if (/^namespace\s+(?:use|list|move|remove|exists)$/.test(before))
+    return namespaceNames(run, begun);
+  if (/\s/.test(before)) return [];
+  if (before.startsWith("event.")) {
+    return (await valuesOf(run, "topic", { given: new Arguments(), begun })).map(typedAs);
+  }
+  const seconds = (await commandNames(run)).filter((name) => name.startsWith(`${before}|`));
+  if (seconds.length === 0) return (await keyNames(run, begun)).map(typedAs);
+  return inCaseOf(
+    begun,
+    seconds.map((name) => name.slice(before.length + 1)),
+  );
+}
+
+async function inQuery(run: Run, before: string, begun: string): Promise<readonly string[]> {
+  const last = /(\w+)\s+$/.exec(before.slice(-100))?.[1]?.toLowerCase() ?? "";
+  if (followersOf(last).length > 0) return inCaseOf(begun, followersOf(last));
+  const quoted = (names: readonly string[]): string[] => names.map((name) => quoteName(name));
+  if (last === "on" || last === "database") return quoted(await databaseNames(run));
+  if (["from", "measurement", "into"].includes(last)) {
+    return quoted(await measurementNames(run, begun));
+  }
+  const [, inQuotes, bare] = /\bfrom\s+(?:"([^"]+)"|(\w+))/i.exec(before) ?? [];
+  const columns = await columnNames(run, inQuotes ?? bare).catch(() => []);
+  return [...quoted(columns), "time", ...(begun === "" ? [] : inCaseOf(begun, queryKeywords))];
+}
+
+function followersOf(word: string): string[] {
+  return Object.hasOwn(queryFollowers, word) ? (queryFollowers[word]?.split(" ") ?? []) : [];
+}
+
+/** Keywords, in small letters if the user has begun so. */
+function inCaseOf(begun: string, names: readonly string[]): string[] {
+  return names.map((name) => (/[a-z]/.test(begun) ? name.toLowerCase() : name.toUpperCase()));
+}

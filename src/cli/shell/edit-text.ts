@@ -1,0 +1,29 @@
+/** Lets the user change a text in the editor of their choice. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { plainText } from "../../base/plain-text.ts";
+import { wrongUse } from "./failures.ts";
+import type { Session } from "./session.ts";
+
+/** Throws if the editor fails, which is also how its user says "never mind". */
+export async function editText({ machine, keyboard }: Session, text: string): Promise<string> {
+  const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || "vi";
+  // Only its owner may look into it.
+  const folder = await mkdtemp(join(tmpdir(), "cronosdb-"));
+  const file = join(folder, "command.sql");
+  try {
+    await writeFile(file, text === "" ? "" : `${text}\n`);
+    keyboard.close();
+    // Through a shell, as git does: the variable may have flags.
+    const child = spawn("/bin/sh", ["-c", `${editor} "$1"`, editor, file], { stdio: "inherit" });
+    const [status] = (await once(child, "exit")) as [number | null];
+    if (status !== 0)
+      throw wrongUse(`${editor} has failed, so nothing was run; EDITOR names another`);
+    return plainText(await readFile(file), "What was edited");
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,171 @@
+/** Runs the commands of the prompt and of scripts, each in its language. */
+import { isError } from "../../base/any-realm.ts";
+import { unreachable } from "../../base/assert.ts";
+import { nearestName, slipFor } from "../../base/nearest-name.ts";
+import { sourceBytes, unpacked } from "../transfer/source-bytes.ts";
+import { sourceText } from "../transfer/source-text.ts";
+import { commandsIn } from "./commands-in.ts";
+import { editText } from "./edit-text.ts";
+import { ReadEnough, Refusal, suggestion, UnknownCommand, wrongUse } from "./failures.ts";
+import { spanText } from "./people-text.ts";
+import { RedisCommands } from "./redis-commands.ts";
+import { runWord } from "./run-word.ts";
+import { commandNames } from "./server-names.ts";
+import type { Run, Session } from "./session.ts";
+import { shellCommandNamed } from "./shell-commands.ts";
+import type { ShellControl } from "./shell-commands.ts";
+import { bareCommands, queryWords, statementOf } from "./statement.ts";
+import type { Statement } from "./statement.ts";
+import { tokensOf } from "./tokens.ts";
+import { words } from "./words.ts";
+
+/** Files that run files. */
+const LEVELS_MAX = 8;
+
+/** Gives a command of a script its Run. */
+type Lender = (command: (run: Run) => Promise<void>) => Promise<void>;
+
+export class Interpreter implements ShellControl {
+  readonly redis = new RedisCommands();
+  /** What \e starts with. */
+  lastCommand = "";
+  #isOver = false;
+  #level = 0;
+
+  /** After `exit`. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  async execute(run: Run, text: string): Promise<void> {
+    const statement = statementOf(text);
+    if (statement.kind === "nothing") return;
+    if (statement.kind === "shell") {
+      return shellCommandNamed(statement.name).run(run, statement.rest, this);
+    }
+    this.lastCommand = text;
+    const begin = performance.now();
+    await this.#send(run, statement);
+    if (run.session.isTimed) run.screen.note(`Took ${spanText(performance.now() - begin)}`);
+  }
+
+  /** Runs the commands of -c, or else those of standard input. */
+  async runInput(session: Session, commands: readonly string[] | undefined): Promise<void> {
+    const lend: Lender = (command) => session.run(command);
+    if (commands === undefined) {
+      await this.#runScript(
+        sourceText(unpacked(session.machine.stdin, "standard input")),
+        "Line",
+        lend,
+      );
+    }
+    for (const text of commands ?? []) {
+      if (!this.#isOver)
+        await this.#runScript([text], text.includes("\n") ? "Line" : undefined, lend);
+    }
+    const { transaction } = this.redis;
+    if (transaction === undefined) return;
+    throw new Refusal(`The script has ended within its ${transaction}: that is rolled back`);
+  }
+
+  async runFile(run: Run, file: string): Promise<void> {
+    if (this.#level === LEVELS_MAX)
+      throw wrongUse(`Files run each other over ${LEVELS_MAX} levels`);
+    const text = sourceText(sourceBytes(file));
+    this.#level++;
+    try {
+      await this.#runScript(text, `${file}, line`, (command) => command(run));
+    } finally {
+      this.#level--;
+    }
+  }
+
+  async editLast(run: Run): Promise<void> {
+    if (!run.screen.hasPerson) throw wrongUse("\\e needs a terminal");
+    const text = await editText(run.session, this.lastCommand);
+    await run.screen.print([text.trimEnd()], "dim");
+    await this.#runScript([text], undefined, (command) => command(run));
+    this.lastCommand = text.trimEnd();
+  }
+
+  exit(): void {
+    this.#isOver = true;
+  }
+
+  /** Stops at the first failure, which later commands may depend on; `place` is for its line. */
+  async #runScript(
+    parts: AsyncIterable<string> | Iterable<string>,
+    place: string | undefined,
+    lend: Lender,
+  ): Promise<void> {
+    for await (const { text, line } of commandsIn(parts)) {
+      try {
+        await lend(async (run) => {
+          await this.execute(run, text);
+          // Ctrl-C is the ordinary end of a watch, but must end the script around it, too.
+          if (run.signal.aborted) throw new ReadEnough();
+        });
+      } catch (error) {
+        if (place !== undefined && isError(error) && error.message !== "") {
+          error.message = `${place} ${line}: ${error.message}`;
+        }
+        throw error;
+      }
+      if (this.#isOver) return;
+    }
+  }
+
+  async #send(run: Run, statement: Exclude<Statement, { kind: "nothing" | "shell" }>) {
+    switch (statement.kind) {
+      case "word":
+        if (statement.word.isChange) this.#checkOutside(statement.word.name);
+        return runWord(run, statement.word, statement.rest);
+      case "query": {
+        const { runQuery } = await import("./series-commands.ts");
+        return runQuery(run, statement.text, () => this.#checkOutside("InfluxQL"));
+      }
+      case "points":
+        this.#checkOutside("INSERT");
+        return (await import("./series-commands.ts")).insertPoints(run, statement.rest);
+      case "redis":
+        return this.#runRedis(run, statement.text);
+      default:
+        return unreachable(statement);
+    }
+  }
+
+  /** ROLLBACK would not take it back. */
+  #checkOutside(what: string): void {
+    const { transaction } = this.redis;
+    if (transaction === undefined) return;
+    const instead = what === "publish" ? ", or use EVENT.PUBLISH or PUBLISH" : "";
+    throw wrongUse(`${what} would not be part of the ${transaction}: end that first${instead}`);
+  }
+
+  async #runRedis(run: Run, text: string): Promise<void> {
+    const tokens = tokensOf(text);
+    try {
+      await this.redis.run(run, tokens);
+    } catch (error) {
+      if (!(error instanceof Refusal && error.message.startsWith("ERR unknown command")))
+        throw error;
+      const name = tokens[0]?.text ?? "";
+      const hint = suggestion(await meantCommand(run, name)) || ": help lists them";
+      throw new UnknownCommand(`Unknown command ${name}${hint}`);
+    }
+  }
+}
+
+async function meantCommand(run: Run, name: string): Promise<string | undefined> {
+  const ofServer = await commandNames(run).catch(() => []);
+  const others = [...queryWords, "insert", ...ofServer.filter((each) => !each.includes("|"))];
+  const known = [
+    ...words.map((word) => word.name),
+    ...bareCommands,
+    ...others.map((each) => each.toUpperCase()),
+  ];
+  const letters = (text: string): string => Array.from(text.toLowerCase()).sort().join("");
+  // Redis has so many short names that most are two letters away from another: LPUSH is no FLUSH.
+  const near = name.length > 5 ? nearestName(name, known) : slipFor(name, known);
+  return known.find((each) => letters(each) === letters(name)) ?? near;
+}

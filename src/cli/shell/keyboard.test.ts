@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ShellMachine } from "../../../test/support/shell-machine.ts";
+import { Interrupted } from "./failures.ts";
+import { Keyboard } from "./keyboard.ts";
+
+const size = { columns: 80, rows: 24 };
+const prompt = "> ";
+
+test("Keyboard gives pasted lines to prompts, and none to a question", async () => {
+  const machine = new ShellMachine({ size });
+  const keyboard = new Keyboard(machine, assert.fail);
+  machine.stdin.write("one\ttab\r\ny\r\n");
+  assert.equal(await keyboard.line({ prompt, complete: assert.fail }), "one\ttab");
+  const answer = keyboard.answer("Go on? ");
+  machine.stdin.write("n\r");
+  assert.equal(await answer, "n");
+  assert.equal(await keyboard.line({ prompt }), "y");
+});
+
+test("Keyboard edits, recalls, drops a line at Ctrl-C and ends at Ctrl-D", async () => {
+  const machine = new ShellMachine({ size });
+  let interrupts = 0;
+  const keyboard = new Keyboard(machine, () => machine.emit("interrupt", ++interrupts));
+  const typed = (keys: string): Promise<string | undefined> => {
+    const line = keyboard.line({ prompt, history: ["newer", "older"] });
+    machine.stdin.write(keys);
+    return line;
+  };
+  assert.equal(await typed("ac\x1b[Db\r"), "abc");
+  assert.equal(await typed("\x1b[A\x1b[A\r"), "older");
+  await assert.rejects(typed("half\x03"), Interrupted);
+  await new Promise((resolve) => machine.once("interrupt", resolve).stdin.write("ahead\x03"));
+  assert.deepEqual([await typed("\x04"), interrupts], [undefined, 1]);
+});

@@ -1,0 +1,143 @@
+/** The shell at a terminal: the greeting, and one command after the other until the user leaves. */
+import { CommandBuffer } from "./commands-in.ts";
+import { completeLine } from "./complete-line.ts";
+import { Interrupted, NoConnection, ReadEnough, Refusal, UnknownCommand } from "./failures.ts";
+import { History, historyFile } from "./history.ts";
+import type { Interpreter } from "./interpreter.ts";
+import { askOverHttp } from "./redis-commands.ts";
+import { safeLine } from "./safe-text.ts";
+import type { Run, Session } from "./session.ts";
+import { statementOf } from "./statement.ts";
+import { failureText } from "./tell-failure.ts";
+import { widthOf } from "./text-width.ts";
+
+const PASSWORD_TRIES_MAX = 3;
+/** Who has missed the first one takes the following commands for commands. */
+const HINTS_MAX = 3;
+
+export class Prompt {
+  readonly #session: Session;
+  readonly #interpreter: Interpreter;
+  readonly #buffer = new CommandBuffer();
+  /** Where the user is without NAMESPACE USE. */
+  #home = "";
+  #homeOf: unknown;
+  #hintsLeft = HINTS_MAX;
+
+  constructor(session: Session, interpreter: Interpreter) {
+    this.#session = session;
+    this.#interpreter = interpreter;
+  }
+
+  /** Throws if the server is not there at the start, or does not take the user. */
+  async run(): Promise<void> {
+    const { machine, screen } = this.#session;
+    await this.#session.run((run) => this.#greet(run));
+    const history = new History(historyFile(machine), (text) => screen.note(text));
+    while (!this.#interpreter.isOver) {
+      try {
+        const command = await this.#read(history);
+        if (command === undefined) return;
+        await this.#execute(command, history);
+      } catch (error) {
+        this.#tell(error);
+      }
+    }
+  }
+
+  async #greet(run: Run): Promise<void> {
+    const { session, signal, screen } = run;
+    const { link, zone } = session;
+    const answer = await link.open({ path: "/ping", signal });
+    answer.resume();
+    const version = answer.headers["x-cronosdb-version"];
+    if (version === undefined) throw new NoConnection(`${link.url.host} is not CronosDB`);
+    await this.#logIn(run);
+    const user = link.login?.user ?? "default";
+    const line = `CronosDB ${version} at ${link.url.host}, user ${user}, times in ${zone.town}`;
+    await screen.print([safeLine(line)]);
+    screen.note("Type help to see what there is, and exit to leave");
+  }
+
+  async #logIn(run: Run): Promise<void> {
+    const { link, keyboard } = run.session;
+    for (let tries = 0; ; tries++) {
+      try {
+        return await this.#findHome(run);
+      } catch (error) {
+        const isRefused = error instanceof Refusal && error.status === 401;
+        if (!isRefused || tries === PASSWORD_TRIES_MAX) throw error;
+        if (link.login?.password) run.screen.note(safeLine(error.message), "red");
+      }
+      const user = link.login?.user ?? "default";
+      const password = await keyboard.secret(`Password of ${safeLine(user)}: `, run.signal);
+      link.login = { user, password };
+    }
+  }
+
+  async #findHome(run: Run): Promise<void> {
+    this.#homeOf = run.session.link.login;
+    const ask = askOverHttp(run, ["NAMESPACE", "CURRENT"]);
+    const current = await ask.catch((error: unknown) => {
+      // Such a user can still do other things.
+      if (error instanceof Refusal && error.status === 403) return "";
+      throw error;
+    });
+    this.#home = String(current);
+  }
+
+  /** Undefined: the user has left. */
+  async #read(history: History): Promise<string | undefined> {
+    const buffer = this.#buffer;
+    for (;;) {
+      const line = await this.#session.keyboard.line({
+        prompt: this.#promptText(),
+        history: history.lines,
+        complete: (begun) => completeLine(this.#session, begun, buffer.text),
+      });
+      if (line === undefined) return undefined;
+      // As in psql, the shell's own commands work in the middle of a statement.
+      if (buffer.isOpen && /^\s*\\/.test(line) && statementOf(line).kind === "shell") {
+        if (line.trim() === "\\e") this.#interpreter.lastCommand = buffer.take();
+        return line;
+      }
+      const command = buffer.add(line);
+      if (command !== undefined) return command;
+      if (this.#hintsLeft-- > 0) this.#session.screen.note("InfluxQL ends with ; or an empty line");
+    }
+  }
+
+  async #execute(command: string, history: History): Promise<void> {
+    const session = this.#session;
+    let isKnown = true;
+    try {
+      await session.run(async (run) => {
+        await this.#interpreter.execute(run, command);
+        if (this.#homeOf !== session.link.login) await this.#findHome(run);
+      });
+    } catch (error) {
+      isKnown = !(error instanceof UnknownCommand);
+      throw error;
+    } finally {
+      history.add(command, isKnown);
+    }
+  }
+
+  #tell(error: unknown): void {
+    const { screen, keyboard } = this.#session;
+    if (error instanceof ReadEnough) return;
+    this.#buffer.take();
+    const text = failureText(error, "log in with: AUTH user password");
+    if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
+    // As a script would: what follows a BEGIN that has failed must not run without it.
+    if (keyboard.dropAhead()) screen.note("What was typed after it was not run");
+  }
+
+  #promptText(): string {
+    const { namespace = this.#home, database } = this.#session;
+    const { transaction } = this.#interpreter.redis;
+    const place = [namespace, database].filter((part) => part).join("/");
+    const text = safeLine(transaction === undefined ? place : `${place} (${transaction})`);
+    return `${this.#buffer.isOpen ? "...".padStart(widthOf(text)) : text}> `;
+  }
+}

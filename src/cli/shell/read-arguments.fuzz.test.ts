@@ -1,0 +1,57 @@
+/** Arguments: any tokens are read or refused as wrong, and none is lost. */
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rounds, seeds } from "../../../test/support/torture.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { parameters } from "./parameters.ts";
+import { readArguments } from "./read-arguments.ts";
+import { tokenOf } from "./tokens.ts";
+import { words } from "./words.ts";
+import { Zone } from "./zone.ts";
+
+const moment = { now: Date.parse("2030-01-31T12:00:00Z"), zone: new Zone("Europe/Berlin") };
+const names = Object.keys(parameters);
+const values = [
+  "2h",
+  "9:00",
+  "tomorrow",
+  "7",
+  "ago",
+  "1/s",
+  "stop",
+  "k=v",
+  "__proto__=1",
+  "",
+  "{}",
+  "--",
+];
+const texts = fc.oneof(
+  fc.constantFrom(...names),
+  fc.constantFrom(...values),
+  fc.constantFrom(...names).map((name) => `--${name}`),
+);
+
+for (const seed of seeds(1, 20)) {
+  test(`readArguments() keeps a token that it does not know, or refuses it, seed ${seed}`, () => {
+    const isKept = (at: number, given: string[], place: number): void => {
+      const word = words[at];
+      assert.ok(word !== undefined);
+      try {
+        const read = readArguments(word, given.toSpliced(place, 0, "odd").map(tokenOf), moment);
+        const all = [...read.values.values()];
+        assert.ok(all.some((value) => typeof value === "object" && value.text === "odd"));
+        assert.ok(all.every((value) => typeof value !== "number" || Number.isFinite(value)));
+      } catch (error) {
+        if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      }
+    };
+    const property = fc.property(
+      fc.nat(words.length - 1),
+      fc.array(texts, { maxLength: 4 }),
+      fc.nat(4),
+      isKept,
+    );
+    fc.assert(property, { seed, numRuns: rounds(3000, 100_000) });
+  });
+}

@@ -1,0 +1,240 @@
+/**
+ * Reads the tokens behind a plain word. Each is the first of these that it can be:
+ *
+ *   --keyword [value]   as without the dashes, for the habits of command lines
+ *   a place that cannot be left out
+ *   keyword [value]     a time or a duration may have several tokens
+ *   name=value          a tag
+ *   the next place
+ *
+ * Nothing is ignored: a condition that was dropped would make `cancel` take more than was meant.
+ */
+import { isUtf8 } from "node:buffer";
+import { abbreviate, invalid } from "../../base/invalid-argument.ts";
+import { editDistance, nearestName } from "../../base/nearest-name.ts";
+import { Arguments } from "./arguments.ts";
+import type { Value } from "./arguments.ts";
+import { suggestion, wrongUse } from "./failures.ts";
+import type { ParameterName, ValueKind } from "./parameters.ts";
+import { tokenOf } from "./tokens.ts";
+import type { Token } from "./tokens.ts";
+import { continuesTime, typedDuration, typedTime } from "./typed-time.ts";
+import { keywordsOf, parameterOf, placesOf, usageOf } from "./word-grammar.ts";
+import type { Place } from "./word-grammar.ts";
+import type { Word } from "./words.ts";
+import type { Zone } from "./zone.ts";
+
+export interface Moment {
+  readonly now: number;
+  readonly zone: Zone;
+}
+
+interface NumberKind {
+  readonly expected: string;
+  readonly hasSeveralTokens?: true;
+  read(text: string, moment: Moment): number | undefined;
+}
+
+const numberKinds: Readonly<Record<Exclude<ValueKind, "text">, NumberKind>> = {
+  count: { expected: "a whole number from 1", read: (text) => numberIf(/^[1-9]\d{0,14}$/, text) },
+  integer: { expected: "a whole number", read: (text) => numberIf(/^[+-]?\d{1,15}$/, text) },
+  rate: { expected: "a pace such as 10/s or 100/m", read: rateOf },
+  duration: {
+    expected: "a duration such as 90s, 2h, 1h30m or 3 days",
+    hasSeveralTokens: true,
+    read: typedDuration,
+  },
+  time: {
+    expected: "a time such as 18:00, tomorrow 9:00, friday 6pm, 2030-01-31 9:00 or RFC 3339",
+    hasSeveralTokens: true,
+    read: (text, moment) => typedTime(text, { ...moment, isAhead: true }),
+  },
+  bound: {
+    expected: "a time such as 9:00, yesterday, 2h ago, +2h, 2030-01-31 9:00 or RFC 3339",
+    hasSeveralTokens: true,
+    read: (text, moment) => typedTime(text, { ...moment, isAhead: false }),
+  },
+};
+
+const rivals: readonly (readonly [ParameterName, ParameterName])[] = [
+  ["in", "at"],
+  ["payload", "file"],
+  ["group", "schedule"],
+  ["next", "to"],
+  ["last", "from"],
+];
+
+const tag = /^([\p{L}\p{N}_.:-]+)=/u;
+const flag = /^--([a-z][a-z-]*)(?:=(.*))?$/s;
+
+/** Throws INVALID_ARGUMENT. */
+export function readArguments(word: Word, tokens: readonly Token[], moment: Moment): Arguments {
+  const reader = new ArgumentReader(word, moment);
+  reader.read(tokens);
+  return reader.finish();
+}
+
+export class ArgumentReader {
+  readonly given = new Arguments();
+  readonly #word: Word;
+  readonly #moment: Moment;
+  readonly #keywords: readonly ParameterName[];
+  /** Those that are still free. */
+  #places: readonly Place[];
+  /** In reverse, so that the next one is taken from the end. */
+  #tokens: Token[] = [];
+  /** What went to places that may be left out: one of them may be a mistyped keyword. */
+  readonly #doubtful: string[] = [];
+  /** The last token is a keyword, and its value is missing. */
+  unfinished: ParameterName | undefined;
+
+  constructor(word: Word, moment: Moment) {
+    this.#word = word;
+    this.#moment = moment;
+    this.#keywords = keywordsOf(word);
+    this.#places = placesOf(word);
+  }
+
+  get freePlaces(): readonly Place[] {
+    return this.#places;
+  }
+
+  read(tokens: readonly Token[]): void {
+    this.#tokens = tokens.toReversed();
+    for (let token = this.#tokens.pop(); token !== undefined; token = this.#tokens.pop()) {
+      const bare = token.isQuoted ? "" : token.text;
+      const keyword = this.#keywords.find((each) => each === bare.toLowerCase());
+      if (flag.test(bare)) this.#flag(bare);
+      else if (this.#places[0]?.isOptional === false) this.#place(token);
+      else if (keyword !== undefined) this.#clause(keyword);
+      else if (this.#word.hasTags && tag.test(bare)) this.#tag(token);
+      else this.#place(token);
+    }
+  }
+
+  finish(): Arguments {
+    const { given, unfinished } = this;
+    if (unfinished !== undefined) {
+      throw wrongUse(`${unfinished} needs a value: ${unfinished} ${parameterOf(unfinished).form}`);
+    }
+    const missing = this.#places.find(({ isOptional }) => !isOptional);
+    if (missing !== undefined) {
+      const { form } = parameterOf(missing.name);
+      throw wrongUse(`${form} is missing: ${usageOf(this.#word)}, as in: ${this.#word.example}`);
+    }
+    const both = rivals.find((pair) => pair.every((name) => given.has(name)));
+    if (both !== undefined) throw wrongUse(`Say either ${both.join(" or ")}, not both`);
+    return given;
+  }
+
+  #flag(text: string): void {
+    const [, name = "", value] = flag.exec(text) ?? [];
+    const known = [...this.#keywords, "json", "yes"] as const;
+    const keyword = known.find((each) => each === name);
+    if (keyword === undefined) {
+      const meant = nearestName(name, known);
+      // Without the value: it may be a password.
+      throw wrongUse(`Unknown flag --${name}${suggestion(meant && `--${meant}`)}`);
+    }
+    if (value !== undefined) {
+      if (parameterOf(keyword).form === undefined) throw wrongUse(`Flag --${name} takes no value`);
+      this.#tokens.push(tokenOf(value));
+    }
+    this.#clause(keyword);
+  }
+
+  #clause(name: ParameterName): void {
+    if (parameterOf(name).form === undefined) return this.#set(name, true);
+    const token = this.#tokens.pop();
+    if (token === undefined) this.unfinished = name;
+    else this.#set(name, this.#valueOf(name, token));
+  }
+
+  #tag(token: Token): void {
+    const text = textOf("tag", token);
+    const name = text.slice(0, text.indexOf("="));
+    if (this.given.tags.has(name)) throw wrongUse(`The tag ${name} is there twice`);
+    this.given.tags.set(name, text.slice(name.length + 1));
+  }
+
+  #place(token: Token): void {
+    const at = this.#places.findIndex((place, index) => {
+      return !isPassed(place, token, this.#places[index + 1]);
+    });
+    const place = this.#places[at];
+    if (place === undefined) throw this.#surplus(token);
+    if (place.isOptional && !token.isQuoted) this.#doubtful.push(token.text);
+    this.#places = this.#places.slice(at + 1);
+    this.#set(place.name, this.#valueOf(place.name, token));
+  }
+
+  #set(name: ParameterName, value: Value): void {
+    if (this.given.has(name)) throw wrongUse(`${name} is there twice`);
+    this.given.values.set(name, value);
+    this.#places = this.#places.filter((place) => place.name !== name);
+  }
+
+  #valueOf(name: ParameterName, token: Token): Value {
+    if (name === "payload") return token;
+    const { kind = "text", choices } = parameterOf(name);
+    let text = textOf(name, token);
+    if (choices !== undefined && !choices.includes(text)) {
+      throw invalid(name, text, choices.join(" or ") + suggestion(nearestName(text, choices)));
+    }
+    if (kind === "text") {
+      // An empty variable of a script must not widen a filter.
+      if (text === "") throw invalid(name, text, "at least one character");
+      return token;
+    }
+    const { expected, hasSeveralTokens, read } = numberKinds[kind];
+    for (let last = token; !last.isQuoted;) {
+      const next = this.#tokens.at(-1);
+      if (!hasSeveralTokens || next === undefined || next.isQuoted) break;
+      if (!continuesTime(last.text, next.text)) break;
+      text += ` ${next.text}`;
+      last = next;
+      this.#tokens.pop();
+    }
+    const value = read(text, this.#moment);
+    if (value === undefined) throw invalid(name, text, expected);
+    return value;
+  }
+
+  #surplus({ text }: Token): Error {
+    const hints = [text, ...this.#doubtful.toReversed()].flatMap((typed) => {
+      // Two wrong letters would make any short word "in" or "at".
+      const known = this.#keywords.filter((each) => typed.length > 3 || isNear(each, typed));
+      const meant = nearestName(typed, known);
+      return meant === undefined ? [] : [typed === text ? meant : `${meant} instead of ${typed}`];
+    });
+    const { name, example } = this.#word;
+    const hint = suggestion(hints[0]) || `: see help ${name}, or this example: ${example}`;
+    return wrongUse(`Unexpected ${abbreviate(text)} after ${name}${hint}`);
+  }
+}
+
+/** Whether a place that may be left out leaves the token to the one behind it. */
+function isPassed({ name, isOptional }: Place, token: Token, next: Place | undefined): boolean {
+  if (!isOptional || next === undefined) return false;
+  if (next.name === "payload") return !token.isQuoted && /^[{[]/.test(token.text);
+  return parameterOf(name).choices !== undefined && /^\d/.test(token.text);
+}
+
+function isNear(keyword: string, typed: string): boolean {
+  return typed.length > 1 && keyword[0] === typed[0] && editDistance(keyword, typed) === 1;
+}
+
+function textOf(name: string, { bytes, text }: Token): string {
+  if (!isUtf8(bytes)) throw invalid(name, text, "UTF-8");
+  return text;
+}
+
+function numberIf(form: RegExp, text: string): number | undefined {
+  return form.test(text) ? Number(text) : undefined;
+}
+
+function rateOf(text: string): number | undefined {
+  const [, amount, per = "s"] = /^(\d{1,12}(?:\.\d{1,6})?)(?:\/(\w+))?$/.exec(text) ?? [];
+  const ms = typedDuration(/^\d/.test(per) ? per : `1${per}`) ?? 0;
+  return Number(amount) > 0 && ms > 0 ? (Number(amount) * 1000) / ms : undefined;
+}

@@ -1,0 +1,220 @@
+/**
+ * Commands of the Redis protocol. They go over HTTP until one needs a connection; from then on they
+ * use that, so that they see its transaction, its WATCH and its cursors. A subscription has a
+ * connection of its own, which ends with it.
+ *
+ * A connection that is lost is made again. If it held a transaction, the next command is refused
+ * instead: the user takes it for a part of that.
+ */
+import { isUtf8 } from "node:buffer";
+import type { JsonReply } from "../../protocols/resp/json-reply.ts";
+import { NoConnection, Refusal, wrongUse } from "./failures.ts";
+import { apiPath } from "./http-link.ts";
+import type { Login } from "./http-link.ts";
+import { pushLine, replyLines } from "./reply-lines.ts";
+import { findResp } from "./resp-address.ts";
+import { RespConnection } from "./resp-connection.ts";
+import type { Run } from "./session.ts";
+import type { Token } from "./tokens.ts";
+import { reconnecting, untilInterrupted } from "./waiting.ts";
+
+/** These patterns are matched against the first two words, in small letters. */
+const follows = /^(?:[ps]?subscribe|monitor|event\.subscribe|series\.stream) /;
+/** The server runs them over HTTP as well, but forgets at once what they have set or opened. */
+const keeps = /^(?:session\.\w+|client setname|bucket\.(?:query|aggregate|update|delete))\b/;
+
+const dangers: readonly (readonly [RegExp, string])[] = [
+  [/^flushall /, "FLUSHALL deletes the keys of all namespaces."],
+  [/^flushdb /, "FLUSHDB deletes all keys of this namespace."],
+  [/^namespace remove$/, "NAMESPACE REMOVE ends all use of the namespace and those below it."],
+  [/^namespace purge$/, "NAMESPACE PURGE deletes all data of the namespace."],
+  [/^bucket\.(?:remove|purge) /, "This deletes the bucket with its documents."],
+  [/^zdelrange /, "ZDELRANGE deletes all keys of the range."],
+  [/^acl deluser$/, "ACL DELUSER deletes users, and ends their connections."],
+];
+
+export class RedisCommands {
+  #connection: RespConnection | undefined;
+  #transaction: "BEGIN" | "MULTI" | undefined;
+  #isWatching = false;
+
+  /** The command that has opened the transaction, if there is one. */
+  get transaction(): string | undefined {
+    return this.#transaction;
+  }
+
+  async run(run: Run, tokens: readonly Token[]): Promise<void> {
+    const texts = tokens.map(({ text }) => text);
+    const [name = "", second = ""] = texts.map((text) => text.toLowerCase());
+    const head = `${name} ${second}`;
+    const words = tokens.map(({ bytes }) => bytes);
+    this.#checkUse(head, texts);
+    if (follows.test(head)) return untilInterrupted(run, follow(run, words));
+    const danger = dangers.find(([names]) => names.test(head));
+    if (danger !== undefined) await run.confirm(danger[1]);
+    let reply: JsonReply;
+    if (name === "auth") reply = await this.logIn(run, loginIn(texts));
+    else if (name === "reset") reply = this.#reset(run);
+    else reply = await this.#send(run, words, head);
+    if (head === "namespace use") run.session.namespace = texts[2];
+    await run.screen.print(replyLines(reply, run.format));
+  }
+
+  /** For all that the shell does from now on, if the server takes it. */
+  async logIn(run: Run, login: Login): Promise<string> {
+    const { link } = run.session;
+    const before = link.login;
+    link.login = login;
+    try {
+      await run.ask({ ...commandRequest(["PING"]), query: { namespace: undefined } });
+    } catch (error) {
+      // A user who may not run PING has still given the right password.
+      if (!(error instanceof Refusal && error.status === 403)) {
+        link.login = before;
+        throw error;
+      }
+    }
+    this.close();
+    return "OK";
+  }
+
+  /** Rolls back what is open. */
+  close(): void {
+    this.#connection?.close();
+    this.#connection = undefined;
+    this.#transaction = undefined;
+    this.#isWatching = false;
+  }
+
+  /** What would make the connection and the requests over HTTP differ. */
+  #checkUse(head: string, texts: readonly string[]): void {
+    if (head === "client reply")
+      throw wrongUse("The shell needs every reply: leave CLIENT REPLY on");
+    if (head.startsWith("hello ") && (texts.length > 2 || (texts[1] ?? "3") !== "3")) {
+      throw wrongUse("The shell speaks RESP3, and logs in with: AUTH user password");
+    }
+    const isOfSession = head.startsWith("auth ") || head === "namespace use";
+    if (isOfSession && this.#transaction !== undefined) {
+      throw wrongUse(`End the ${this.#transaction} before you change the user or the namespace`);
+    }
+  }
+
+  #reset({ session }: Run): string {
+    this.close();
+    session.namespace = session.options.namespace;
+    return "RESET";
+  }
+
+  async #send(run: Run, words: readonly Buffer[], head: string): Promise<JsonReply> {
+    if (this.#connection?.isOpen === false) {
+      const lost = this.#drop();
+      if (lost !== undefined) throw new NoConnection(`${lost}, so this command was not run`);
+    }
+    if (this.#connection === undefined && keeps.test(head)) {
+      this.#connection = await connect(run).catch((error: unknown) => {
+        // Without that port, the first batch of a query is better than none.
+        if (head.startsWith("bucket.")) return undefined;
+        throw error;
+      });
+    }
+    if (this.#connection === undefined) {
+      try {
+        return await askOverHttp(run, words);
+      } catch (error) {
+        if (!(error instanceof Refusal && / needs a connection: /.test(error.message))) throw error;
+      }
+      this.#connection = await connect(run);
+    }
+    return this.#converse(run, this.#connection, { words, name: head.slice(0, head.indexOf(" ")) });
+  }
+
+  async #converse(
+    run: Run,
+    connection: RespConnection,
+    { words, name }: { readonly words: readonly Buffer[]; readonly name: string },
+  ): Promise<JsonReply> {
+    const tell = (push: JsonReply): Promise<void> => run.screen.print([pushLine(push, run.format)]);
+    try {
+      const reply = await connection.ask(words, run.signal, tell);
+      this.#note(name, true);
+      return reply;
+    } catch (error) {
+      if (error instanceof Refusal) {
+        this.#note(name, false);
+      } else {
+        const lost = this.#drop();
+        const isEnd = name === "commit" || name === "exec";
+        if (isEnd) run.screen.note("The transaction may or may not have been applied");
+        else if (lost !== undefined) run.screen.note(lost);
+      }
+      throw error;
+    }
+  }
+
+  /** Follows the state of the connection. COMMIT and EXEC end a transaction also when they fail. */
+  #note(name: string, isOk: boolean): void {
+    const open = this.#transaction;
+    const ends = open === "MULTI" ? ["exec", "discard"] : ["commit", "rollback"];
+    if (open !== undefined && ends.includes(name)) {
+      [this.#transaction, this.#isWatching] = [undefined, false];
+    } else if (isOk && open === undefined) {
+      if (name === "begin" || name === "multi")
+        this.#transaction = name === "begin" ? "BEGIN" : "MULTI";
+      if (name === "watch" || name === "unwatch") this.#isWatching = name === "watch";
+    }
+  }
+
+  /** Gives the connection up; says what is lost with it. */
+  #drop(): string | undefined {
+    const held = this.#transaction === undefined ? this.#isWatching && "WATCH" : "transaction";
+    this.close();
+    return held === false ? undefined : `The ${held} has ended with its connection`;
+  }
+}
+
+export async function askOverHttp(
+  run: Run,
+  words: readonly (Buffer | string)[],
+): Promise<JsonReply> {
+  return (await run.ask<{ reply: JsonReply }>(commandRequest(words))).reply;
+}
+
+function commandRequest(words: readonly (Buffer | string)[]) {
+  const command = words.map((word) => {
+    const isText = typeof word === "string" || isUtf8(word);
+    return isText ? word.toString() : { base64: word.toString("base64") };
+  });
+  return { method: "POST", path: apiPath`command`, body: { command } } as const;
+}
+
+async function connect(run: Run): Promise<RespConnection> {
+  const { link, namespace } = run.session;
+  return RespConnection.open(
+    { ...(await findResp(run)), login: link.login, namespace },
+    run.signal,
+  );
+}
+
+function follow(run: Run, words: readonly Buffer[]): Promise<void> {
+  return reconnecting(run, async (begun) => {
+    const connection = await connect(run);
+    try {
+      connection.send(words);
+      let push = await connection.next(run.signal);
+      begun();
+      for (; ; push = await connection.next(run.signal)) {
+        await run.screen.print([pushLine(push, run.format)]);
+        if (Array.isArray(push) && /^(?:event|series)\.ended$/.test(String(push[0]))) return;
+      }
+    } finally {
+      connection.close();
+    }
+  });
+}
+
+function loginIn([, first, second, ...more]: readonly string[]): Login {
+  if (first === undefined || more.length > 0) throw wrongUse("Say: AUTH [user] password");
+  return second === undefined
+    ? { user: "default", password: first }
+    : { user: first, password: second };
+}

@@ -1,0 +1,91 @@
+/**
+ * A reply of the Redis protocol in the four formats. People get numbered lists as in redis-cli.
+ * For programs a list has a row for each item, and a map one for each name and value.
+ */
+import { isUtf8 } from "node:buffer";
+import type { JsonReply } from "../../protocols/resp/json-reply.ts";
+import { bytesText, csvCell, safeJson, safeLine, tabCell, withoutFormula } from "./safe-text.ts";
+import type { Format } from "./formats.ts";
+import { widthOf } from "./text-width.ts";
+
+type ReplyMap = Readonly<Record<string, JsonReply>>;
+
+export function replyLines(reply: JsonReply, format: Format): string[] {
+  if (format === "json") return [safeJson(reply)];
+  if (typeof reply === "string" && reply.includes("\n") && format !== "csv") {
+    // INFO and its like.
+    const lines = reply.replace(/\r?\n$/, "").split(/\r?\n/);
+    return lines.map(format === "raw" ? tabCell : safeLine);
+  }
+  if (format === "table") return shownLines(reply);
+  return rowsOf(reply).map((row) => rowLine(row, format));
+}
+
+/** A message of a subscription, in one line. */
+export function pushLine(push: JsonReply, format: Format): string {
+  return format === "json" ? safeJson(push) : rowLine(Array.isArray(push) ? push : [push], format);
+}
+
+function rowLine(row: readonly JsonReply[], format: Format): string {
+  const cells = row.map((value) => {
+    const bytes = bytesIn(value);
+    if (bytes !== undefined) return format === "csv" ? csvCell(bytes) : withoutFormula(bytes);
+    if (typeof value !== "string" && (typeof value !== "object" || value === null)) {
+      return String(value ?? "");
+    }
+    const text = typeof value === "string" ? value : safeJson(value);
+    return format === "table" ? safeLine(text) : format === "csv" ? csvCell(text) : tabCell(text);
+  });
+  return cells.join(format === "table" ? "  " : format === "csv" ? "," : "\t");
+}
+
+function rowsOf(reply: JsonReply): (readonly JsonReply[])[] {
+  if (isList(reply)) return reply.map((item) => (isList(item) ? item : [item]));
+  return isMap(reply) ? Object.entries(reply) : [[reply]];
+}
+
+function shownLines(reply: JsonReply): string[] {
+  if (isList(reply)) {
+    const digits = String(reply.length).length;
+    const items = reply.map((item, at) => [`${String(at + 1).padStart(digits)})`, item] as const);
+    return items.length === 0 ? ["(empty list)"] : labelled(items, " ");
+  }
+  if (isMap(reply)) {
+    const items = Object.entries(reply).map(([name, item]) => [safeLine(name), item] as const);
+    return items.length === 0 ? ["(empty map)"] : labelled(items, "  ");
+  }
+  if (reply === null) return ["(nil)"];
+  if (typeof reply === "string") return [reply === "" ? '""' : safeLine(reply)];
+  if (typeof reply === "number")
+    return [`(${Number.isInteger(reply) ? "integer" : "double"}) ${reply}`];
+  return [typeof reply === "boolean" ? `(${reply})` : `"${bytesIn(reply)}"`];
+}
+
+/** Longer labels do not push all values aside. */
+const LABEL_WIDTH_MAX = 40;
+
+function labelled(items: readonly (readonly [string, JsonReply])[], gap: string): string[] {
+  const widest = items.reduce((most, [label]) => Math.max(most, widthOf(label)), 0);
+  const width = Math.min(widest, LABEL_WIDTH_MAX);
+  return items.flatMap(([label, item]) => {
+    const head = label + " ".repeat(Math.max(0, width - widthOf(label)));
+    return shownLines(item).map((line, at) => (at === 0 ? head : " ".repeat(width)) + gap + line);
+  });
+}
+
+function isList(reply: JsonReply): reply is readonly JsonReply[] {
+  return Array.isArray(reply);
+}
+
+function isMap(reply: JsonReply): reply is ReplyMap {
+  return typeof reply === "object" && reply !== null && !isList(reply) && !bytesIn(reply);
+}
+
+/** Of {"base64": …}, which the server sends only for bytes that are no text. */
+function bytesIn(reply: JsonReply): string | undefined {
+  if (typeof reply !== "object" || reply === null || !("base64" in reply)) return undefined;
+  const { base64, ...others } = reply;
+  if (typeof base64 !== "string" || Object.keys(others).length > 0) return undefined;
+  const bytes = Buffer.from(base64, "base64");
+  return isUtf8(bytes) || bytes.toString("base64") !== base64 ? undefined : bytesText(bytes);
+}

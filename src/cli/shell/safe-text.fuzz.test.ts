@@ -1,0 +1,36 @@
+/** Whatever others have written, no format has a control character or a formula. */
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rounds, seeds } from "../../../test/support/torture.ts";
+import { formats } from "./formats.ts";
+import { pushLine, replyLines } from "./reply-lines.ts";
+import { csvCell, safeJson, safeLine, tabCell } from "./safe-text.ts";
+import { cutTo, widthOf } from "./text-width.ts";
+
+const signs = [..."\x1b\x07\x9b\x7f\r\n\t\u202e\u2028=+-@＝\"', \\a1日😀", "\ud800"];
+const texts = fc.string({ unit: fc.constantFrom(...signs), maxLength: 6 });
+const harmful = /[\p{Cc}\p{Cs}\u202e\u2028]/u;
+const formula = /^[\s"]*[=+@＝]|^[\s"]*-(?!\d+$)/;
+
+for (const seed of seeds(1, 20)) {
+  test(`texts are harmless in every format, seed ${seed}`, () => {
+    const isHarmless = (text: string, other: string): void => {
+      for (const line of [safeLine(text), tabCell(text), safeJson(text)])
+        assert.doesNotMatch(line, harmful);
+      assert.deepEqual(JSON.parse(safeJson({ [text]: [other] })), { [text]: [other] });
+      for (const cell of [tabCell(text), csvCell(text)]) assert.doesNotMatch(cell, formula);
+      for (const format of formats) {
+        const reply = [text, { [text]: other }];
+        const lines = [text, reply, { [text]: other }].flatMap((each) => replyLines(each, format));
+        for (const line of [...lines, pushLine(reply, format)]) {
+          assert.doesNotMatch(line.replaceAll(/[\t\n]/g, ""), harmful);
+          if (format === "raw")
+            for (const cell of line.split("\t")) assert.doesNotMatch(cell, formula);
+        }
+      }
+      assert.ok(widthOf(cutTo(safeLine(text), 3)) <= 3);
+    };
+    fc.assert(fc.property(texts, texts, isHarmless), { seed, numRuns: rounds(1000, 50_000) });
+  });
+}

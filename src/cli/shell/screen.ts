@@ -1,0 +1,148 @@
+/**
+ * Everything that the shell writes passes here, and is made harmless on the way (safe-text.ts).
+ * Results go to standard output, notes and errors to standard error. Colour, pages and questions
+ * are for a person at a terminal only.
+ */
+import { once } from "node:events";
+import { ReadEnough } from "./failures.ts";
+import type { Keyboard } from "./keyboard.ts";
+import type { Display, Machine } from "./machine.ts";
+import { safeLine, safeText } from "./safe-text.ts";
+import { cutTo, widthOf } from "./text-width.ts";
+
+const styles = { bold: 1, dim: 2, red: 31 } as const;
+export type Style = keyof typeof styles;
+
+const eraseLine = "\r\x1b[K";
+const more = "-- more: space for a page, Enter for a line, a for all, q to stop --";
+
+export class Screen {
+  readonly #machine: Machine;
+  readonly #keyboard: Keyboard;
+  #signal = new AbortController().signal;
+  /** Rows that may be written before the pager asks. */
+  #rowsLeft = Infinity;
+  #hasProgress = false;
+  #isWhole = false;
+
+  constructor(machine: Machine, keyboard: Keyboard) {
+    this.#machine = machine;
+    this.#keyboard = keyboard;
+  }
+
+  /** Somebody reads standard output at a terminal, and can answer. */
+  get hasPerson(): boolean {
+    return this.#machine.stdin.isTTY === true && this.#machine.stdout.isTTY === true;
+  }
+
+  /** Infinity in a pipe. */
+  get columns(): number {
+    const { isTTY, columns } = this.#machine.stdout;
+    return isTTY === true ? columns || 80 : Infinity;
+  }
+
+  get rows(): number {
+    return this.#machine.stdout.rows || 24;
+  }
+
+  /** For each command. */
+  begin(signal: AbortSignal): void {
+    this.#signal = signal;
+    this.#rowsLeft = this.hasPerson ? this.rows - 1 : Infinity;
+  }
+
+  end(): void {
+    this.progress(undefined);
+    if (this.#isWhole) this.#machine.stdout.write("\x1b[?25h\x1b[?1049l");
+    this.#isWhole = false;
+  }
+
+  /** For what has no end. */
+  stopPaging(): void {
+    this.#rowsLeft = Infinity;
+  }
+
+  /** Resolves when the reader takes more. Throws ReadEnough, and the signal's reason. */
+  async print(lines: readonly string[], style?: Style): Promise<void> {
+    const { stdout } = this.#machine;
+    this.progress(undefined);
+    let text = "";
+    for (const line of lines.flatMap((each) => safeText(each).split("\n"))) {
+      if (this.#rowsLeft !== Infinity) {
+        const rows = Math.max(1, Math.ceil(widthOf(line) / this.columns));
+        if (this.#rowsLeft < Math.min(rows, this.rows - 1)) {
+          await this.#write(text);
+          text = "";
+          await this.#askForMore(rows);
+        }
+        this.#rowsLeft -= rows;
+      }
+      text += `${this.#styled(stdout, line, style)}\n`;
+    }
+    await this.#write(text);
+  }
+
+  /** Something beside the result. */
+  note(text: string, style: Style = "dim"): void {
+    const { stderr } = this.#machine;
+    this.progress(undefined);
+    stderr.write(`${this.#styled(stderr, safeText(text), style)}\n`);
+  }
+
+  /** A note that only a person needs. */
+  tell(text: string): void {
+    if (this.hasPerson) this.note(text);
+  }
+
+  /** A line that the next output replaces; undefined removes it. */
+  progress(text: string | undefined): void {
+    const { stdout, stderr } = this.#machine;
+    if (stdout.isTTY !== true || stderr.isTTY !== true) return;
+    if (text === undefined && !this.#hasProgress) return;
+    this.#hasProgress = text !== undefined;
+    stderr.write(eraseLine + cutTo(safeLine(text ?? ""), this.columns - 1));
+  }
+
+  /** Replaces all that the terminal shows, until the command ends. */
+  paint(lines: readonly (readonly [text: string, style?: Style])[]): void {
+    const { stdout } = this.#machine;
+    const shown = lines.slice(0, this.rows).map(([text, style]) => {
+      return `\x1b[K${this.#styled(stdout, cutTo(safeLine(text), this.columns - 1), style)}`;
+    });
+    const enter = this.#isWhole ? "" : "\x1b[?1049h\x1b[?25l";
+    this.#isWhole = true;
+    stdout.write(`${enter}\x1b[H${shown.join("\n")}\x1b[J`);
+  }
+
+  clear(): void {
+    if (this.hasPerson) this.#machine.stdout.write("\x1b[H\x1b[2J");
+  }
+
+  async #write(text: string): Promise<void> {
+    const { stdout } = this.#machine;
+    this.#signal.throwIfAborted();
+    if (text === "" || stdout.write(text)) return;
+    // The session turns an error of the stream into the signal's reason.
+    await once(stdout, "drain", { signal: this.#signal }).catch(() => {});
+    this.#signal.throwIfAborted();
+  }
+
+  async #askForMore(rows: number): Promise<void> {
+    const { stdout } = this.#machine;
+    stdout.write(this.#styled(stdout, cutTo(more, this.columns - 1), "dim"));
+    try {
+      const key = await this.#keyboard.key(this.#signal);
+      if (key === undefined || key === "q" || key === "escape") throw new ReadEnough();
+      const isLine = ["return", "enter", "down", "j"].includes(key);
+      this.#rowsLeft = key === "a" ? Infinity : Math.max(rows, isLine ? 1 : this.rows - 1);
+    } finally {
+      stdout.write(eraseLine);
+    }
+  }
+
+  #styled(to: Display, text: string, style: Style | undefined): string {
+    const { NO_COLOR: noColour = "", TERM: terminal } = this.#machine.env;
+    const isPlain = to.isTTY !== true || noColour !== "" || terminal === "dumb";
+    return style === undefined || isPlain ? text : `\x1b[${styles[style]}m${text}\x1b[0m`;
+  }
+}

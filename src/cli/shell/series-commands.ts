@@ -1,0 +1,101 @@
+/** InfluxQL, and INSERT of the shell of InfluxDB. */
+import { ParseError } from "../../influxql/parse-error.ts";
+import { parseQuery } from "../../influxql/parse.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
+import type { Statement } from "../../influxql/ast.ts";
+import type { ResultAnswer } from "./answers.ts";
+import { Refusal, wrongUse } from "./failures.ts";
+import { exactJson, SeriesTables } from "./series-tables.ts";
+import type { Run } from "./session.ts";
+
+const CHUNK_ROWS = 1000;
+
+interface Chunk {
+  readonly results?: readonly ResultAnswer[];
+  readonly error?: string;
+}
+
+/** `beforeChange` throws if nothing may be changed now. */
+export async function runQuery(run: Run, q: string, beforeChange: () => void): Promise<void> {
+  const statements = statementsIn(q);
+  const isChange = statements?.every(isReading) === false;
+  if (isChange) beforeChange();
+  const destroying = destroyingIn(statements);
+  if (destroying !== undefined) {
+    const { database } = run.session;
+    const where =
+      database === undefined || destroying.startsWith("DROP DATABASE") ? "" : ` in ${database}`;
+    await run.confirm(`${destroying}${where} cannot be undone.`);
+  }
+  const tables = new SeriesTables(run);
+  for await (const result of results(run, q)) await tables.add(result);
+  if (tables.isEmpty && run.format === "table")
+    await run.screen.print([isChange ? "OK" : "No rows"]);
+}
+
+/** The results as they come. Throws the error of a statement. */
+export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer> {
+  const { session, signal } = run;
+  const { link, database: db, policy: rp } = session;
+  const query = { db, rp, chunked: true, chunk_size: CHUNK_ROWS };
+  const body = new URLSearchParams({ q });
+  const answer = await link.open({ method: "POST", path: "/query", query, body, signal });
+  for await (const lines of link.lines(answer, signal)) {
+    for (const line of lines.filter((each) => each !== "")) {
+      const chunk = exactJson(line) as Chunk;
+      for (const result of chunk.results ?? [chunk]) {
+        if (result.error !== undefined) throw new Refusal(withAdvice(result.error));
+        yield result;
+      }
+    }
+  }
+}
+
+/** The first column of what a SHOW statement lists. */
+export async function namesShown(run: Run, q: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { series = [] } of results(run, q)) {
+    for (const { values = [] } of series) names.push(...values.map(([name]) => String(name)));
+  }
+  return names;
+}
+
+export async function insertPoints(run: Run, body: string): Promise<void> {
+  const { session, signal } = run;
+  const { link, database: db, policy: rp } = session;
+  if (db === undefined) throw wrongUse("INSERT needs a database: say use NAME first");
+  if (body === "") throw wrongUse("INSERT needs a point, as in: INSERT cpu,host=a load=0.5");
+  const answer = await link.open({
+    method: "POST",
+    path: "/write",
+    query: { db, rp },
+    body,
+    signal,
+  });
+  await link.text(answer, signal);
+  if (run.format === "table") await run.screen.print(["OK"]);
+}
+
+/** Undefined: it is none that this version knows. The server has the last word on that. */
+function statementsIn(text: string): readonly Statement[] | undefined {
+  try {
+    return parseQuery(text);
+  } catch (error) {
+    if (error instanceof ParseError) return undefined;
+    throw error;
+  }
+}
+
+function isReading(statement: Statement): boolean {
+  if (statement.kind === "select") return statement.into === undefined;
+  return statement.kind.startsWith("show") || statement.kind === "explain";
+}
+
+function destroyingIn(statements: readonly Statement[] = []): string | undefined {
+  const found = statements.filter(({ kind }) => kind === "delete" || kind.startsWith("drop"));
+  return found.length === 0 ? undefined : found.map((each) => printStatement(each)).join("; ");
+}
+
+function withAdvice(error: string): string {
+  return error === "database name required" ? `${error}: say use NAME first` : error;
+}

@@ -1,0 +1,103 @@
+/**
+ * Results of InfluxQL, which come in parts. People get a table for each series, below its name and
+ * tags. For programs, and in a stream where series take turns, those are columns of each row.
+ */
+import type { ResultAnswer, SeriesAnswer } from "./answers.ts";
+import { tagsText } from "./columns.ts";
+import { timeText } from "./people-text.ts";
+import { safeLine } from "./safe-text.ts";
+import { Table } from "./table.ts";
+import type { Column, View } from "./table.ts";
+import type { Zone } from "./zone.ts";
+
+type Row = NonNullable<SeriesAnswer["values"]>[number];
+
+const rfc3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
+const textOrLarge = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])(-?\d{16,})(?=[,\]])/g;
+
+export class SeriesTables {
+  readonly #view: View;
+  readonly #hasHeadings: boolean;
+  /** What the rows of the open table have in common. */
+  #shape = "";
+  #table: Table<Row> | undefined;
+
+  constructor(view: View, { isStream = false } = {}) {
+    this.#view = view;
+    this.#hasHeadings = view.format === "table" && !isStream;
+  }
+
+  get isEmpty(): boolean {
+    return this.#table === undefined;
+  }
+
+  async add({ statement_id: statement, series = [], messages = [] }: ResultAnswer): Promise<void> {
+    for (const { text } of messages) this.#view.screen.note(safeLine(text));
+    for (const each of series) await this.#addSeries(each, statement);
+  }
+
+  async #addSeries(series: SeriesAnswer, statement: number | undefined): Promise<void> {
+    const { name = "", tags = {}, columns = [], values = [] } = series;
+    const heading = `${name} ${tagsText(tags)}`.trim();
+    const own = this.#hasHeadings ? [] : [["series", name] as const, ...Object.entries(tags)];
+    const names = [...own.map(([key]) => key), ...columns];
+    const rows = values.map((row) => [...own.map(([, value]) => value), ...row]);
+    const shape = JSON.stringify([names, this.#hasHeadings && [statement, name, tags]]);
+    if (this.#table === undefined || shape !== this.#shape) {
+      if (this.#hasHeadings) {
+        const lines = [...(this.isEmpty ? [] : [""]), ...(heading ? [safeLine(heading)] : [])];
+        await this.#view.screen.print(lines, "dim");
+      }
+      const keys = distinct(names);
+      const objectOf = (row: Row): object =>
+        Object.fromEntries(keys.map((key, at) => [key, row[at]]));
+      const all = names.map((key, at) => columnOf(key, at, rows));
+      [this.#table, this.#shape] = [new Table(this.#view, all, objectOf), shape];
+    }
+    await this.#table.add(rows);
+  }
+}
+
+/** Like JSON.parse(), but the large integers in lists keep their digits. */
+export function exactJson(text: string): unknown {
+  if (!/[,[]-?\d{16,}[,\]]/.test(text)) return JSON.parse(text);
+  // A row has no objects of its own.
+  const marked = text.replace(textOrLarge, (all, digits?: string) => {
+    return digits === undefined ? all : `{"":"${digits}"}`;
+  });
+  return JSON.parse(marked, (_, value: unknown) => {
+    const isMarked = typeof value === "object" && value !== null && "" in value;
+    return isMarked ? BigInt(String(value[""])) : value;
+  });
+}
+
+function columnOf(name: string, at: number, rows: readonly Row[]): Column<Row> {
+  const timeIn = (row: Row): string | undefined => {
+    const value = row[at];
+    return name === "time" && typeof value === "string" && rfc3339.test(value) ? value : undefined;
+  };
+  return {
+    name,
+    value(row) {
+      const time = timeIn(row);
+      return time === undefined ? (row[at] ?? undefined) : { time };
+    },
+    shown(row, zone) {
+      const time = timeIn(row);
+      return time === undefined ? String(row[at] ?? "") : exactTimeText(time, zone);
+    },
+    isRight: rows.some((row) => typeof row[at] === "number" || typeof row[at] === "bigint"),
+  };
+}
+
+function exactTimeText(time: string, zone: Zone): string {
+  return timeText(Date.parse(time), zone) + (rfc3339.exec(time)?.[1] ?? "");
+}
+
+/** A tag or a field may be called like another column: the last one keeps its name. */
+function distinct(names: readonly string[]): string[] {
+  return names.map((name, at) => {
+    const later = names.slice(at + 1).filter((other) => other === name);
+    return "_".repeat(later.length) + name;
+  });
+}

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shellFixture } from "../../../test/support/shell-fixture.ts";
+import { keyNames, measurementNames, NAMES_MAX } from "./server-names.ts";
+import { Session } from "./session.ts";
+
+test("names are asked for by their beginning, which is no pattern, and are few", async (t) => {
+  const { script, machine } = await shellFixture(t);
+  const many = Array.from({ length: 500 }, (_, n) => `key:${n} x`).join(" ");
+  await script(
+    `MSET a*b 1 acb 1 ${many}\nCREATE DATABASE db;\nuse db\nINSERT a/b v=1\nINSERT b v=1`,
+  );
+  const session = new Session(machine(), { db: "db" });
+  t.after(() => session.close());
+  await session.run(async (run) => {
+    assert.deepEqual(await keyNames(run, "a*"), ["a*b"]);
+    assert.equal((await keyNames(run, "key:")).length, NAMES_MAX);
+    assert.deepEqual(await measurementNames(run, "a/"), ["a/b"]);
+  });
+});

@@ -1,0 +1,85 @@
+/** The names that the server has, for completion and for "did you mean". */
+import { quoteName } from "../../influxql/quote.ts";
+import type { EventAnswer, SearchAnswer } from "./answers.ts";
+import type { Arguments } from "./arguments.ts";
+import { apiPath } from "./http-link.ts";
+import type { ParameterName } from "./parameters.ts";
+import { askOverHttp } from "./redis-commands.ts";
+import type { Run } from "./session.ts";
+import { readJobs } from "./words/jobs.ts";
+import { readGroups, readSchedules, readTopics } from "./words/lists.ts";
+
+/** Of the kinds that can have millions. */
+export const NAMES_MAX = 50;
+
+/** The values that a parameter can have after what is given; at least those with this beginning. */
+export async function valuesOf(
+  run: Run,
+  name: ParameterName,
+  { given, begun }: { readonly given: Arguments; readonly begun: string },
+): Promise<string[]> {
+  const topic = given.text("topic");
+  switch (name) {
+    case "topic":
+      return (await readTopics(run)).map((each) => each.topic);
+    case "group":
+      return (await readGroups(run, topic)).map((each) => each.group);
+    case "schedule":
+      return (await readSchedules(run, topic)).map((each) => each.name);
+    case "job":
+      return (await readJobs(run)).map((each) => String(each.id));
+    case "id": {
+      const query = { topic, prefix: begun || undefined, limit: NAMES_MAX, payloadBytesMax: 0 };
+      const { items } = await run.get<SearchAnswer<EventAnswer>>(apiPath`events`, query);
+      return items.map((each) => each.id);
+    }
+    default:
+      return [];
+  }
+}
+
+/** In small letters; those with a second word also as "client|list". */
+export function commandNames(run: Run): Promise<string[]> {
+  return listed(run, ["COMMAND", "LIST"]);
+}
+
+/** Of the level that `begun` ends in. */
+export async function namespaceNames(run: Run, begun: string): Promise<string[]> {
+  const parent = begun.slice(0, begun.lastIndexOf(".") + 1);
+  const names = await listed(run, ["NAMESPACE", "LIST", ...(parent ? [parent.slice(0, -1)] : [])]);
+  return names.map((name) => parent + name);
+}
+
+export async function keyNames(run: Run, begun: string): Promise<string[]> {
+  const pattern = `${begun.replaceAll(/[*?[\]\\]/g, "\\$&")}*`;
+  const reply = await askOverHttp(run, ["SCAN", "0", "MATCH", pattern, "COUNT", String(NAMES_MAX)]);
+  return textsIn(Array.isArray(reply) ? reply[1] : []);
+}
+
+export function databaseNames(run: Run): Promise<string[]> {
+  return shown(run, "SHOW DATABASES");
+}
+
+export function measurementNames(run: Run, begun: string): Promise<string[]> {
+  const pattern = begun.replaceAll(/[^\p{L}\p{N}_ ]/gu, ".");
+  return shown(run, `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${NAMES_MAX}`);
+}
+
+/** Fields and tags, of one measurement or of the first ones. */
+export function columnNames(run: Run, measurement: string | undefined): Promise<string[]> {
+  const from = measurement === undefined ? "" : ` FROM ${quoteName(measurement)}`;
+  return shown(run, `SHOW FIELD KEYS${from} LIMIT 1000; SHOW TAG KEYS${from} LIMIT 1000`);
+}
+
+async function shown(run: Run, query: string): Promise<string[]> {
+  const { namesShown } = await import("./series-commands.ts");
+  return namesShown(run, query);
+}
+
+async function listed(run: Run, command: readonly string[]): Promise<string[]> {
+  return textsIn(await askOverHttp(run, command));
+}
+
+function textsIn(reply: unknown): string[] {
+  return Array.isArray(reply) ? reply.filter((item) => typeof item === "string") : [];
+}

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ShellMachine } from "../../../test/support/shell-machine.ts";
+import { Session } from "./session.ts";
+import type { SessionOptions } from "./session.ts";
+
+test("Session takes the user from flags, the URL and the environment", (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-session-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const passwordFile = join(folder, "password");
+  writeFileSync(passwordFile, "\ufefffile\r\nmore");
+  const loginOf = (options: SessionOptions, env = {}): string => {
+    return Object.values(new Session(new ShellMachine({ env }), options).link.login ?? {}).join();
+  };
+  const env = { CRONOS_PASSWORD: "variable" };
+  assert.equal(loginOf({}), "");
+  assert.equal(loginOf({}, env), "default,variable");
+  assert.equal(loginOf({}, { ...env, CRONOS_URL: "http://ann@localhost" }), "ann,variable");
+  assert.equal(loginOf({ server: "ann:p%40ss@localhost" }, env), "ann,p@ss");
+  assert.equal(loginOf({ server: "ann:a@localhost", user: "bob", passwordFile }, env), "bob,file");
+  assert.throws(() => loginOf({ passwordFile: folder }), /Cannot read the password in .*: EISDIR/);
+  assert.throws(() => loginOf({ server: "ann:%@localhost" }), /expected %25 for %/);
+  assert.throws(() => loginOf({ server: "redis://ann:a@localhost" }), /URL redis:\/\/localhost: /);
+});

@@ -1,0 +1,191 @@
+/**
+ * What lasts from one command to the next: the server, the user, the namespace, how results are
+ * shown. A Run is one command in it, which Ctrl-C ends.
+ */
+import { setMaxListeners } from "node:events";
+import { readFileSync } from "node:fs";
+import { systemCode } from "../../base/any-realm.ts";
+import { plainText } from "../../base/plain-text.ts";
+import { Interrupted, ReadEnough, wrongUse } from "./failures.ts";
+import type { Format } from "./formats.ts";
+import { HttpLink } from "./http-link.ts";
+import type { HttpRequest, Login, Query } from "./http-link.ts";
+import { Keyboard } from "./keyboard.ts";
+import type { Machine } from "./machine.ts";
+import { safeLine } from "./safe-text.ts";
+import { Screen } from "./screen.ts";
+import type { View } from "./table.ts";
+import { Zone } from "./zone.ts";
+
+/** The flags of the command line. */
+export interface SessionOptions {
+  readonly server?: string | undefined;
+  readonly resp?: string | undefined;
+  readonly user?: string | undefined;
+  readonly passwordFile?: string | undefined;
+  readonly namespace?: string | undefined;
+  readonly db?: string | undefined;
+  readonly tz?: string | undefined;
+  readonly output?: Format | undefined;
+  readonly json?: boolean | undefined;
+  readonly yes?: boolean | undefined;
+}
+
+export class Session {
+  readonly machine: Machine;
+  readonly options: SessionOptions;
+  readonly link: HttpLink;
+  readonly keyboard: Keyboard;
+  readonly screen: Screen;
+  /** Undefined: the home of the user. */
+  namespace: string | undefined;
+  database: string | undefined;
+  policy: string | undefined;
+  zone: Zone;
+  format: Format;
+  isExpanded = false;
+  isTimed = false;
+  /** What stands before a plain word where the user types it. */
+  wordPrefix = "";
+  /** Standard input has the script, and no payload. */
+  isInputTaken = false;
+  #running: AbortController | undefined;
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(machine: Machine, options: SessionOptions) {
+    const { server = machine.env["CRONOS_URL"] || "http://127.0.0.1:8080", tz, json } = options;
+    this.machine = machine;
+    this.options = options;
+    this.link = new HttpLink(server);
+    this.link.login = loginOf(this.link.url, options, machine);
+    this.keyboard = new Keyboard(machine, this.#interrupt);
+    this.screen = new Screen(machine, this.keyboard);
+    this.namespace = options.namespace;
+    this.database = options.db;
+    this.zone = tz === undefined ? new Zone() : Zone.named(tz);
+    this.format = json ? "json" : (options.output ?? (machine.stdout.isTTY ? "table" : "raw"));
+  }
+
+  /** Runs one command. One that starts others, as \i does, lends them its Run. */
+  async run<Result>(command: (run: Run) => Promise<Result>): Promise<Result> {
+    const running = new AbortController();
+    const closed = (): void => running.abort(new ReadEnough());
+    // Each request that waits for a socket listens to it.
+    setMaxListeners(0, running.signal);
+    this.#running = running;
+    this.machine.on("SIGINT", this.#interrupt);
+    this.machine.stdout.on("error", closed);
+    this.screen.begin(running.signal);
+    try {
+      return await command(new Run(this, running.signal));
+    } catch (error) {
+      // Whatever was waiting has failed in its own way.
+      throw running.signal.aborted && !(error instanceof ReadEnough)
+        ? running.signal.reason
+        : error;
+    } finally {
+      this.screen.end();
+      this.machine.off("SIGINT", this.#interrupt);
+      this.machine.stdout.off("error", closed);
+      this.#running = undefined;
+      // Ends the answers that were not read to their end.
+      running.abort(new ReadEnough());
+    }
+  }
+
+  close(): void {
+    this.keyboard.close();
+    this.link.close();
+  }
+
+  readonly #interrupt = (): void => this.#running?.abort(new Interrupted());
+}
+
+/** What a single command says differently from its session. */
+export interface RunFlags {
+  readonly isJson?: boolean;
+  readonly isSure?: boolean;
+}
+
+export class Run implements View {
+  readonly session: Session;
+  readonly signal: AbortSignal;
+  readonly #flags: RunFlags;
+
+  constructor(session: Session, signal: AbortSignal, flags: RunFlags = {}) {
+    this.session = session;
+    this.signal = signal;
+    this.#flags = flags;
+  }
+
+  get screen(): Screen {
+    return this.session.screen;
+  }
+
+  get format(): Format {
+    return this.#flags.isJson ? "json" : this.session.format;
+  }
+
+  get isExpanded(): boolean {
+    return this.session.isExpanded;
+  }
+
+  get zone(): Zone {
+    return this.session.zone;
+  }
+
+  /** Nothing is asked. */
+  get isSure(): boolean {
+    return this.#flags.isSure === true || this.session.options.yes === true;
+  }
+
+  get<Body>(path: string, query: Query = {}): Promise<Body> {
+    return this.ask({ path, query });
+  }
+
+  post<Body>(path: string, body?: object): Promise<Body> {
+    return this.ask({ method: "POST", path, body });
+  }
+
+  /** A route below /api, in the session's namespace. */
+  ask<Body>(request: Omit<HttpRequest, "signal">): Promise<Body> {
+    const { link, namespace } = this.session;
+    return link.json({ ...request, query: { namespace, ...request.query }, signal: this.signal });
+  }
+
+  /** Returns if the user agrees to what the sentence says. Without a terminal nobody can. */
+  async confirm(sentence: string): Promise<void> {
+    if (this.isSure) return;
+    if (!this.screen.hasPerson) throw wrongUse(`${sentence} Nothing was done: say --yes to go on`);
+    this.screen.progress(undefined);
+    const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Go on? [y/N] `);
+    if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new Interrupted("Nothing was done");
+  }
+}
+
+/** As for imports, a password alone is that of the user "default". */
+function loginOf(url: URL, options: SessionOptions, { env }: Machine): Login | undefined {
+  const { passwordFile } = options;
+  const user = options.user ?? decoded(url.username);
+  const password =
+    passwordFile === undefined
+      ? decoded(url.password) || (env["CRONOS_PASSWORD"] ?? "")
+      : passwordIn(passwordFile);
+  return user === "" && password === "" ? undefined : { user: user || "default", password };
+}
+
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    throw wrongUse("Invalid user or password in the URL: expected %25 for %");
+  }
+}
+
+function passwordIn(file: string): string {
+  try {
+    return plainText(readFileSync(file), "The password").split(/\r?\n/, 1)[0] ?? "";
+  } catch (error) {
+    throw wrongUse(`Cannot read the password in ${file}: ${systemCode(error) ?? "not UTF-8"}`);
+  }
+}

@@ -1,0 +1,141 @@
+/** The commands about the shell itself. With their backslash they hide none of the server. */
+import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
+import { nearestName } from "../../base/nearest-name.ts";
+import { Refusal, suggestion, wrongUse } from "./failures.ts";
+import { help } from "./help.ts";
+import type { Helped } from "./help.ts";
+import { databaseNames } from "./server-names.ts";
+import type { Run } from "./session.ts";
+import { formats } from "./formats.ts";
+import { tokensOf } from "./tokens.ts";
+import { Zone } from "./zone.ts";
+
+/** What these commands need of the interpreter. */
+export interface ShellControl {
+  runFile(run: Run, file: string): Promise<void>;
+  editLast(run: Run): Promise<void>;
+  exit(): void;
+}
+
+export interface ShellCommand extends Helped {
+  readonly names: readonly string[];
+  run(run: Run, rest: string, control: ShellControl): Promise<void> | void;
+}
+
+/** SHOW DATABASES leaves it out. */
+const serverDatabase = "_server";
+
+export const shellCommands: readonly ShellCommand[] = [
+  {
+    names: ["use"],
+    usage: "use DB[.POLICY]",
+    summary: "The database of InfluxQL; see also NAMESPACE USE",
+    run: use,
+  },
+  {
+    names: ["\\o"],
+    usage: `\\o ${formats.join("|")}`,
+    summary: "The format of results",
+    run({ session, screen }, rest) {
+      const format = rest === "" ? session.format : formats.find((each) => each === rest);
+      if (format === undefined) throw invalid("format", rest, oneOfNames(rest, formats));
+      session.format = format;
+      screen.tell(`Results are written as ${format}`);
+    },
+  },
+  {
+    names: ["\\x"],
+    usage: "\\x [on|off]",
+    summary: "A column a line, with whole values",
+    run({ session, screen }, rest) {
+      session.isExpanded = switched(rest, session.isExpanded);
+      screen.tell(session.isExpanded ? "A column a line" : "A row a line");
+    },
+  },
+  {
+    names: ["\\t", "\\timing"],
+    usage: "\\t [on|off]",
+    summary: "Say how long each command takes",
+    run({ session, screen }, rest) {
+      session.isTimed = switched(rest, session.isTimed);
+      screen.tell(`Timing is ${session.isTimed ? "on" : "off"}`);
+    },
+  },
+  {
+    names: ["\\tz"],
+    usage: "\\tz [ZONE]",
+    summary: "The zone of times, such as Berlin or UTC",
+    run({ session, screen }, rest) {
+      if (rest !== "") session.zone = Zone.named(unquoted(rest));
+      screen.tell(`Times are in ${session.zone.name}`);
+    },
+  },
+  {
+    names: ["\\i"],
+    usage: "\\i FILE",
+    summary: "Run the commands in a file",
+    run(run, rest, control) {
+      if (rest === "" || rest === "-") throw wrongUse("\\i needs a file: \\i FILE");
+      const home = run.session.machine.env["HOME"] ?? "~";
+      return control.runFile(
+        run,
+        unquoted(rest).replace(/^~(?=\/)/, () => home),
+      );
+    },
+  },
+  {
+    names: ["\\e"],
+    usage: "\\e",
+    summary: "Change the last command in $EDITOR, and run it",
+    run: (run, _rest, control) => control.editLast(run),
+  },
+  {
+    names: ["clear"],
+    usage: "clear",
+    summary: "Empty the screen",
+    run: ({ screen }) => screen.clear(),
+  },
+  {
+    names: ["help", "\\?", "\\h"],
+    usage: "help [NAME], \\?",
+    summary: "This list, or more about one command",
+    run: (run, rest) => help(run, rest, shellCommands),
+  },
+  {
+    names: ["exit", "quit", "\\q"],
+    usage: "exit, \\q, Ctrl-D",
+    summary: "Leave",
+    run: (_run, _rest, control) => control.exit(),
+  },
+];
+
+export function shellCommandNamed(name: string): ShellCommand {
+  const command = shellCommands.find(({ names }) => names.includes(name));
+  if (command !== undefined) return command;
+  throw wrongUse(`Unknown command ${name}: \\? lists them`);
+}
+
+async function use(run: Run, rest: string): Promise<void> {
+  if (rest === "") throw wrongUse("use needs a database: SHOW DATABASES; lists them");
+  const known = [...(await databaseNames(run)), serverDatabase];
+  const [, first = rest, second] = /^("[^"]*"|[^."]+)(?:\.(.+))?$/.exec(rest) ?? [];
+  const [database, policy] = known.includes(rest) ? [rest] : [unquoted(first), second];
+  if (!known.includes(database)) {
+    const advice = `: CREATE DATABASE makes one; for a namespace say NAMESPACE USE NAME`;
+    throw new Refusal(
+      `No database ${database}${suggestion(nearestName(database, known)) || advice}`,
+    );
+  }
+  Object.assign(run.session, { database, policy: policy && unquoted(policy) });
+}
+
+function switched(rest: string, isOn: boolean): boolean {
+  if (rest === "") return !isOn;
+  if (rest === "on" || rest === "off") return rest === "on";
+  throw invalid("value", rest, "on or off");
+}
+
+function unquoted(text: string): string {
+  const [only, ...more] = /^["']/.test(text) ? tokensOf(text) : [];
+  return only === undefined || more.length > 0 ? text : only.text;
+}

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { endsQuery, statementOf } from "./statement.ts";
+
+const lines = {
+  nothing: ["", " ", "# a", "-- a", ";"],
+  shell: ["help", "USE db;", "\\x", "\\?", "?", "exit"],
+  word: [
+    "topics;",
+    "TOPICS",
+    "publish a b",
+    "watch a",
+    "watch SELECT v FROM m",
+    "move a b",
+    "show emails a1",
+    "show users ann",
+    'show "tag" a1',
+  ],
+  query: [
+    "SELECT * FROM m",
+    "select*from m",
+    "SELECT",
+    "show users",
+    "show tag keys",
+    "SHOW emails a1",
+    "show series cardinality",
+    "show measurements on db",
+    "set password for ann = 'x'",
+    "drop database a",
+  ],
+  redis: ["GET a", "SELECT 0", "PUBLISH a b", "WATCH a", "MOVE a 1", "SET password x", "begin;"],
+  points: ["INSERT m v=1"],
+};
+
+for (const [kind, all] of Object.entries(lines)) {
+  test(`statementOf() knows lines of the kind ${kind}`, () => {
+    for (const line of all) assert.equal(statementOf(line).kind, kind, line);
+  });
+}
+
+test("statementOf() leaves a semicolon where it may be data", () => {
+  assert.deepEqual(statementOf("SET a b;"), { kind: "redis", text: "SET a b;" });
+  assert.deepEqual(statementOf("COMMIT;"), { kind: "redis", text: "COMMIT" });
+  assert.equal(Reflect.get(statementOf("publish a b c;"), "rest"), "a b c;");
+});
+
+test("endsQuery() sees no end in a string, a pattern or a comment", () => {
+  for (const line of ["a;", "a; -- b", "", "a =~ /it's--/;", "a / b;", "show databases"]) {
+    assert.ok(endsQuery(line), line);
+  }
+  for (const line of ["DELETE FROM m", "a = '; --'", "a -- b;", "a =~ /; --/"]) {
+    assert.ok(!endsQuery(line), line);
+  }
+});

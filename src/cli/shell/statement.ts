@@ -1,0 +1,107 @@
+/**
+ * Tells by its first words which language a line is in.
+ *
+ *   \…  help  use  exit        the shell itself
+ *   a plain word               in any letter case; PUBLISH, WATCH and MOVE in capitals are Redis's
+ *   SELECT, SHOW, DROP …       InfluxQL; SELECT with a number alone is Redis's
+ *   anything else              a command of the Redis protocol
+ */
+import { wordNamed } from "./words.ts";
+import type { Word } from "./words.ts";
+
+export type Statement =
+  | { readonly kind: "nothing" }
+  | { readonly kind: "shell"; readonly name: string; readonly rest: string }
+  | { readonly kind: "word"; readonly word: Word; readonly rest: string }
+  | { readonly kind: "points"; readonly rest: string }
+  | { readonly kind: "query"; readonly text: string }
+  | { readonly kind: "redis"; readonly text: string };
+
+/** Of the shell's own commands, those that need no backslash. */
+export const bareCommands: readonly string[] = ["help", "use", "exit", "quit", "clear"];
+
+/** Plain words that the Redis protocol has, too. */
+export const sharedWords: readonly string[] = ["publish", "watch", "move"];
+
+export const queryWords: readonly string[] =
+  "select show explain create alter drop delete grant revoke kill run".split(" ");
+
+/** What SHOW takes as its second word: with a third one, and alone. */
+const shownPairs = /^(?:api|continuous|field|measurement|retention|shard|standing|tag)$/i;
+const shownAlone = new RegExp(
+  "^(?:bindings|databases|diagnostics|grants|measurements|queries|series|shards|stats|" +
+    "subscriptions|users)$",
+  "i",
+);
+
+export function statementOf(line: string): Statement {
+  const text = line.trim();
+  if (text === "" || /^(?:#|--|;$)/.test(text)) return { kind: "nothing" };
+  const first = /^(?:\\(?:[a-z]+|\?)?|[^\s;*]+)/i.exec(text)?.[0] ?? "";
+  const name = first.toLowerCase();
+  const rest = text.slice(first.length).trim();
+  // People who come from SQL end every line so.
+  const bareRest = rest.replace(/;$/, "").trimEnd();
+  if (name === "?") return { kind: "shell", name: "help", rest: bareRest };
+  if (name.startsWith("\\") || bareCommands.includes(name)) {
+    return { kind: "shell", name, rest: bareRest };
+  }
+  if (name === "insert") return { kind: "points", rest };
+  if (isQuery(first, bareRest)) return { kind: "query", text };
+  const word = wordNamed(name);
+  if (word !== undefined && !(sharedWords.includes(name) && first === name.toUpperCase())) {
+    // The last token of publish may be a payload.
+    return { kind: "word", word, rest: name === "publish" ? rest : bareRest };
+  }
+  return { kind: "redis", text: bareRest === "" ? first || text : text };
+}
+
+function isQuery(first: string, rest: string): boolean {
+  switch (first.toLowerCase()) {
+    case "select":
+      return !/^-?\d+$/.test(rest);
+    case "set":
+      // To Redis, this would be a value with an option that it does not have.
+      return /^password\s+for\s/i.test(rest);
+    case "show":
+      return first === "SHOW" || isShowQuery(rest.split(/[\s;]+/, 4));
+    default:
+      return queryWords.includes(first.toLowerCase());
+  }
+}
+
+/** `show users` is InfluxQL, `show users ann` an event of the topic users. */
+function isShowQuery([second = "", third, fourth]: readonly string[]): boolean {
+  if (shownPairs.test(second)) return true;
+  if (!shownAlone.test(second)) return false;
+  if (third === "--json" || fourth === "--json") return false;
+  return third === undefined || fourth !== undefined || /^(?:on|for|cardinality)$/i.test(third);
+}
+
+/** A line of InfluxQL without its comment. Strings and quoted names end with their line. */
+export function withoutComment(line: string): string {
+  let closing = "";
+  for (let at = 0; at < line.length; at++) {
+    const char = line.charAt(at);
+    if (closing !== "") {
+      if (char === "\\") at++;
+      else if (char === closing) closing = "";
+    } else if (char === "'" || char === '"' || (char === "/" && beginsRegex(line, at))) {
+      closing = char;
+    } else if (char === "-" && line[at + 1] === "-") {
+      return line.slice(0, at);
+    }
+  }
+  return line;
+}
+
+function beginsRegex(line: string, at: number): boolean {
+  const before = line.slice(Math.max(0, at - 40), at);
+  return line[at + 1] !== "*" && /(?:[~(,.]|\b(?:from|select|by))\s*$/i.test(before);
+}
+
+export function endsQuery(line: string): boolean {
+  // Nothing can follow these, and the first is what a newcomer types first.
+  if (/^\s*show\s+(?:databases|users|queries)\s*$/i.test(line)) return true;
+  return line.trim() === "" || withoutComment(line).trimEnd().endsWith(";");
+}

@@ -1,0 +1,154 @@
+/**
+ * Rows in each format. They are written as they come, so the columns of a table are as wide
+ * as its first rows need, and grow with later ones.
+ */
+import { unreachable } from "../../base/assert.ts";
+import type { Format } from "./formats.ts";
+import { csvCell, safeJson, safeLine, tabCell } from "./safe-text.ts";
+import type { Screen } from "./screen.ts";
+import { cutTo, widthOf } from "./text-width.ts";
+import type { Zone } from "./zone.ts";
+
+export interface View {
+  readonly screen: Screen;
+  readonly format: Format;
+  readonly isExpanded: boolean;
+  readonly zone: Zone;
+}
+
+/** `time` is RFC 3339, which a spreadsheet may read as one. */
+export type Cell = string | number | bigint | boolean | undefined | { readonly time: string };
+
+export interface Column<Row> {
+  readonly name: string;
+  /** For programs. Without it the column is for people only. */
+  readonly value?: (row: Row) => Cell;
+  /** For people, if that differs. */
+  readonly shown?: (row: Row, zone: Zone) => string;
+  readonly isRight?: boolean;
+  /** Of rows that come one by one. */
+  readonly widthMin?: number;
+}
+
+/** Narrower columns are not cut, and no column is cut below it. */
+const CUT_WIDTH_MIN = 20;
+
+export class Table<Row> {
+  readonly #view: View;
+  readonly #columns: readonly Column<Row>[];
+  readonly #jsonOf: (row: Row) => unknown;
+  #widths: readonly number[];
+  #count = 0;
+
+  constructor(view: View, columns: readonly Column<Row>[], jsonOf = (row: Row): unknown => row) {
+    this.#view = view;
+    const isForPeople = view.format === "table";
+    this.#columns = columns.filter(({ value }) => isForPeople || value !== undefined);
+    this.#jsonOf = jsonOf;
+    this.#widths = this.#columns.map(({ name, widthMin = 0 }) => {
+      return Math.max(widthOf(safeLine(name)), widthMin);
+    });
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  async add(rows: readonly Row[]): Promise<void> {
+    if (rows.length === 0) return;
+    const { screen, format, isExpanded } = this.#view;
+    const isFirst = this.#count === 0;
+    const lines = this.#linesOf(rows);
+    this.#count += rows.length;
+    if (isFirst && format === "table" && !isExpanded) await screen.print([this.header()], "bold");
+    if (isFirst && format === "csv") {
+      await screen.print([this.#columns.map(({ name }) => csvCell(name)).join(",")]);
+    }
+    await screen.print(lines);
+  }
+
+  /** The rows as lines for people; the header that suits them is known afterwards. */
+  aligned(rows: readonly Row[]): string[] {
+    const cells = rows.map((row) => this.#shown(row).map(safeLine));
+    this.#widths = this.#widths.map((width, at) => {
+      return cells.reduce((widest, row) => Math.max(widest, widthOf(row[at] ?? "")), width);
+    });
+    const widths = fitted(this.#widths, this.#view.screen.columns);
+    return cells.map((row) => this.#line(row, widths));
+  }
+
+  header(): string {
+    const names = this.#columns.map(({ name }) => safeLine(name));
+    return this.#line(names, fitted(this.#widths, this.#view.screen.columns));
+  }
+
+  #linesOf(rows: readonly Row[]): string[] {
+    const { format, isExpanded } = this.#view;
+    const values = (row: Row, quoted: (text: string) => string): string[] => {
+      return this.#columns.map(({ value }) => cellText(value?.(row), quoted));
+    };
+    switch (format) {
+      case "json":
+        return rows.map((row) => safeJson(this.#jsonOf(row)));
+      case "csv":
+        return rows.map((row) => values(row, csvCell).join(","));
+      case "raw":
+        return rows.map((row) => values(row, tabCell).join("\t"));
+      case "table":
+        if (!isExpanded) return this.aligned(rows);
+        return rows.flatMap((row, at) => {
+          const cells = this.#shown(row);
+          const pairs = this.#columns.map(({ name }, n) => [name, cells[n] ?? ""] as const);
+          return [`-[ ${this.#count + at + 1} ]-`, ...pairLines(pairs)];
+        });
+      default:
+        return unreachable(format);
+    }
+  }
+
+  #shown(row: Row): string[] {
+    return this.#columns.map(({ value, shown }) => {
+      return shown?.(row, this.#view.zone) ?? cellText(value?.(row), String);
+    });
+  }
+
+  #line(cells: readonly string[], widths: readonly number[]): string {
+    const padded = cells.map((cell, at) => {
+      const width = widths[at] ?? 0;
+      const text = cutTo(cell, width);
+      const isRight = this.#columns[at]?.isRight === true;
+      if (!isRight && at === cells.length - 1) return text;
+      const blanks = " ".repeat(Math.max(0, width - widthOf(text)));
+      return isRight ? blanks + text : text + blanks;
+    });
+    return padded.join("  ").trimEnd();
+  }
+}
+
+/** Names and values below each other. A value of several lines is indented, so it is no pair. */
+export function pairLines(pairs: readonly (readonly [string, string])[]): string[] {
+  const width = pairs.reduce((widest, [name]) => Math.max(widest, widthOf(safeLine(name))), 0);
+  return pairs.flatMap(([name, value]) => {
+    return value.split(/\r?\n/).map((line, at) => {
+      const head = at === 0 ? safeLine(name) : "";
+      return `${head}${" ".repeat(width - widthOf(head))}  ${safeLine(line)}`.trimEnd();
+    });
+  });
+}
+
+export function cellText(cell: Cell, quoted: (text: string) => string): string {
+  if (typeof cell === "string") return quoted(cell);
+  return typeof cell === "object" ? cell.time : String(cell ?? "");
+}
+
+/** The widest columns give way until a line fits; if none can, it is wrapped. */
+function fitted(widths: readonly number[], columns: number): readonly number[] {
+  const room = columns - 2 * (widths.length - 1);
+  const sumWith = (most: number): number => {
+    return widths.reduce((sum, width) => sum + Math.min(width, most), 0);
+  };
+  if (sumWith(Infinity) <= room) return widths;
+  let most = room;
+  while (most > CUT_WIDTH_MIN && sumWith(most) > room) most--;
+  return widths.map((width) => Math.min(width, Math.max(most, CUT_WIDTH_MIN)));
+}

@@ -1,0 +1,56 @@
+/** Lines: what is quoted comes back, and anything else is read as Redis would, or refused. */
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rounds, seeds } from "../../../test/support/torture.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { splitWords } from "../../protocols/resp/parser.ts";
+import { bytesText } from "./safe-text.ts";
+import { statementOf, withoutComment } from "./statement.ts";
+import { tokensOf, typedAs } from "./tokens.ts";
+
+const lineOf = (signs: string) => fc.string({ unit: fc.constantFrom(...signs), maxLength: 24 });
+
+for (const seed of seeds(1, 20)) {
+  const options = { seed, numRuns: rounds(1000, 20_000) };
+
+  test(`tokensOf() gives back texts, bytes and JSON as they were, seed ${seed}`, () => {
+    const texts = fc.array(fc.oneof(fc.string({ unit: "binary" }), lineOf(` "'\\{[]}ax`)));
+    const isSame = (all: string[], bytes: Uint8Array, value: unknown): void => {
+      const json = JSON.stringify([value], null, 1).replaceAll("\n", "");
+      const typed = `"${bytesText(Buffer.from(bytes)).replaceAll('"', '\\"')}"`;
+      const read = tokensOf([json, typed, ...all.map(typedAs)].join(" "));
+      assert.deepEqual(
+        read.map((token) => token.bytes),
+        [json, bytes, ...all].map((each) => Buffer.from(each)),
+      );
+    };
+    fc.assert(fc.property(texts, fc.uint8Array(), fc.jsonValue(), isSame), options);
+  });
+
+  test(`tokensOf() agrees with the inline commands of the server, seed ${seed}`, () => {
+    const agrees = (line: string): void => {
+      const expected = splitWords(Buffer.from(line));
+      if (expected === undefined) assert.throws(() => tokensOf(line), isCronosError);
+      else
+        assert.deepEqual(
+          tokensOf(line).map(({ bytes }) => bytes),
+          expected,
+        );
+    };
+    fc.assert(fc.property(lineOf(` \t"'\\xn4é`), agrees), options);
+  });
+
+  test(`any line is read or refused as wrong, seed ${seed}`, () => {
+    const isHandled = (line: string): void => {
+      assert.ok(statementOf(line).kind);
+      assert.ok(line.startsWith(withoutComment(line)));
+      try {
+        tokensOf(line);
+      } catch (error) {
+        assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));
+      }
+    };
+    fc.assert(fc.property(lineOf(` "'\\{}[]:,;-/*a1\ud800`), isHandled), options);
+  });
+}

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { tokensOf } from "./tokens.ts";
+
+const cases = [
+  ["  SET a\t1 ", ["SET", "a", "1"]],
+  [String.raw`"a b\n" 'it\'s \n' ""`, ["a b\n", String.raw`it's \n`, ""]],
+  ['name="a b" c', ["name=a b", "c"]],
+  ['{"a": [1, "} "]} [1, 2] x', ['{"a": [1, "} "]}', "[1, 2]", "x"]],
+  ["{user}:1 [ab]* {a b} [", ["{user}:1", "[ab]*", "{a", "b}", "["]],
+] as const;
+
+for (const [line, expected] of cases) {
+  test(`tokensOf() reads ${line}`, () => {
+    assert.deepEqual(
+      tokensOf(line).map(({ text }) => text),
+      expected,
+    );
+  });
+}
+
+test("tokensOf() says where a line is wrong", () => {
+  assert.throws(() => tokensOf('SET a "b'), /The quote in line 1, column 7 is not closed/);
+  assert.throws(() => tokensOf('SET "a"b'), /closing quote in line 1, column 7 must be followed/);
+  assert.throws(() => tokensOf('SET a {"b": c}'), /must be JSON: line 1, column 13 has unexpected/);
+  assert.throws(() => tokensOf("SET a {“b”: 1}"), /typographic quote/);
+});

@@ -1,0 +1,64 @@
+/** Times: what the shell shows it also reads, in any zone, and no text gives a wild one. */
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rounds, seeds } from "../../../test/support/torture.ts";
+import { spanText, timeText } from "./people-text.ts";
+import { TIME_MAX, typedDuration, typedTime } from "./typed-time.ts";
+import { DAY_MS, Zone } from "./zone.ts";
+
+const names = ["UTC", "Europe/Berlin", "America/Santiago", "Australia/Lord_Howe", "Asia/Kathmandu"];
+const zones = fc.constantFrom(...names).map((name) => new Zone(name));
+const times = fc.integer({ min: 1e9, max: 4e9 }).map((seconds) => seconds * 1000);
+const parts = [
+  ..."019:.-+ TZ",
+  "12",
+  "2030-",
+  "02-",
+  "pm",
+  "h",
+  "ms",
+  "ago",
+  "today",
+  "fri",
+  "utc",
+];
+
+for (const seed of seeds(1, 20)) {
+  const options = { seed, numRuns: rounds(500, 20_000) };
+
+  test(`typedTime() reads what the shell and programs write, seed ${seed}`, () => {
+    const isRead = (time: number, zone: Zone): void => {
+      const setting = { now: Date.now(), zone, isAhead: false };
+      assert.equal(typedTime(new Date(time).toISOString(), setting), time);
+      const wall = new Date(zone.wallOf(time)).toISOString().slice(0, 19);
+      const read = typedTime(wall, setting) ?? 0;
+      // Of an hour that comes twice it is the first.
+      assert.ok(read <= time && zone.wallOf(read) === zone.wallOf(time));
+      assert.ok(timeText(time, zone).endsWith(wall.slice(11)));
+    };
+    fc.assert(fc.property(times, zones, isRead), options);
+  });
+
+  test(`typedTime() takes a time of day for the next one, seed ${seed}`, () => {
+    const isNext = (now: number, zone: Zone, minute: number): void => {
+      const text = `${Math.floor(minute / 60)}:${String(minute % 60).padStart(2, "0")}`;
+      const time = typedTime(text, { now, zone, isAhead: true }) ?? 0;
+      assert.ok(time > now && time <= now + DAY_MS + 3_600_000);
+    };
+    fc.assert(fc.property(times, zones, fc.nat(1439), isNext), options);
+  });
+
+  test(`any text is a time in range or none, seed ${seed}`, () => {
+    const isSane = (text: string, now: number, zone: Zone): void => {
+      for (const value of [typedTime(text, { now, zone, isAhead: true }), typedDuration(text)]) {
+        assert.ok(
+          value === undefined || (Number.isInteger(value) && value >= 0 && value <= TIME_MAX),
+        );
+      }
+      assert.ok(Math.abs((typedDuration(spanText(now)) ?? 0) - now) <= 1_800_000);
+    };
+    const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 8 });
+    fc.assert(fc.property(texts, times, zones, isSane), options);
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * Times and durations as people type them.
+ *
+ *   duration  2h   1h30m   1h 30m   90 minutes   1.5d   2w
+ *   time      18:00   6pm   tomorrow 9:00   friday 9   2030-01-31   2030-01-31 9:00
+ *             now   2h ago   -2h   +2h   2030-01-31T09:00:00+01:00   Unix ms
+ *
+ * Nothing is guessed: 1/2/2030 and a number without a unit are no times.
+ */
+import { DAY_MS } from "./zone.ts";
+import type { Zone } from "./zone.ts";
+
+/** The last moment of the year 9999: RFC 3339 ends there. */
+export const TIME_MAX = 253_402_300_799_999;
+const TEXT_CHARS_MAX = 100;
+const HOUR_MS = 3_600_000;
+
+const units: readonly (readonly [RegExp, number])[] = [
+  [/^(?:ms|milliseconds?)$/, 1],
+  [/^(?:s|secs?|seconds?)$/, 1000],
+  [/^(?:m|mins?|minutes?)$/, 60_000],
+  [/^(?:h|hrs?|hours?)$/, HOUR_MS],
+  [/^(?:d|days?)$/, DAY_MS],
+  [/^(?:w|weeks?)$/, 7 * DAY_MS],
+];
+const nearDays = ["yesterday", "today", "tomorrow"];
+const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
+
+const dayAndRest = /^(\d{4}-\d\d-\d\d|[a-z]+)(?:(?: |(?<=\d)t)(.+))?$/;
+const clock = /^(\d\d?)(?::(\d\d)(?::(\d\d)(\.\d{1,9})?)?)? ?([ap]m)?$/;
+const withOffset = /^(.*?:\d\d(?:\.\d+)?) ?(?:z|utc|([+-])([01]\d|2[0-3]):?([0-5]\d))$/;
+
+export interface TimeSetting {
+  readonly now: number;
+  readonly zone: Zone;
+  /** A time without a day is the next one; otherwise it is today's. */
+  readonly isAhead: boolean;
+}
+
+/** Milliseconds; undefined if the text is no duration. */
+export function typedDuration(text: string): number | undefined {
+  if (text.length > TEXT_CHARS_MAX) return undefined;
+  // As written: in InfluxQL 1M is a month.
+  if (/\dM\b/.test(text)) return undefined;
+  const plain = text.trim().toLowerCase();
+  let total = 0;
+  let end = 0;
+  for (const [whole, amount, name = ""] of plain.matchAll(/(\d+(?:\.\d+)?) *([a-z]+) */gy)) {
+    total += Number(amount) * (unitOf(name) ?? Number.NaN);
+    end += whole.length;
+  }
+  return end > 0 && end === plain.length && total <= TIME_MAX ? Math.round(total) : undefined;
+}
+
+/** Unix ms; undefined if the text is no time. */
+export function typedTime(text: string, setting: TimeSetting): number | undefined {
+  if (text.length > TEXT_CHARS_MAX) return undefined;
+  const given = text.trim().replaceAll(/\s+/g, " ");
+  const time = relativeTime(given, setting.now) ?? calendarTime(given.toLowerCase(), setting);
+  return time !== undefined && time >= 0 && time <= TIME_MAX ? time : undefined;
+}
+
+/**
+ * Whether `word` continues the time or duration that `last` is the last word of so far. It need
+ * only look so: "tomorrow 25:00" is a mistake, and not midnight and a payload.
+ */
+export function continuesTime(last: string, word: string): boolean {
+  const [before, next] = [last.toLowerCase(), word.toLowerCase()];
+  const isDay = nearDays.includes(before) || weekdayOf(before) >= 0 || /^\d+-\d+-\d+$/.test(before);
+  if (isDay) return /^\d\d?(?:[:.h][\w:.+-]*|[ap]m)?$/.test(next);
+  if (/^[+-]?[\d.:]+$/.test(before)) {
+    return unitOf(next) !== undefined || /^(?:[ap]m|utc|[+-]\d\d:?\d\d)$/.test(next);
+  }
+  const isDuration = typedDuration(before.replace(/^[+-]/, "")) ?? unitOf(before);
+  return isDuration !== undefined && (next === "ago" || typedDuration(next) !== undefined);
+}
+
+function unitOf(name: string): number | undefined {
+  return units.find(([names]) => names.test(name))?.[1];
+}
+
+function relativeTime(text: string, now: number): number | undefined {
+  if (/^now$/i.test(text)) return now;
+  // Ten digits are seconds, which the server does not take either.
+  if (/^\d{12,15}$/.test(text)) return Number(text);
+  const [, sign, signed, past] = /^(?:([+-])(.+)|(.+) ago)$/i.exec(text) ?? [];
+  const duration = typedDuration(signed ?? past ?? "");
+  return duration === undefined ? undefined : now + (sign === "+" ? duration : -duration);
+}
+
+function calendarTime(text: string, { now, zone, isAhead }: TimeSetting): number | undefined {
+  const [, local, sign, hours = 0, minutes = 0] = withOffset.exec(text) ?? [];
+  const offset = (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  const timeOf = (wall: number): number =>
+    local === undefined ? zone.timeOf(wall) : wall - offset;
+  const today =
+    local === undefined ? zone.midnightOf(now) : Math.floor((now + offset) / DAY_MS) * DAY_MS;
+  const [, day, rest = day === undefined ? (local ?? text) : "0"] =
+    dayAndRest.exec(local ?? text) ?? [];
+  const sinceMidnight = clockOf(rest, day !== undefined);
+  if (sinceMidnight === undefined) return undefined;
+  const firstAhead = (midnight: number, stepMs: number): number => {
+    const time = timeOf(midnight + sinceMidnight);
+    return time > now ? time : timeOf(midnight + stepMs + sinceMidnight);
+  };
+  if (day === undefined) return isAhead ? firstAhead(today, DAY_MS) : timeOf(today + sinceMidnight);
+  if (weekdayOf(day) >= 0) {
+    const days = (weekdayOf(day) - new Date(today).getUTCDay() + 7) % 7;
+    // In a range it could be the last one as well as the next.
+    return isAhead ? firstAhead(today + days * DAY_MS, 7 * DAY_MS) : undefined;
+  }
+  const near = nearDays.indexOf(day);
+  const midnight = near >= 0 ? today + (near - 1) * DAY_MS : dateOf(day);
+  return midnight === undefined ? undefined : timeOf(midnight + sinceMidnight);
+}
+
+function weekdayOf(word: string): number {
+  return weekdays.findIndex((name) => name === word || name.slice(0, 3) === word);
+}
+
+function dateOf(text: string): number | undefined {
+  const time = /^\d/.test(text) ? Date.parse(`${text}T00:00:00Z`) : Number.NaN;
+  // Date.parse() takes the 31st of any month.
+  return !Number.isNaN(time) && new Date(time).toISOString().startsWith(text) ? time : undefined;
+}
+
+/** Since midnight. A number alone is an hour only behind a day. */
+function clockOf(text: string, hasDay: boolean): number | undefined {
+  const [, hourText, minute, second = "0", fraction = ".", half] = clock.exec(text) ?? [];
+  if (hourText === undefined || !(hasDay || minute !== undefined || half !== undefined)) {
+    return undefined;
+  }
+  const given = Number(hourText);
+  const isHour = half === undefined ? given < 24 : given >= 1 && given <= 12;
+  if (!isHour || Number(minute ?? 0) > 59 || Number(second) > 59) return undefined;
+  const hour = half === undefined ? given : (given % 12) + (half === "pm" ? 12 : 0);
+  const ms = Number(fraction.slice(1, 4).padEnd(3, "0"));
+  return hour * HOUR_MS + Number(minute ?? 0) * 60_000 + Number(second) * 1000 + ms;
+}

@@ -1,0 +1,54 @@
+/** What follows from a word's row: its places, its keywords, and its help. */
+import { parameters } from "./parameters.ts";
+import type { Parameter, ParameterName } from "./parameters.ts";
+import type { Word } from "./words.ts";
+
+export interface Place {
+  readonly name: ParameterName;
+  readonly isOptional: boolean;
+}
+
+export function parameterOf(name: ParameterName): Parameter {
+  return parameters[name];
+}
+
+export function placesOf({ places }: Word): Place[] {
+  return places.map((place) => {
+    return { name: place.replace("?", "") as ParameterName, isOptional: place.endsWith("?") };
+  });
+}
+
+/** Its clauses, and the places that may be left out: `dead topic error` names the topic "error". */
+export function keywordsOf(word: Word): ParameterName[] {
+  const named = placesOf(word).filter(({ name, isOptional }) => {
+    return isOptional && parameterOf(name).choices === undefined;
+  });
+  return [...named.map(({ name }) => name), ...word.clauses];
+}
+
+/** "TOPIC [GROUP]" */
+export function placesText(word: Word): string {
+  const forms = placesOf(word).map(({ name, isOptional }) => {
+    const { form, choices } = parameterOf(name);
+    const text = choices?.join("|") ?? form;
+    return isOptional ? `[${text}]` : text;
+  });
+  return forms.join(" ");
+}
+
+/** "retry TOPIC [GROUP] …" */
+export function usageOf(word: Word): string {
+  const more = word.clauses.length > 0 ? "…" : "";
+  return [word.name, placesText(word), more].filter((part) => part !== "").join(" ");
+}
+
+/** A line for each thing that may follow the places. */
+export function clauseLines(word: Word): string[] {
+  const rows = word.clauses.map((name): readonly [string, string] => {
+    const { form, choices, help } = parameterOf(name);
+    return [`${name} ${choices?.join("|") ?? form ?? ""}`, help];
+  });
+  if (word.hasTags) rows.push(["NAME=VALUE", "A tag"]);
+  if (word.hasQuery) rows.push(["SELECT …", "Instead of a topic: new rows of this query"]);
+  return rows.map(([form, help]) => `  ${form.padEnd(21)} ${help}`);
+}

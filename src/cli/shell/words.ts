@@ -1,0 +1,228 @@
+/**
+ * The plain words. The prompt, the subcommands, help and completion all read this table, so they
+ * cannot differ. It is loaded at every start of the program: what a word does is loaded when it
+ * runs.
+ */
+import type { WordAction } from "./arguments.ts";
+import type { ParameterName } from "./parameters.ts";
+
+export interface Word {
+  readonly name: string;
+  readonly summary: string;
+  /** Values that need no keyword, in their order. Those that may be left out also have one. */
+  readonly places: readonly (ParameterName | `${ParameterName}?`)[];
+  /** Keywords with their values, in any order. */
+  readonly clauses: readonly ParameterName[];
+  /** It takes name=value. */
+  readonly hasTags?: true;
+  /** It also takes a SELECT statement instead of all that. */
+  readonly hasQuery?: true;
+  /** It changes something, which no transaction of the shell would take back. */
+  readonly isChange?: true;
+  readonly example: string;
+  load(): Promise<WordAction>;
+}
+
+const content = ["prefix", "text"] as const;
+const range = ["from", "to", "next", "last"] as const;
+const ofEvents = [...content, "state", ...range] as const;
+const ofLetters = ["id", "error", ...content, "from", "to", "last"] as const;
+const ofJobs = ["in", "at", "rate", "limit", "count"] as const;
+
+const lists = () => import("./words/lists.ts");
+const searches = () => import("./words/searches.ts");
+const changes = () => import("./words/bulk-changes.ts");
+const jobs = () => import("./words/jobs.ts");
+const pauses = () => import("./words/pauses.ts");
+
+export const words: readonly Word[] = [
+  {
+    name: "status",
+    summary: "Say whether anything needs attention",
+    places: [],
+    clauses: [],
+    example: "status",
+    load: async () => (await import("./words/status.ts")).status,
+  },
+  {
+    name: "top",
+    summary: "Follow who is behind, and how that goes",
+    places: ["topic?"],
+    clauses: ["every"],
+    example: "top every 5s",
+    load: async () => (await import("./words/top.ts")).top,
+  },
+  {
+    name: "topics",
+    summary: "List the topics with their backlog",
+    places: [],
+    clauses: [],
+    example: "topics",
+    load: async () => (await lists()).topics,
+  },
+  {
+    name: "groups",
+    summary: "List the groups of consumers with their lag",
+    places: ["topic?"],
+    clauses: [],
+    example: "groups emails",
+    load: async () => (await lists()).groups,
+  },
+  {
+    name: "schedules",
+    summary: "List the recurring schedules",
+    places: ["topic?"],
+    clauses: [],
+    example: "schedules emails",
+    load: async () => (await lists()).schedules,
+  },
+  {
+    name: "publish",
+    summary: "Publish an event, due now or later",
+    places: ["topic", "id?", "payload?"],
+    clauses: ["in", "at", "file", "priority", "replace"],
+    hasTags: true,
+    isChange: true,
+    example: 'publish emails a1 in 2h region=eu {"to":"ann"}',
+    load: async () => (await import("./words/publish.ts")).publish,
+  },
+  {
+    name: "pending",
+    summary: "List the events that are not due yet",
+    places: ["topic?"],
+    clauses: [...content, "from", "to", "next", "limit"],
+    hasTags: true,
+    example: "pending emails next 1h",
+    load: async () => (await searches()).pending,
+  },
+  {
+    name: "find",
+    summary: "Search events in any state",
+    places: ["topic?"],
+    clauses: ["id", ...ofEvents, "group", "order", "limit"],
+    hasTags: true,
+    example: "find emails text refund region=eu last 2d",
+    load: async () => (await searches()).find,
+  },
+  {
+    name: "show",
+    summary: "Show an event and what became of it",
+    places: ["topic", "id"],
+    clauses: [],
+    example: "show emails a1",
+    load: async () => (await import("./words/show.ts")).show,
+  },
+  {
+    name: "timeline",
+    summary: "Count how many events are due when",
+    places: ["topic?"],
+    clauses: [...range, "bins"],
+    example: "timeline emails next 1d bins 24",
+    load: async () => (await import("./words/timeline.ts")).timeline,
+  },
+  {
+    name: "watch",
+    summary: "Follow a topic or a query; takes nothing",
+    places: ["topic"],
+    clauses: ["limit"],
+    hasQuery: true,
+    example: "watch emails",
+    load: async () => (await import("./words/watch.ts")).watch,
+  },
+  {
+    name: "dead",
+    summary: "List dead letters, or count them by error",
+    places: ["topic?", "group?"],
+    clauses: ["by", ...ofLetters, "order", "limit"],
+    hasTags: true,
+    example: "dead emails by error",
+    load: async () => (await searches()).dead,
+  },
+  {
+    name: "retry",
+    summary: "Deliver dead letters again",
+    places: ["topic", "group?"],
+    clauses: [...ofLetters, "all", ...ofJobs],
+    hasTags: true,
+    isChange: true,
+    example: 'retry emails mailer error "SMTP*" at 18:00 rate 10/s',
+    load: async () => (await changes()).retry,
+  },
+  {
+    name: "purge",
+    summary: "Delete dead letters",
+    places: ["topic", "group?"],
+    clauses: [...ofLetters, "all", ...ofJobs],
+    hasTags: true,
+    isChange: true,
+    example: "purge emails to 7d ago",
+    load: async () => (await changes()).purge,
+  },
+  {
+    name: "cancel",
+    summary: "Cancel events that are not done",
+    places: ["topic", "id?"],
+    clauses: [...ofEvents, "all", ...ofJobs],
+    hasTags: true,
+    isChange: true,
+    example: "cancel emails prefix welcome-",
+    load: async () => (await changes()).cancel,
+  },
+  {
+    name: "move",
+    summary: "Give events another due time",
+    places: ["topic", "id?"],
+    clauses: [...ofEvents, "all", ...ofJobs],
+    hasTags: true,
+    isChange: true,
+    example: "move emails region=eu at tomorrow 9:00",
+    load: async () => (await changes()).move,
+  },
+  {
+    name: "jobs",
+    summary: "List the jobs: retry, purge, cancel, move",
+    places: [],
+    clauses: [],
+    example: "jobs",
+    load: async () => (await jobs()).jobs,
+  },
+  {
+    name: "job",
+    summary: "Show, stop, pause or resume a job",
+    places: ["action?", "job"],
+    clauses: [],
+    example: "job stop 7",
+    load: async () => (await jobs()).job,
+  },
+  {
+    name: "pause",
+    summary: "Pause a topic, a group or a schedule",
+    places: ["topic", "group?"],
+    clauses: ["schedule"],
+    isChange: true,
+    example: "pause emails mailer",
+    load: async () => (await pauses()).pause,
+  },
+  {
+    name: "resume",
+    summary: "Resume what is paused",
+    places: ["topic", "group?"],
+    clauses: ["schedule"],
+    isChange: true,
+    example: "resume emails mailer",
+    load: async () => (await pauses()).resume,
+  },
+  {
+    name: "reload",
+    summary: "Make the server read its settings again",
+    places: [],
+    clauses: [],
+    isChange: true,
+    example: "reload",
+    load: async () => (await import("./words/reload.ts")).reload,
+  },
+];
+
+export function wordNamed(name: string): Word | undefined {
+  return words.find((word) => word.name === name);
+}

@@ -1,0 +1,47 @@
+/** What `status` has learnt of a server, and the rules by which some of it needs attention. */
+import type { ServerStatus } from "../../../protocols/http/server-control.ts";
+import type { ErrorAnswer, GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
+import { counted, sizeText, spanText } from "../people-text.ts";
+import { healthText } from "./group-health.ts";
+
+const LATE_MS = 60_000;
+const RECENT_MS = 3_600_000;
+const FREE_SHARE_MIN = 0.1;
+
+/** What the user may not see, or the server cannot say now, is missing. */
+export interface Findings {
+  readonly readiness: { readonly ready: boolean; readonly reason?: string };
+  readonly server?: ServerStatus | undefined;
+  readonly topics?: readonly TopicAnswer[] | undefined;
+  readonly groups?: readonly GroupAnswer[] | undefined;
+  readonly schedules?: readonly ScheduleAnswer[] | undefined;
+  readonly errors?: readonly ErrorAnswer[] | undefined;
+}
+
+/** A sentence for each thing, the gravest kind first. */
+export function attentionOf(findings: Findings, now: number): string[] {
+  const { readiness, server, groups = [], schedules = [], errors = [] } = findings;
+  const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
+  const disk = server?.disk;
+  if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
+    lines.push(`The disk has only ${sizeText(disk.freeBytes)} free`);
+  }
+  const ageOf = ({ oldestDueAt = now }: GroupAnswer): number => now - oldestDueAt;
+  const late = groups.filter((group) => ageOf(group) > LATE_MS);
+  for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
+    const { group, topic, waiting = 0, out = 0 } = answer;
+    const behind = `is ${spanText(ageOf(answer))} behind, with ${counted(waiting + out, "event")}`;
+    const why = healthText({ answer });
+    lines.push(`Group ${group} of ${topic} ${behind}${why === "" ? "" : `: ${why}`}`);
+  }
+  for (const { name, topic, paused, nextAt = now } of schedules) {
+    if (paused || now - nextAt <= LATE_MS) continue;
+    lines.push(`Schedule ${name} of ${topic} is ${spanText(now - nextAt)} late`);
+  }
+  for (const { count, topic, pattern, lastAt } of errors) {
+    if (now - lastAt > RECENT_MS) continue;
+    const last = `the last ${spanText(now - lastAt)} ago`;
+    lines.push(`${counted(count, "dead letter")} in ${topic}, ${last}: ${pattern}`);
+  }
+  return lines;
+}

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shellFixture } from "../../../../test/support/shell-fixture.ts";
+
+test("a change says its number first, and takes no more than that", async (t) => {
+  const { bury, prompt, ids } = await shellFixture(t);
+  await bury("mail", { a: "SMTP 1", b: "SMTP 2", c: "other" });
+  const shell = await prompt();
+  const question = /2 dead letters \(.*\) will be deleted\. Go on\? \[y\/N\] $/;
+  await shell.type('purge mail error "SMTP*"\r', question);
+  assert.equal(await shell.enter("no"), "Nothing was done");
+  await shell.type('purge mail error "SMTP*"\r', question);
+  await bury("mail", { late: "SMTP 3" });
+  assert.equal(await shell.enter("y"), "Deleted 2 dead letters");
+  assert.deepEqual(await ids("dead"), ["c", "late"]);
+  assert.equal(await shell.enter("purge mail id a"), "0 dead letters");
+});
+
+test("in a pipe a change needs --yes, and a whole topic needs all", async (t) => {
+  const { output, cronosdb, ids } = await shellFixture(t);
+  for (const id of ["a", "b", "c"]) await output(`publish mail ${id} x in 1h k=${id}`);
+  const unasked = await cronosdb("cancel mail a");
+  assert.equal(unasked.status, 2);
+  assert.match(unasked.stderr, /1 event \(a\) will be cancelled\. Nothing was done: say --yes/);
+  for (const args of [
+    ["cancel", "mail"],
+    ["cancel", "mail", ""],
+    ["move", "mail", "all"],
+  ]) {
+    assert.equal((await cronosdb([...args, "--yes"])).status, 2);
+  }
+  assert.match(await output("cancel mail count --yes"), /^3 events/);
+  assert.equal(await output("cancel mail a --yes"), "Cancelled 1 event\n");
+  assert.match(await output("move mail k=b in 3d --yes"), /^Moved 1 event to /);
+  assert.deepEqual(await ids("pending next 1d"), ["c"]);
+  assert.equal(await output("cancel mail all --yes"), "Cancelled 2 events\n");
+});
+
+test("a retry for later is a job that can be paused and stopped", async (t) => {
+  const { bury, output, ids } = await shellFixture(t);
+  await bury("mail", { a: "no" });
+  const started = await output("retry mail mailer in 1h rate 10/s --yes");
+  const [, id] = /^Job (\d+)\. Stop it with: cronosdb job stop \1\n$/.exec(started) ?? [];
+  assert.match(await output("jobs"), new RegExp(`^${id}\tretry\tmail\trunning\t0\t`));
+  for (const [verb, state] of [
+    ["pause", "paused"],
+    ["resume", "running"],
+    ["stop", "stopped"],
+  ]) {
+    assert.equal(
+      await output(`job ${verb} ${id}`),
+      `Job ${id} is ${state}, and has changed 0 events\n`,
+    );
+  }
+  assert.match(await output(`job ${id} --output table`), /stopped .* group mailer/);
+  assert.equal(await output("retry mail --yes"), "Retried 1 dead letter\n");
+  assert.deepEqual(await ids("dead"), []);
+});

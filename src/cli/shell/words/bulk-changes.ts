@@ -1,0 +1,145 @@
+/**
+ * `retry`, `purge`, `cancel` and `move`: the server counts, the user agrees to that number, and a
+ * job of the server does the work. It goes on when the shell ends.
+ */
+import type { JobAction } from "../../../engine/events/monitor/job.ts";
+import type { JobAnswer } from "../answers.ts";
+import type { Arguments, WordAction } from "../arguments.ts";
+import { printOutcome, textIf } from "../columns.ts";
+import { Refusal, wrongUse } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { counted, countText, momentText, spanText, timeText } from "../people-text.ts";
+import { Run } from "../session.ts";
+import { polled } from "../waiting.ts";
+import { filterOf } from "./filter.ts";
+import type { Filter } from "./filter.ts";
+
+const STOP_MS_MAX = 2000;
+const IDS_SHOWN = 3;
+
+const wording = {
+  retry: { noun: "dead letter", will: "will go out again", did: "Retried" },
+  purge: { noun: "dead letter", will: "will be deleted", did: "Deleted" },
+  cancel: { noun: "event", will: "will be cancelled", did: "Cancelled" },
+  move: { noun: "event", will: "will be moved", did: "Moved" },
+} as const;
+
+interface JobRequest {
+  readonly action: JobAction;
+  readonly filter: Filter;
+  readonly at: number | undefined;
+  readonly delayMs: number | undefined;
+  readonly perSecond: number | undefined;
+  readonly limit: number | undefined;
+}
+
+export const retry: WordAction = (run, given) => change(run, given, "retry");
+export const purge: WordAction = (run, given) => change(run, given, "purge");
+export const cancel: WordAction = (run, given) => change(run, given, "cancel");
+export const move: WordAction = (run, given) => change(run, given, "move");
+
+async function change(run: Run, given: Arguments, action: JobAction): Promise<void> {
+  let request = requestOf(given, action);
+  if (given.has("count") || !run.isSure) {
+    const count = await dryRun(run, request);
+    if (given.has("count") || count.matched === 0) {
+      const { noun } = wording[action];
+      return printOutcome(run, count, `${counted(count.matched, noun)}${idsText(count)}`);
+    }
+    await run.confirm(proposalOf(run, request, count));
+    request = heldTo(request, count);
+  }
+  const started = await run.post<JobAnswer>(apiPath`jobs`, request);
+  const stop = `${run.session.wordPrefix}job stop ${started.id}`;
+  const isLater = action !== "move" && (request.at ?? request.delayMs) !== undefined;
+  if (started.state === "running" && (isLater || request.perSecond !== undefined)) {
+    return printOutcome(run, started, `Job ${started.id}. Stop it with: ${stop}`);
+  }
+  const job = await ended(run, started).catch((error: unknown) => {
+    run.screen.note(`Job ${started.id} goes on. Stop it with: ${stop}`);
+    throw error;
+  });
+  const { noun, did } = wording[action];
+  const to = action === "move" ? textIf(job.at, (at) => ` to ${momentText(at, run.zone)}`) : "";
+  await printOutcome(run, job, `${did} ${counted(job.matched, noun)}${to}`);
+  checkDone(job);
+}
+
+function requestOf(given: Arguments, action: JobAction): JobRequest {
+  const filter = filterOf(given);
+  const [at, delayMs] = [given.number("at"), given.number("in")];
+  if (action === "move" && at === undefined && delayMs === undefined) {
+    throw wrongUse("move needs the new time: at TIME or in DURATION");
+  }
+  const { topic: _, ...conditions } = filter;
+  const isAll = Object.values(conditions).every((value) => value === undefined);
+  // A script whose variable for the id is empty must not take the whole topic.
+  if (isAll && !given.has("all") && !given.has("count") && action !== "retry") {
+    const which = action === "purge" ? "a group" : "an id";
+    throw wrongUse(
+      `Say which ones to ${action}: ${which}, a condition such as prefix TEXT, or all`,
+    );
+  }
+  const [perSecond, limit] = [given.number("rate"), given.number("limit")];
+  return { action, filter, at, delayMs, perSecond, limit };
+}
+
+async function dryRun(run: Run, request: JobRequest): Promise<JobAnswer> {
+  const { action, filter, limit } = request;
+  // Of the other actions, the time is when the job begins.
+  const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
+  const body = { action, filter, limit, ...time, dryRun: true };
+  const started = await run.post<JobAnswer>(apiPath`jobs`, body);
+  const job = await ended(run, started).catch(async (error: unknown) => {
+    // Nobody waits for the number now. If this fails too, the count ends by itself.
+    const after = new Run(run.session, AbortSignal.timeout(STOP_MS_MAX));
+    await after.post(apiPath`jobs/${started.id}/stop`).catch(() => {});
+    throw error;
+  });
+  checkDone(job);
+  return job;
+}
+
+/** What has come while the user read the question is not what the answer was about. */
+function heldTo(request: JobRequest, { createdAt, matched }: JobAnswer): JobRequest {
+  const { action, filter } = request;
+  if (action === "cancel" || action === "move") return { ...request, limit: matched };
+  const to = Math.min(filter.to ?? Infinity, createdAt + 1);
+  return { ...request, filter: { ...filter, to }, limit: matched };
+}
+
+function proposalOf({ zone }: Run, request: JobRequest, count: JobAnswer): string {
+  const { action, delayMs, perSecond } = request;
+  const { noun, will } = wording[action];
+  const at = delayMs === undefined ? request.at : Date.now() + delayMs;
+  const when = textIf(at, (time) => {
+    return action === "move" ? ` to ${momentText(time, zone)}` : ` from ${timeText(time, zone)} on`;
+  });
+  const takes = textIf(
+    perSecond,
+    (pace) => `, in about ${spanText((count.matched / pace) * 1000)}`,
+  );
+  return `${counted(count.matched, noun)}${idsText(count)} ${will}${when}${takes}.`;
+}
+
+function idsText({ sample, matched }: JobAnswer): string {
+  const ids = sample.slice(0, IDS_SHOWN);
+  return ids.length === 0 ? "" : ` (${ids.join(", ")}${matched > ids.length ? ", …" : ""})`;
+}
+
+function ended(run: Run, started: JobAnswer): Promise<JobAnswer> {
+  if (started.state !== "running") return Promise.resolve(started);
+  const ask = (): Promise<JobAnswer> => run.get(apiPath`jobs/${started.id}`);
+  return polled(run, ask, ({ state, matched, scanned }) => {
+    return state === "running"
+      ? `${countText(matched)} of ${countText(scanned)} so far`
+      : undefined;
+  });
+}
+
+function checkDone({ id, state, error }: JobAnswer): void {
+  if (state === "done") return;
+  throw new Refusal(
+    error === undefined ? `Job ${id} is ${state}` : `Job ${id} has failed: ${error}`,
+  );
+}

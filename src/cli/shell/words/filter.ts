@@ -1,0 +1,51 @@
+/** Which events a word is about, as the searches and the jobs of the server take it. */
+import type { Arguments } from "../arguments.ts";
+import { wrongUse } from "../failures.ts";
+import type { Query } from "../http-link.ts";
+
+export interface TimeRange {
+  readonly from: number | undefined;
+  readonly to: number | undefined;
+}
+
+export interface Filter extends TimeRange {
+  readonly topic: string | undefined;
+  readonly group: string | undefined;
+  readonly id: string | undefined;
+  readonly prefix: string | undefined;
+  readonly text: string | undefined;
+  readonly state: string | undefined;
+  readonly error: string | undefined;
+  readonly meta: Readonly<Record<string, string>> | undefined;
+}
+
+export function filterOf(given: Arguments): Filter {
+  return {
+    topic: given.text("topic"),
+    group: given.text("group"),
+    id: given.text("id"),
+    prefix: given.text("prefix"),
+    text: given.text("text"),
+    state: given.text("state"),
+    error: given.text("error"),
+    meta: given.tags.size === 0 ? undefined : Object.fromEntries(given.tags),
+    ...rangeOf(given),
+  };
+}
+
+export function queryOf({ meta = {}, ...rest }: Filter): Query {
+  const tags = Object.entries(meta).map(([name, value]) => [`meta.${name}`, value] as const);
+  return { ...rest, ...Object.fromEntries(tags) };
+}
+
+export function rangeOf(given: Arguments): TimeRange {
+  const now = Date.now();
+  const [next, last] = [given.number("next"), given.number("last")];
+  const edge = next === undefined && last === undefined ? undefined : now;
+  const from = last === undefined ? (given.number("from") ?? edge) : Math.max(0, now - last);
+  const to = next === undefined ? (given.number("to") ?? edge) : now + next;
+  if (from !== undefined && to !== undefined && from >= to) {
+    throw wrongUse("The span of time is empty: its end must be after its beginning");
+  }
+  return { from, to };
+}

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { healthText } from "./group-health.ts";
+
+test("healthText() says why a group is behind", () => {
+  const group = { group: "g", topic: "t", paused: false, waiting: 600, memberCount: 1 };
+  const cases = [
+    [{ waiting: 0 }, [5, 5, 0], ""],
+    [{ memberCount: 0 }, [5, 0, 0], "no workers"],
+    [{}, [5, 0, 1], "every answer is an error"],
+    [{}, [20, 5, 0], "grows by 15/s"],
+    [{}, [5, 10, 0], "caught up in 2m"],
+    [{ members: [{ credits: 0 }] }, [0, 0, 0], "workers are full"],
+  ] as const;
+  for (const [more, [fired, acknowledged, failed], expected] of cases) {
+    const pace = { fired, acknowledged, failed };
+    assert.equal(healthText({ answer: { ...group, ...more }, pace }), expected);
+  }
+});

@@ -1,0 +1,47 @@
+/** How a group does, in columns and in a few words. */
+import type { GroupAnswer } from "../answers.ts";
+import { ageColumn, countColumn, textColumn, textIf } from "../columns.ts";
+import { rateText, spanText } from "../people-text.ts";
+import type { Column } from "../table.ts";
+
+/** Events per second, lately. */
+export interface Pace {
+  readonly fired: number;
+  readonly acknowledged: number;
+  readonly failed: number;
+}
+
+export interface GroupRow {
+  readonly answer: GroupAnswer;
+  readonly pace?: Pace | undefined;
+}
+
+export const groupColumns: readonly Column<GroupRow>[] = [
+  textColumn("group", ({ answer }) => answer.group),
+  textColumn("topic", ({ answer }) => answer.topic),
+  countColumn("waiting", ({ answer }) => answer.waiting),
+  ageColumn("oldest", ({ answer }) => answer.oldestDueAt),
+  { name: "in", shown: ({ pace }) => textIf(pace?.fired, rateText), isRight: true },
+  { name: "done", shown: ({ pace }) => textIf(pace?.acknowledged, rateText), isRight: true },
+  countColumn("dead", ({ answer }) => answer.dead),
+  countColumn("workers", ({ answer }) => answer.memberCount),
+  { name: "", shown: healthText },
+];
+
+/** Why it is behind, or how that changes; nothing if all is well. */
+export function healthText({ answer, pace }: GroupRow): string {
+  const { paused, waiting = 0, out = 0, memberCount = 0, members = [] } = answer;
+  if (paused) return "paused";
+  if (pace !== undefined && pace.failed > 0 && pace.acknowledged === 0) {
+    return "every answer is an error";
+  }
+  if (waiting === 0) return "";
+  const gain = pace === undefined ? 0 : pace.acknowledged - pace.fired;
+  if (gain > 0) return `caught up in ${spanText((waiting / gain) * 1000)}`;
+  // Those that take events with EVENT.TAKE are no members while they work.
+  if (memberCount === 0 && out === 0 && !pace?.acknowledged) return "no workers";
+  if (gain < 0) return `grows by ${rateText(-gain)}`;
+  return members.length > 0 && members.every(({ credits }) => credits === 0)
+    ? "workers are full"
+    : "";
+}

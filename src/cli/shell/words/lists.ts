@@ -1,0 +1,103 @@
+/** `topics`, `groups` and `schedules`. */
+import type { GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
+import type { Arguments } from "../arguments.ts";
+import { ageColumn, countColumn, printList, textColumn, timeColumn } from "../columns.ts";
+import { Refusal } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import type { Run } from "../session.ts";
+import type { Column } from "../table.ts";
+import { groupColumns } from "./group-health.ts";
+import type { GroupRow, Pace } from "./group-health.ts";
+
+/** Each group's pace takes a request, so they are asked for as the list is read. */
+const GROUPS_PER_PAGE = 50;
+/** Three of the server's usual intervals. */
+const PACE_MS = 30_000;
+
+const pausedColumn: Column<{ readonly paused: boolean }> = {
+  name: "state",
+  value: ({ paused }) => (paused ? "paused" : "active"),
+};
+
+export const topicColumns: readonly Column<TopicAnswer>[] = [
+  textColumn("topic", (row) => row.topic),
+  countColumn("pending", (row) => row.pending),
+  timeColumn("next", (row) => row.nextDueAt),
+  countColumn("waiting", (row) => row.waiting),
+  ageColumn("oldest", (row) => row.oldestDueAt),
+  countColumn("out", (row) => row.out),
+  countColumn("dead", (row) => row.dead),
+  countColumn("groups", (row) => row.groups),
+  pausedColumn,
+];
+
+export async function topics(run: Run): Promise<void> {
+  await printList<TopicAnswer>(run, {
+    pages: [await readTopics(run)],
+    columns: topicColumns,
+    empty: `No topics yet. An event makes one: ${run.session.wordPrefix}publish mail a1 hello`,
+  });
+}
+
+export async function readTopics(run: Run): Promise<readonly TopicAnswer[]> {
+  return (await run.get<{ topics: TopicAnswer[] }>(apiPath`topics`)).topics;
+}
+
+export async function readGroups(run: Run, topic?: string): Promise<readonly GroupAnswer[]> {
+  return (await run.get<{ groups: GroupAnswer[] }>(apiPath`groups`, { topic })).groups;
+}
+
+export async function groups(run: Run, given: Arguments): Promise<void> {
+  await printList<GroupRow>(run, {
+    pages: withPaces(run, await readGroups(run, given.text("topic"))),
+    columns: groupColumns,
+    jsonOf: ({ answer }) => answer,
+    empty: "No groups yet. The first consumer of a group makes it",
+  });
+}
+
+async function* withPaces(run: Run, all: readonly GroupAnswer[]): AsyncGenerator<GroupRow[]> {
+  for (let at = 0; at < all.length; at += GROUPS_PER_PAGE) {
+    const rows = all.slice(at, at + GROUPS_PER_PAGE).map(async (answer) => {
+      return { answer, pace: run.format === "table" ? await paceOf(run, answer) : undefined };
+    });
+    yield Promise.all(rows);
+  }
+}
+
+async function paceOf(run: Run, { topic, group }: GroupAnswer): Promise<Pace | undefined> {
+  const query = { topic, group, from: Date.now() - PACE_MS, bins: 1 };
+  try {
+    const rates = await run.get<Record<keyof Pace, number[]>>(apiPath`rates`, query);
+    const [[fired = 0], [acknowledged = 0], [failed = 0]] = [
+      rates.fired,
+      rates.acknowledged,
+      rates.failed,
+    ];
+    return { fired, acknowledged, failed };
+  } catch (error) {
+    // The list is worth more than these two columns, above all on a server that is overloaded.
+    if (error instanceof Refusal) return undefined;
+    throw error;
+  }
+}
+
+export async function readSchedules(run: Run, topic?: string): Promise<ScheduleAnswer[]> {
+  return (await run.get<{ schedules: ScheduleAnswer[] }>(apiPath`schedules`, { topic })).schedules;
+}
+
+export async function schedules(run: Run, given: Arguments): Promise<void> {
+  await printList<ScheduleAnswer>(run, {
+    pages: [await readSchedules(run, given.text("topic"))],
+    columns: [
+      textColumn("topic", (row) => row.topic),
+      textColumn("schedule", (row) => row.name),
+      textColumn("cron", (row) => row.cron),
+      textColumn("zone", (row) => row.timeZone),
+      timeColumn("next", (row) => row.nextAt),
+      countColumn("runs", (row) => row.runs),
+      pausedColumn,
+    ],
+    empty: "No schedules",
+  });
+}

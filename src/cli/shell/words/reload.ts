@@ -1,0 +1,24 @@
+/** `reload`. */
+import type { Reloaded } from "../../../protocols/http/server-control.ts";
+import { printOutcome } from "../columns.ts";
+import { Refusal } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { safeLine } from "../safe-text.ts";
+import type { Run } from "../session.ts";
+
+export async function reload(run: Run): Promise<void> {
+  const answer = await run.post<Reloaded>(apiPath`reload`).catch((error: unknown) => {
+    // It is the server's file that is wrong, not the command.
+    if (!(error instanceof Refusal && error.status === 400)) throw error;
+    throw new Refusal(`Nothing was changed: ${error.message}`);
+  });
+  const { changed, needRestart } = answer;
+  if (run.format === "json" || changed.length + needRestart.length === 0) {
+    return printOutcome(run, answer, "Reloaded: no setting has changed");
+  }
+  const lines = [
+    ...changed.map(({ setting, from, to }) => `${setting} was ${from || "off"}, is ${to || "off"}`),
+    ...needRestart.map((setting) => `${setting} needs a restart`),
+  ];
+  await run.screen.print(lines.map(safeLine));
+}

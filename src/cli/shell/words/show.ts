@@ -1,0 +1,96 @@
+/** `show`: where an event is, and why. */
+import type { EventAnswer, LifeAnswer, SearchAnswer } from "../answers.ts";
+import type { Arguments } from "../arguments.ts";
+import { payloadText, printList, tagsText, textColumn, textIf, timeColumn } from "../columns.ts";
+import { Refusal, suggestion } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { counted, momentText, sizeText, timeText } from "../people-text.ts";
+import { safeLine } from "../safe-text.ts";
+import type { Run } from "../session.ts";
+import { pairLines } from "../table.ts";
+import type { Zone } from "../zone.ts";
+import { noteText } from "./note-text.ts";
+
+const PAYLOAD_CHARS_MAX = 64 * 1024;
+const SIMILAR_IDS_MAX = 3;
+
+const stateTexts: Readonly<Record<string, string>> = {
+  pending: "is not due yet",
+  ready: "is due, and waits for a worker",
+  retrying: "has failed, and will be tried again",
+  running: "is with a worker",
+  acknowledged: "is done",
+  dead: "has failed for good",
+  cancelled: "was cancelled",
+  removed: "is not stored any more",
+};
+
+export async function show(run: Run, given: Arguments): Promise<void> {
+  const life = await readLife(run, given.needed("topic"), given.needed("id"));
+  if (run.format !== "table") {
+    return printList<LifeAnswer>(run, {
+      pages: [[life]],
+      columns: [
+        textColumn("topic", (row) => row.topic),
+        textColumn("id", (row) => row.id),
+        timeColumn("due", (row) => row.dueAt),
+        textColumn("state", (row) => row.state),
+        textColumn("tags", (row) => tagsText(row.meta)),
+        textColumn("payload", payloadText),
+      ],
+      empty: "",
+    });
+  }
+  const { screen, zone } = run;
+  const state = stateTexts[life.state] ?? `is ${life.state}`;
+  await screen.print([safeLine(`${life.id} in ${life.topic} ${state}`)], "bold");
+  await screen.print(pairLines(factsOf(life, zone).filter(([, value]) => value !== "")));
+  if (life.history.length === 0) return;
+  await screen.print([""]);
+  // Not a table: errors are to be read whole here.
+  const history = life.history.map((note) => {
+    const what = [note.kind, textIf(note.group, (group) => `in ${group}`)].join(" ").trim();
+    const text = [what, noteText(note, zone)].filter((part) => part !== "").join(", ");
+    return [timeText(note.time, zone), text] as const;
+  });
+  await screen.print(pairLines(history));
+}
+
+function factsOf(life: LifeAnswer, zone: Zone): (readonly [string, string])[] {
+  const payload = payloadText(life);
+  const isCut = payload.length > PAYLOAD_CHARS_MAX;
+  const rest = isCut ? `… of ${sizeText(Buffer.byteLength(payload))}; --json has all` : "";
+  const groups = life.groups.map(({ group, state, failures = 0, nextAt, lastError }) => {
+    const failed = failures === 0 ? "" : ` after ${counted(failures, "failure")}`;
+    const next = textIf(nextAt, (time) => `, again at ${momentText(time, zone)}`);
+    return [
+      `in ${group}`,
+      state + failed + next + textIf(lastError, (text) => `: ${text}`),
+    ] as const;
+  });
+  return [
+    ["due", textIf(life.dueAt, (time) => momentText(time, zone))],
+    ["published", textIf(life.createdAt, (time) => momentText(time, zone))],
+    ["priority", textIf(life.priority || undefined, String)],
+    ["tags", tagsText(life.meta)],
+    ["payload", payload.slice(0, PAYLOAD_CHARS_MAX) + rest],
+    ...groups,
+  ];
+}
+
+async function readLife(run: Run, topic: string, id: string): Promise<LifeAnswer> {
+  try {
+    return await run.get(apiPath`topics/${topic}/events/${id}`, { history: true });
+  } catch (error) {
+    if (!(error instanceof Refusal && error.status === 404)) throw error;
+    // Fails in turn if it is the topic that is missing, which is the better thing to be told.
+    const { items } = await run.get<SearchAnswer<EventAnswer>>(apiPath`events`, {
+      topic,
+      prefix: id,
+      limit: SIMILAR_IDS_MAX,
+      payloadBytesMax: 0,
+    });
+    const meant = items.map((item) => item.id).join(" or ");
+    throw new Refusal(error.message + suggestion(meant || undefined), error.status);
+  }
+}

@@ -1,0 +1,79 @@
+/** `timeline`: how many events are due when. */
+import type { Arguments } from "../arguments.ts";
+import { countColumn, printList, timeColumn } from "../columns.ts";
+import { apiPath } from "../http-link.ts";
+import { spanText } from "../people-text.ts";
+import type { Run } from "../session.ts";
+import { polled, whileCounting } from "../waiting.ts";
+import { rangeOf } from "./filter.ts";
+
+const BINS = 20;
+const BAR_WIDTH = 20;
+const TOPICS_PER_PAGE = 1000;
+
+/** The parts of a bar, which differ without colour. */
+const marks = { done: "░", waiting: "▒", due: "█", dead: "x" } as const;
+const counts = Object.keys(marks) as (keyof typeof marks)[];
+
+type Bin = Record<"from" | "to" | keyof typeof marks, number>;
+
+interface TimelinePage {
+  readonly bins: readonly Bin[];
+  readonly next?: string;
+  readonly complete: boolean;
+}
+
+export async function timeline(run: Run, given: Arguments): Promise<void> {
+  const bins = await readBins(run, given);
+  const most = Math.max(1, ...bins.map((bin) => counts.reduce((sum, name) => sum + bin[name], 0)));
+  const bar = (bin: Bin): string => {
+    return counts
+      .map((name) => marks[name].repeat(Math.ceil((bin[name] / most) * BAR_WIDTH)))
+      .join("");
+  };
+  const now = Date.now();
+  const to = timeColumn<Bin>("to", (bin) => bin.to);
+  const span = (bin: Bin): string => {
+    return (bin.from <= now && now < bin.to ? "now, " : "") + spanText(bin.to - bin.from);
+  };
+  await printList<Bin>(run, {
+    pages: [bins],
+    columns: [
+      timeColumn("from", (bin) => bin.from),
+      run.format === "table" ? { name: "for", shown: span, isRight: true } : to,
+      ...counts.map((name) => countColumn<Bin>(name, (bin) => bin[name])),
+      { name: "", shown: bar },
+    ],
+    empty: "No events",
+  });
+}
+
+async function readBins(run: Run, given: Arguments): Promise<readonly Bin[]> {
+  const { from, to } = rangeOf(given);
+  const query = {
+    topic: given.text("topic"),
+    from,
+    to,
+    bins: given.number("bins") ?? BINS,
+    // Without a range, the next minute and the next month are both to be seen.
+    scale: from === undefined && to === undefined ? "log" : "linear",
+    limit: TOPICS_PER_PAGE,
+  };
+  const ask = (more: object): Promise<TimelinePage> => {
+    return polled(
+      run,
+      () => run.get<TimelinePage>(apiPath`timeline`, { ...query, ...more }),
+      whileCounting,
+    );
+  };
+  const first = await ask({});
+  const range = { from: first.bins[0]?.from, to: first.bins.at(-1)?.to };
+  for (let { next } = first; next !== undefined;) {
+    const page = await ask({ ...range, after: next });
+    for (const [at, bin] of first.bins.entries()) {
+      for (const name of counts) bin[name] += page.bins[at]?.[name] ?? 0;
+    }
+    ({ next } = page);
+  }
+  return first.bins;
+}

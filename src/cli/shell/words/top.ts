@@ -1,0 +1,150 @@
+/**
+ * `top`: the groups that are farthest behind, kept fresh. Rates are differences between two looks.
+ * When the server does not answer, the last figures stay, with their age. In a pipe it looks twice
+ * and writes the groups once.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Backlog, GroupAnswer, TopicAnswer } from "../answers.ts";
+import type { Arguments } from "../arguments.ts";
+import { printList } from "../columns.ts";
+import { wrongUse } from "../failures.ts";
+import { counted, spanText, timeText } from "../people-text.ts";
+import type { Style } from "../screen.ts";
+import { Run } from "../session.ts";
+import { Table } from "../table.ts";
+import { isAway, untilInterrupted } from "../waiting.ts";
+import { groupColumns } from "./group-health.ts";
+import type { GroupRow, Pace } from "./group-health.ts";
+import { readGroups, readTopics, topicColumns } from "./lists.ts";
+import { backlogText } from "./status.ts";
+
+const EVERY_MS = 2000;
+const [EVERY_MS_MIN, EVERY_MS_MAX] = [100, 3_600_000];
+
+interface Look {
+  readonly time: number;
+  readonly topics: readonly TopicAnswer[];
+  readonly groups: readonly GroupAnswer[];
+}
+
+type Line = readonly [text: string, style?: Style];
+
+export async function top(run: Run, given: Arguments): Promise<void> {
+  const everyMs = given.number("every") ?? EVERY_MS;
+  if (everyMs < EVERY_MS_MIN || everyMs > EVERY_MS_MAX) {
+    throw wrongUse(`Invalid every ${spanText(everyMs)}: expected 100ms to 1h`);
+  }
+  const topic = given.text("topic");
+  const first = await look(run, topic);
+  if (run.screen.hasPerson && run.format === "table") {
+    return untilInterrupted(run, follow(run, first, { topic, everyMs }));
+  }
+  await sleep(everyMs, undefined, { signal: run.signal });
+  await printList<GroupRow>(run, {
+    pages: [rowsOf(await look(run, topic), first)],
+    columns: groupColumns,
+    jsonOf: ({ answer, pace }) => ({ ...answer, perSecond: pace }),
+    empty: "No groups",
+  });
+}
+
+async function follow(
+  run: Run,
+  first: Look,
+  { topic, everyMs }: { readonly topic: string | undefined; readonly everyMs: number },
+): Promise<void> {
+  const ending = new AbortController();
+  const signal = AbortSignal.any([run.signal, ending.signal]);
+  const keys = untilQuit(run, signal).finally(() => ending.abort());
+  let before: Look | undefined;
+  let last = first;
+  let fault: string | undefined;
+  try {
+    for (;;) {
+      run.screen.paint([headOf(run, last, fault), ...bodyOf(run, last, before)]);
+      await sleep(everyMs, undefined, { signal });
+      try {
+        [before, last, fault] = [last, await look(new Run(run.session, signal), topic), undefined];
+      } catch (error) {
+        if (!isAway(error)) throw error;
+        fault = error.message;
+      }
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    ending.abort();
+    await keys;
+  }
+}
+
+async function untilQuit({ session }: Run, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    const key = await session.keyboard.key(signal).catch(() => undefined);
+    if (key === undefined || key === "q" || key === "escape") return;
+  }
+}
+
+async function look(run: Run, topic: string | undefined): Promise<Look> {
+  const [topics, groups] = await Promise.all([readTopics(run), readGroups(run, topic)]);
+  const own = topics.filter((each) => topic === undefined || each.topic === topic);
+  return { time: Date.now(), topics: own, groups };
+}
+
+function headOf({ session, zone }: Run, { time }: Look, fault: string | undefined): Line {
+  if (fault !== undefined) return [`${spanText(Date.now() - time)} old. ${fault}`, "red"];
+  return [`${session.link.url.host} at ${timeText(time, zone)}; q ends it`, "dim"];
+}
+
+function bodyOf(run: Run, last: Look, before: Look | undefined): Line[] {
+  const sums = backlogText(last.topics);
+  // The head, the sums, and a blank line and a header for each table.
+  const room = Math.max(2, run.screen.rows - 6);
+  const groups = rowsOf(last, before).slice(0, Math.max(room - last.topics.length, room >> 1));
+  const topics = last.topics.toSorted(byOldest).slice(0, room - groups.length);
+  return [
+    [`${counted(last.topics.length, "topic")}, ${counted(last.groups.length, "group")}: ${sums}`],
+    ...linesOf(new Table(run, groupColumns), groups),
+    ...linesOf(new Table(run, topicColumns), topics),
+  ];
+}
+
+function linesOf<Row>(table: Table<Row>, rows: readonly Row[]): Line[] {
+  const lines = table.aligned(rows).map((line): Line => [line]);
+  return rows.length === 0 ? [] : [[""], [table.header(), "bold"], ...lines];
+}
+
+function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
+  const [now, then] = [totalsOf(last), before && totalsOf(before)];
+  const seconds = Math.max(1, last.time - (before?.time ?? 0)) / 1000;
+  return last.groups.toSorted(byOldest).map((answer) => {
+    const [total, earlier] = [now.get(keyOf(answer)), then?.get(keyOf(answer))];
+    if (total === undefined || earlier === undefined) return { answer };
+    // Totals begin again with the server.
+    const rate = (name: keyof Pace): number => Math.max(0, total[name] - earlier[name]) / seconds;
+    const pace = {
+      fired: rate("fired"),
+      acknowledged: rate("acknowledged"),
+      failed: rate("failed"),
+    };
+    return { answer, pace };
+  });
+}
+
+function totalsOf({ topics, groups }: Look): Map<string, Pace> {
+  const firedIn = new Map(topics.map(({ topic, fired = 0 }) => [topic, fired]));
+  return new Map(
+    groups.map((group) => {
+      const { acknowledged = 0, failed = 0 } = group.totals ?? {};
+      return [keyOf(group), { fired: firedIn.get(group.topic) ?? 0, acknowledged, failed }];
+    }),
+  );
+}
+
+function keyOf({ topic, group }: GroupAnswer): string {
+  return JSON.stringify([topic, group]);
+}
+
+function byOldest(a: Backlog, b: Backlog): number {
+  return (a.oldestDueAt ?? Number.MAX_VALUE) - (b.oldestDueAt ?? Number.MAX_VALUE);
+}

@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { usageOf } from "../../src/cli/shell/word-grammar.ts";
+import { words } from "../../src/cli/shell/words.ts";
+import { projectRoot } from "../../tools/source-tree.ts";
+
+test("docs/shell.md has each plain word as the help shows it", () => {
+  const page = readFileSync(join(projectRoot, "docs/shell.md"), "utf8").replaceAll("\\|", "|");
+  const missing = words.map(usageOf).filter((usage) => !page.includes(`\`${usage}\``));
+  assert.deepEqual(missing, []);
+});
