@@ -1,5 +1,7 @@
 /** The commands of `cronosdb`. Each loads what it needs when it runs, so that it starts fast. */
 import { Command, CommanderError } from "commander";
+import { readSettings } from "../server/config/read-settings.ts";
+import { serverConfig } from "../server/config/server-config.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
@@ -24,8 +26,10 @@ export async function runProgram(version: string): Promise<void> {
   });
   const exit = (status: number): void => void (process.exitCode = status);
   const program = programOf(version, { machine: process, exit });
+  const args = process.argv.slice(2);
+  if (args.length === 0) await prepareWelcome();
   try {
-    await program.parseAsync();
+    await program.parseAsync(args.length === 0 ? ["serve"] : args, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     // Help and version are not errors; the text of an error has already been written.
@@ -35,7 +39,7 @@ export async function runProgram(version: string): Promise<void> {
 
 export function programOf(version: string, host: CommandHost): Command {
   const program = new Command("cronosdb")
-    .description("A time-driven database: events that fire on time")
+    .description("A time-driven database: events that fire on time. Alone, it starts a server.")
     .version(version)
     .exitOverride()
     .commandsGroup("Start:")
@@ -59,4 +63,14 @@ export function programOf(version: string, host: CommandHost): Command {
     .addCommand(candidatesCommand(host, program), { hidden: true });
   tellMistakes(program);
   return program;
+}
+
+async function prepareWelcome(): Promise<void> {
+  const { afterReadyLine, welcomeText } = await import("./welcome.ts");
+  afterReadyLine(process.stdout, (ready) => {
+    // The server has started with these settings, so they are valid.
+    const { dataDir } = serverConfig(readSettings({ flags: {}, environment: process.env }).values);
+    const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
+    process.stderr.write(welcomeText(ready, { dataDir, program }));
+  });
 }

@@ -1,0 +1,50 @@
+/** What `cronosdb` without arguments says once its server is ready. */
+import { resolve } from "node:path";
+import type { Writable } from "node:stream";
+import type { ReadyLine } from "../server/server.ts";
+
+const ports = [
+  ["http", "HTTP and InfluxDB"],
+  ["resp", "Redis protocol"],
+  ["grpc", "gRPC"],
+  ["mongo", "MongoDB protocol"],
+  ["udp", "UDP"],
+  ["admin", "Administration"],
+] as const;
+
+export interface Start {
+  readonly dataDir: string;
+  /** How the user has called the program: "cronosdb" or "npx cronosdb". */
+  readonly program: string;
+}
+
+export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): string {
+  const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
+  const shell = `${program} shell${url === "http://127.0.0.1:8080" ? "" : ` ${url}`}`;
+  const rows = [
+    ["Data", resolve(dataDir)],
+    ...ports.flatMap(([name, label]) => (ready[name] === null ? [] : [[label, ready[name]]])),
+  ];
+  return [
+    "",
+    "CronosDB is running. Ctrl-C stops it; the data stays.",
+    ...rows.map(([label = "", value]) => `  ${label.padEnd(19)}${value}`),
+    ...(ready.http === null ? [] : [`Try it, in another terminal:  ${shell}`]),
+    `All commands and settings:    ${program} --help`,
+    "\n",
+  ].join("\n");
+}
+
+/** Calls `tell` once, behind the ready line: only that has the ports that were really opened. */
+export function afterReadyLine(stdout: Writable, tell: (ready: ReadyLine) => void): void {
+  const { write } = stdout;
+  stdout.write = (...args: unknown[]): boolean => {
+    const hasRoom = Reflect.apply(write, stdout, args) as boolean;
+    const [text] = args;
+    if (typeof text === "string" && text.startsWith('{"ready":')) {
+      stdout.write = write;
+      tell(JSON.parse(text) as ReadyLine);
+    }
+    return hasRoom;
+  };
+}
