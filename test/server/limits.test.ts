@@ -277,3 +277,44 @@ test("MongoDB: rates and quotas have its codes, and a cursor can be read to its 
   time.ms += 9_000;
   assert.equal(await orders.countDocuments(), 0);
 });
+
+test("MongoDB: a login too many fails, and a refused transaction is run again", async (t) => {
+  const { limit, ready, atEnd, time, resp } = await limitedServer(t);
+  await (await resp()).check("ACL SETUSER ann on >pw +@all ~*", "+OK\r\n");
+  await limit("users/ann", { connections: 1, requestsPerSecond: 1 });
+  const open = (): MongoClient => {
+    const client = new MongoClient(`mongodb://ann:pw@${ready.mongo}/global`, { maxPoolSize: 1 });
+    atEnd(() => client.close());
+    return client;
+  };
+  const client = await open().connect();
+  await assert.rejects(open().connect(), /Limit of user ann exceeded: at most 1 connections/);
+  const orders = client.db().collection("orders");
+  await orders.insertOne({});
+  let runs = 0;
+  await client.withSession((session) => session.withTransaction(async () => {
+    if (++runs === 2) time.ms += 1_000;
+    for (const each of events(3)) await orders.insertOne(each, { session });
+  }));
+  time.ms += 9_000;
+  assert.deepEqual([runs, await orders.countDocuments()], [2, 4]);
+});
+
+test("a worker that is refused begins when there is room, and acknowledges in debt", async (t) => {
+  const { limit, ready, atEnd, time, engine, report } = await limitedServer(t);
+  await engine.events.publishBatch(events(5).map((event) => ({ ...event, topic: "t", in: 0 })));
+  const db = await connect(String(ready.grpc));
+  atEnd(() => db.close());
+  await limit("users/default", { requestsPerSecond: 1 });
+  await db.keys.get("a");
+  const handled: string[] = [];
+  const worker = db.events.work({ topic: "t", group: "g" }, async ({ id }) => {
+    handled.push(id);
+  });
+  await until(() => report("requestsPerSecond").refused > 0);
+  time.ms += 1_000;
+  await until(() => handled.length === 5);
+  await worker.close();
+  const [group] = await engine.events.getGroup("g");
+  assert.deepEqual(new Set(group?.lag.values()), new Set([0]));
+});

@@ -141,9 +141,10 @@ export class Limits {
     return Math.max(0, ...used.map(({ rate }) => rate.waitMs(now)));
   }
 
-  /** Counts a connection that was there before its limit. */
+  /** Counts a connection that was there before its limit, if there is room for it. */
   seat(seat: Seat, place: RequestPlace): void {
-    seat.move(this.#subjectsOf(place));
+    const subjects = this.#subjectsOf(place);
+    if (seat.lacking(subjects) === undefined) seat.move(subjects);
   }
 
   /** The same as admit() for the points of a request, which the sender may write. */

@@ -41,3 +41,25 @@ test("Subjects.over() finds a namespace and those above it, by whole names", asy
   assert.deepEqual(paths.map(over), ["a", "a", "a,a.b.c", "ab", "", "", "", ""]);
   await shard.close();
 });
+
+test("Subjects follow the rows that another node writes, and keep what they counted", async (t) => {
+  const { shard, subjects: leading } = await setUp();
+  const attach = t.mock.method(shard, "attach");
+  const onChange = t.mock.fn();
+  const clock = { monotonic: () => 0 };
+  const following = new Subjects({ shard, clock, onChange, onRefused: () => {} });
+  const refresh = (): void => attach.mock.calls[0]?.arguments[0].rebuild(shard.tip);
+  const ann = { kind: "users", name: "ann" } as const;
+  await leading.put(ann, { connections: 1 });
+  refresh();
+  following.all[0]?.countRefusal("connections");
+  refresh();
+  await leading.put(ann, { connections: 2 });
+  refresh();
+  const [{ max, refused } = assert.fail()] = following.all;
+  assert.deepEqual([max, refused.size, onChange.mock.callCount()], [{ connections: 2 }, 1, 2]);
+  await leading.delete(ann);
+  refresh();
+  assert.equal(following.size, 0);
+  await shard.close();
+});

@@ -6,6 +6,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
 import { transactionRole } from "./in-transaction.ts";
 
@@ -37,13 +39,17 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   if (queue !== undefined && transactionRole(name) !== "own") return;
   const { transaction } = session;
   const batch = transaction ?? queue;
-  let namespace = session.namespaceName;
+  let current = session.namespaceName;
+  let namespaces = [current];
   try {
     for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
       const used = namespaceUsedBy(each);
-      if (used !== undefined) namespace = used;
-      else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
-        limits.admit({ account, namespaces: [namespace], amounts: amountsOf(each), seat, batch });
+      if (used !== undefined) {
+        // In MULTI the commands behind it run, whether it fails or its namespace is made before it.
+        if (queue !== undefined && exists(session, used)) current = used;
+        namespaces = [current, used];
+      } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
+        limits.admit({ account, namespaces, amounts: amountsOf(each), seat, batch });
       }
     }
   } catch (error) {
@@ -63,6 +69,15 @@ export function admitLogin({ server: { limits }, account, seat }: RespClient): v
 function namespaceUsedBy({ spec, args: [word, path] }: SentCommand): string | undefined {
   const isUse = spec.group === "namespace" && word?.toString().toLowerCase() === "use";
   return isUse ? path?.toString() : undefined;
+}
+
+function exists(session: Session, namespace: string): boolean {
+  try {
+    return session.readApart((view) => namespaceExistsIn(view, namespace));
+  } catch (error) {
+    if (isCronosError(error) && error.kind === "request") return false;
+    throw error;
+  }
 }
 
 function amountsOf({ name, spec, args }: SentCommand) {
