@@ -16,7 +16,8 @@ function toldOf(args: readonly string[]): string {
     .addOption(new Option("--size <size>", "").argParser(refuse))
     .addArgument(new Argument("<place>", "").argParser((text) => (text === "x" ? refuse() : text)))
     .action(() => {});
-  const program = new Command("p").addCommand(run);
+  const serve = new Command("serve").option("--port <number>", "");
+  const program = new Command("p").addCommand(run).addCommand(serve);
   for (const each of [run, program]) each.exitOverride().configureOutput(write);
   tellMistakes(program);
   assert.throws(() => program.parse(args, { from: "user" }));
@@ -25,6 +26,8 @@ function toldOf(args: readonly string[]): string {
 
 const cases = [
   ["rnu", "Unknown command rnu: did you mean run?"],
+  ["\x1b[2Jwhat", "Unknown command \\x1b[2Jwhat"],
+  ["--port=1", "Unknown flag --port: did you mean serve --port?"],
   ["run a --sped 5", "Unknown flag --sped: did you mean --speed?"],
   ["run a --nothing=5", "Unknown flag --nothing"],
   ["run a --speed", "Flag --speed needs a value"],

@@ -1,5 +1,6 @@
 /** Errors in a command line, in the form of all other errors: one line that names what is wrong. */
 import type { Command } from "commander";
+import { safeLine } from "./shell/safe-text.ts";
 
 /** Messages of the parser, and their replacements. */
 const texts: readonly (readonly [RegExp, string])[] = [
@@ -24,11 +25,21 @@ export function commandError(text: string): string {
   const [, said = text, hint] = parts.exec(text) ?? [];
   const known = texts.find(([pattern]) => pattern.test(said));
   const message = known === undefined ? said : said.replace(...known).replace(/\.$/, "");
-  return `cronosdb: ${message}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
+  return `cronosdb: ${safeLine(message)}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
 }
 
 /** Makes a command and its subcommands report errors in this form. */
 export function tellMistakes(command: Command): void {
-  command.configureOutput({ outputError: (text, write) => write(commandError(text)) });
+  command.configureOutput({
+    outputError: (text, write) => write(commandError(withServeHint(text, command))),
+  });
   for (const each of command.commands) tellMistakes(each);
+}
+
+/** The program alone starts a server, so people give it the flags of `serve`. */
+function withServeHint(text: string, { commands }: Command): string {
+  const [said, flag] = /^error: unknown option '([^=']+)[^]*?'/.exec(text) ?? [];
+  const serve = commands.find((each) => each.name() === "serve");
+  const isOfServe = flag !== undefined && serve?.options.some(({ long }) => long === flag);
+  return isOfServe ? `${said} (Did you mean serve ${flag}?)` : text;
 }

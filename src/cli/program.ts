@@ -1,7 +1,7 @@
 /** The commands of `cronosdb`. Each loads what it needs when it runs, so that it starts fast. */
 import { Command, CommanderError } from "commander";
-import { readSettings } from "../server/config/read-settings.ts";
-import { serverConfig } from "../server/config/server-config.ts";
+import { isCronosError } from "../base/errors.ts";
+import { readSettingsAgain } from "../server/config/read-settings.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
@@ -68,9 +68,18 @@ export function programOf(version: string, host: CommandHost): Command {
 async function prepareWelcome(): Promise<void> {
   const { afterReadyLine, welcomeText } = await import("./welcome.ts");
   afterReadyLine(process.stdout, (ready) => {
-    // The server has started with these settings, so they are valid.
-    const { dataDir } = serverConfig(readSettings({ flags: {}, environment: process.env }).values);
+    const dataDir = dataDirInUse();
     const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
     process.stderr.write(welcomeText(ready, { dataDir, program }));
   });
+}
+
+/** Undefined: the configuration came through a pipe, and cannot be read a second time. */
+function dataDirInUse(): string | undefined {
+  try {
+    return readSettingsAgain({ flags: {}, environment: process.env }).values["data-dir"];
+  } catch (error) {
+    if (isCronosError(error)) return undefined;
+    throw error;
+  }
 }

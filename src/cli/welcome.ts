@@ -13,7 +13,7 @@ const ports = [
 ] as const;
 
 export interface Start {
-  readonly dataDir: string;
+  readonly dataDir: string | undefined;
   /** How the user has called the program: "cronosdb" or "npx cronosdb". */
   readonly program: string;
 }
@@ -22,7 +22,7 @@ export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): stri
   const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
   const shell = `${program} shell${url === "http://127.0.0.1:8080" ? "" : ` ${url}`}`;
   const rows = [
-    ["Data", resolve(dataDir)],
+    ...(dataDir === undefined ? [] : [["Data", resolve(dataDir)]]),
     ...ports.flatMap(([name, label]) => (ready[name] === null ? [] : [[label, ready[name]]])),
   ];
   return [

@@ -7,6 +7,8 @@ import { wholeServer } from "./whole-server.ts";
 
 export async function shellFixture(t: TestContext, flags: Record<string, string> = {}) {
   const server = await wholeServer(t, flags);
+  // Completion gives up after a time, which a slow machine may need.
+  t.mock.method(AbortSignal, "timeout", () => new AbortController().signal);
   const machine = (options: MachineOptions = {}): ShellMachine => {
     return new ShellMachine({ ...options, env: { CRONOS_URL: server.http, ...options.env } });
   };

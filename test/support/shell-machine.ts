@@ -28,7 +28,9 @@ export class ShellMachine extends EventEmitter implements Machine {
     const output = (name: "stdout" | "stderr"): Writable => {
       const write = (part: Buffer, _encoding: string, done: () => void): void => {
         this.written[name] += String(part);
-        this.written.all += String(part);
+        // Whether there is progress to show depends on the speed of the machine.
+        const isProgress = name === "stderr" && String(part).startsWith("\r");
+        if (!isProgress) this.written.all += String(part);
         this.emit("written");
         done();
       };

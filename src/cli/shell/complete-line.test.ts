@@ -30,6 +30,8 @@ test("completeLine() offers commands, keywords and the names of the server", asy
     "dead emails by ": ["error "],
     "show emails ": ['"a 1" '],
     "show dat": ["databases "],
+    "limits set user ": ["default "],
+    "limits us": ["user "],
     "job st": ["stop "],
     "GET us": ["user:1 "],
     "client li": ["list "],

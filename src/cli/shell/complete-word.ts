@@ -43,7 +43,8 @@ export async function completeWord(
   const [place, second] = freePlaces;
   const names = place === undefined ? [] : [...(await valuesFor(place.name))];
   if (place?.isOptional === false) return names;
-  if (second?.isOptional === false) return [...names, ...(await valuesFor(second.name))];
+  const mayBeSecond = second && (!second.isOptional || parameterOf(second.name).choices);
+  if (mayBeSecond) return [...names, ...(await valuesFor(second.name))];
   // Names first: among the keywords, even the only topic would not be completed by one Tab.
   const hasName = names.some((name) => name.startsWith(begun));
   const keywords = keywordsOf(word).filter((name) => !given.has(name));

@@ -14,9 +14,12 @@ export const statuses = {
 export class Refusal extends Error {
   /** Of HTTP; 0 for an error in a reply or a result. */
   readonly status: number;
+  /** When to come back, if the server says so. */
+  readonly waitMs: number | undefined;
 
-  constructor(message: string, status = 0) {
+  constructor(message: string, status = 0, waitMs?: number) {
     super(message);
+    this.waitMs = waitMs;
     this.status = status;
   }
 }

@@ -61,8 +61,10 @@ export class HttpLink {
     const reason = errorIn(await this.text(answer, asked.signal)).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";
     const told = isOurs ? reason : `${this.url.host} answers with the status ${status}`;
-    const wait = headers["retry-after"];
-    throw new Refusal(wait === undefined ? told : `${told} (try again in ${wait} s)`, status);
+    const seconds = Number(headers["retry-after"]);
+    if (Number.isNaN(seconds)) throw new Refusal(told, status);
+    const when = told.includes("retry after") ? "" : ` (try again in ${seconds} s)`;
+    throw new Refusal(told + when, status, seconds * 1000);
   }
 
   async json<Body>(asked: HttpRequest): Promise<Body> {

@@ -1,7 +1,10 @@
 /** The parameters of the plain words. One that several words have means the same in all of them. */
+import { limitDefinitions, limitNames } from "../../engine/limits/limit-names.ts";
+import type { LimitName, SubjectKind } from "../../engine/limits/limit-names.ts";
 
 /** How a value is read; see read-arguments.ts. */
-export type ValueKind = "text" | "count" | "integer" | "duration" | "time" | "bound" | "rate";
+export type ValueKind =
+  "text" | "count" | "integer" | "duration" | "time" | "bound" | "rate" | "amount" | "size";
 
 export interface Parameter {
   /** Its value in a usage line; without one it is a switch. */
@@ -11,6 +14,26 @@ export interface Parameter {
   readonly choices?: readonly string[];
   readonly help: string;
 }
+
+/** Who can have limits, as it is typed. */
+export const subjectWords: Readonly<Record<SubjectKind, string>> = {
+  users: "user",
+  keys: "key",
+  namespaces: "namespace",
+  databases: "database",
+};
+
+const ofLimits = Object.fromEntries(
+  limitNames.map((name): [LimitName, Parameter] => {
+    const kinds = limitDefinitions[name].kinds.map((kind) => subjectWords[kind]);
+    const help = `For: ${kinds.join(", ")}`;
+    const isSize = /bytes/i.test(name);
+    return [
+      name,
+      { form: isSize ? "SIZE|none" : "N|none", kind: isSize ? "size" : "amount", help },
+    ];
+  }),
+) as Record<LimitName, Parameter>;
 
 export const parameters = {
   topic: { form: "TOPIC", help: "Only this topic" },
@@ -41,6 +64,10 @@ export const parameters = {
   action: { form: "ACTION", choices: ["stop", "pause", "resume"], help: "What to do with it" },
   job: { form: "JOB", kind: "count", help: "Its number" },
   every: { form: "DURATION", kind: "duration", help: "How often it looks; default 2s" },
+  change: { form: "CHANGE", choices: ["set", "remove"], help: "Without it they are listed" },
+  kind: { form: "KIND", choices: Object.values(subjectWords), help: "Whose limits" },
+  name: { form: "NAME", help: "Of a key: DATABASE/KEY" },
+  ...ofLimits,
   json: { help: "Write lines of JSON" },
   yes: { help: "Do not ask" },
 } as const satisfies Record<string, Parameter>;

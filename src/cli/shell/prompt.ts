@@ -80,7 +80,7 @@ export class Prompt {
     const ask = askOverHttp(run, ["NAMESPACE", "CURRENT"]);
     const current = await ask.catch((error: unknown) => {
       // Such a user can still do other things.
-      if (error instanceof Refusal && error.status === 403) return "";
+      if (error instanceof Refusal && [403, 429].includes(error.status)) return "";
       throw error;
     });
     this.#home = String(current);

@@ -12,6 +12,7 @@
 import { isUtf8 } from "node:buffer";
 import { abbreviate, invalid } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
+import { parseSize } from "../../server/config/units.ts";
 import { Arguments } from "./arguments.ts";
 import type { Value } from "./arguments.ts";
 import { suggestion, wrongUse } from "./failures.ts";
@@ -39,6 +40,14 @@ const numberKinds: Readonly<Record<Exclude<ValueKind, "text">, NumberKind>> = {
   count: { expected: "a whole number from 1", read: (text) => numberIf(/^[1-9]\d{0,14}$/, text) },
   integer: { expected: "a whole number", read: (text) => numberIf(/^[+-]?\d{1,15}$/, text) },
   rate: { expected: "a pace such as 10/s or 100/m", read: rateOf },
+  amount: {
+    expected: "a whole number from 1, or none",
+    read: (text) => limitOf(text, numberIf(/^\d{1,15}$/, text)),
+  },
+  size: {
+    expected: "a size such as 500KB or 10GB, or none",
+    read: (text) => limitOf(text, parseSize(text)),
+  },
   duration: {
     expected: "a duration such as 90s, 2h, 1h30m or 3 days",
     hasSeveralTokens: true,
@@ -65,7 +74,7 @@ const rivals: readonly (readonly [ParameterName, ParameterName])[] = [
 ];
 
 const tag = /^([\p{L}\p{N}_.:-]+)=/u;
-const flag = /^--([a-z][a-z-]*)(?:=(.*))?$/s;
+const flag = /^--([a-z][a-zA-Z-]*)(?:=(.*))?$/s;
 
 /** Throws INVALID_ARGUMENT. */
 export function readArguments(word: Word, tokens: readonly Token[], moment: Moment): Arguments {
@@ -103,7 +112,7 @@ export class ArgumentReader {
     this.#tokens = tokens.toReversed();
     for (let token = this.#tokens.pop(); token !== undefined; token = this.#tokens.pop()) {
       const bare = token.isQuoted ? "" : token.text;
-      const keyword = this.#keywords.find((each) => each === bare.toLowerCase());
+      const keyword = this.#keywords.find((each) => each.toLowerCase() === bare.toLowerCase());
       if (flag.test(bare)) this.#flag(bare);
       else if (this.#places[0]?.isOptional === false) this.#place(token);
       else if (keyword !== undefined) this.#clause(keyword);
@@ -217,7 +226,9 @@ export class ArgumentReader {
 function isPassed({ name, isOptional }: Place, token: Token, next: Place | undefined): boolean {
   if (!isOptional || next === undefined) return false;
   if (next.name === "payload") return !token.isQuoted && /^[{[]/.test(token.text);
-  return parameterOf(name).choices !== undefined && /^\d/.test(token.text);
+  if (parameterOf(name).choices === undefined) return false;
+  const { choices, kind } = parameterOf(next.name);
+  return choices?.includes(token.text) ?? (kind === "count" && /^\d/.test(token.text));
 }
 
 function isNear(keyword: string, typed: string): boolean {
@@ -231,6 +242,11 @@ function textOf(name: string, { bytes, text }: Token): string {
 
 function numberIf(form: RegExp, text: string): number | undefined {
   return form.test(text) ? Number(text) : undefined;
+}
+
+/** 0 stands for "none", and cannot be typed: it would read as "refuse everything". */
+function limitOf(text: string, amount: number | undefined): number | undefined {
+  return text === "none" ? 0 : amount || undefined;
 }
 
 function rateOf(text: string): number | undefined {

@@ -4,7 +4,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { bytesText, csvCell, safeJson, safeLine, tabCell, withoutFormula } from "./safe-text.ts";
+import { csvCell } from "./csv-cell.ts";
+import { bytesText, safeJson, safeLine, tabCell, withoutFormula } from "./safe-text.ts";
 import type { Format } from "./formats.ts";
 import { widthOf } from "./text-width.ts";
 

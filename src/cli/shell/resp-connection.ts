@@ -7,7 +7,7 @@ import { connect, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { NoConnection, Refusal } from "./failures.ts";
+import { NoConnection, Refusal, wrongUse } from "./failures.ts";
 import { CONNECT_MS_MAX, KEEP_ALIVE_MS, reasonOf } from "./http-link.ts";
 import type { Login } from "./http-link.ts";
 import { ReplyFrames } from "./reply-frames.ts";
@@ -76,7 +76,10 @@ export class RespConnection {
       return connection;
     } catch (error) {
       connection.close();
-      throw error;
+      const needsTls = error instanceof Refusal && error.message.includes("accepts TLS only");
+      throw needsTls
+        ? wrongUse(`${host}:${port} takes TLS only: name the server with https://`)
+        : error;
     } finally {
       clearTimeout(timer);
     }

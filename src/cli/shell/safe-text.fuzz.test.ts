@@ -3,9 +3,10 @@ import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
+import { csvCell } from "./csv-cell.ts";
 import { formats } from "./formats.ts";
 import { pushLine, replyLines } from "./reply-lines.ts";
-import { csvCell, safeJson, safeLine, tabCell } from "./safe-text.ts";
+import { safeJson, safeLine, tabCell } from "./safe-text.ts";
 import { cutTo, widthOf } from "./text-width.ts";
 
 const signs = [..."\x1b\x07\x9b\x7f\r\n\t\u202e\u2028=+-@＝\"', \\a1日😀", "\ud800"];

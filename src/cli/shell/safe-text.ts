@@ -3,8 +3,6 @@
  * direction of a line round, is written as an escape; what a spreadsheet would run gets an
  * apostrophe. This holds in pipes as well: many of them end at a terminal.
  */
-import { markedText } from "../transfer/cell-values.ts";
-import { quotedCell } from "../transfer/export-documents.ts";
 
 const controls = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 const shortEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
@@ -35,11 +33,6 @@ export function tabCell(text: string): string {
 
 export function withoutFormula(text: string): string {
   return formula.test(text) && !negativeNumber.test(text) ? `'${text}` : text;
-}
-
-/** As `cronosdb export` writes it, and `cronosdb import` reads it. */
-export function csvCell(text: string): string {
-  return text === "" ? "" : quotedCell(withoutFormula(markedText(safeText(text))));
 }
 
 /** Bytes that are no text, as they are typed between double quotes. */

@@ -28,6 +28,8 @@ export async function valuesOf(
       return (await readSchedules(run, topic)).map((each) => each.name);
     case "job":
       return (await readJobs(run)).map((each) => String(each.id));
+    case "name":
+      return subjectNames(run, given.text("kind"), begun);
     case "id": {
       const query = { topic, prefix: begun || undefined, limit: NAMES_MAX, payloadBytesMax: 0 };
       const { items } = await run.get<SearchAnswer<EventAnswer>>(apiPath`events`, query);
@@ -69,6 +71,12 @@ export function measurementNames(run: Run, begun: string): Promise<string[]> {
 export function columnNames(run: Run, measurement: string | undefined): Promise<string[]> {
   const from = measurement === undefined ? "" : ` FROM ${quoteName(measurement)}`;
   return shown(run, `SHOW FIELD KEYS${from} LIMIT 1000; SHOW TAG KEYS${from} LIMIT 1000`);
+}
+
+async function subjectNames(run: Run, kind: string | undefined, begun: string): Promise<string[]> {
+  if (kind === "user") return listed(run, ["ACL", "USERS"]);
+  if (kind === "namespace") return namespaceNames(run, begun);
+  return kind === "database" ? databaseNames(run) : [];
 }
 
 async function shown(run: Run, query: string): Promise<string[]> {

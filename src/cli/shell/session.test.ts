@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -24,4 +27,22 @@ test("Session takes the user from flags, the URL and the environment", (t) => {
   assert.throws(() => loginOf({ passwordFile: folder }), /Cannot read the password in .*: EISDIR/);
   assert.throws(() => loginOf({ server: "ann:%@localhost" }), /expected %25 for %/);
   assert.throws(() => loginOf({ server: "redis://ann:a@localhost" }), /URL redis:\/\/localhost: /);
+});
+
+test("Run.get() asks again when a limit says so, but not without end", async (t) => {
+  let refusals = 2;
+  const server = createServer((_request, answer) => {
+    if (refusals-- > 0) answer.writeHead(429, { "retry-after": "0" });
+    answer.end("7");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const session = new Session(new ShellMachine(), { server: `127.0.0.1:${port}` });
+  t.after(() => (session.close(), server.close()));
+  assert.equal(await session.run((run) => run.get("/")), 7);
+  refusals = Infinity;
+  await assert.rejects(
+    session.run((run) => run.get("/")),
+    { status: 429 },
+  );
 });

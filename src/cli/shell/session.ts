@@ -4,9 +4,10 @@
  */
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { systemCode } from "../../base/any-realm.ts";
 import { plainText } from "../../base/plain-text.ts";
-import { Interrupted, ReadEnough, wrongUse } from "./failures.ts";
+import { Interrupted, ReadEnough, Refusal, wrongUse } from "./failures.ts";
 import type { Format } from "./formats.ts";
 import { HttpLink } from "./http-link.ts";
 import type { HttpRequest, Login, Query } from "./http-link.ts";
@@ -16,6 +17,9 @@ import { safeLine } from "./safe-text.ts";
 import { Screen } from "./screen.ts";
 import type { View } from "./table.ts";
 import { Zone } from "./zone.ts";
+
+const TRIES_MAX = 5;
+const WAIT_MS_MAX = 5000;
 
 /** The flags of the command line. */
 export interface SessionOptions {
@@ -139,8 +143,17 @@ export class Run implements View {
     return this.#flags.isSure === true || this.session.options.yes === true;
   }
 
-  get<Body>(path: string, query: Query = {}): Promise<Body> {
-    return this.ask({ path, query });
+  /** Keeps to the rate that the user is allowed: a list must not end at its second page. */
+  async get<Body>(path: string, query: Query = {}): Promise<Body> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.ask({ path, query });
+      } catch (error) {
+        const waitMs = error instanceof Refusal && error.status === 429 ? error.waitMs : undefined;
+        if (waitMs === undefined || waitMs > WAIT_MS_MAX || tries === TRIES_MAX) throw error;
+        await sleep(waitMs, undefined, { signal: this.signal });
+      }
+    }
   }
 
   post<Body>(path: string, body?: object): Promise<Body> {

@@ -3,8 +3,9 @@
  * as its first rows need, and grow with later ones.
  */
 import { unreachable } from "../../base/assert.ts";
+import { csvCell } from "./csv-cell.ts";
 import type { Format } from "./formats.ts";
-import { csvCell, safeJson, safeLine, tabCell } from "./safe-text.ts";
+import { safeJson, safeLine, tabCell } from "./safe-text.ts";
 import type { Screen } from "./screen.ts";
 import { cutTo, widthOf } from "./text-width.ts";
 import type { Zone } from "./zone.ts";

@@ -3,6 +3,9 @@ import { parameters } from "./parameters.ts";
 import type { Parameter, ParameterName } from "./parameters.ts";
 import type { Word } from "./words.ts";
 
+/** More would push the summaries of the help off the screen. */
+const CHOICES_SHOWN_MAX = 3;
+
 export interface Place {
   readonly name: ParameterName;
   readonly isOptional: boolean;
@@ -30,7 +33,8 @@ export function keywordsOf(word: Word): ParameterName[] {
 export function placesText(word: Word): string {
   const forms = placesOf(word).map(({ name, isOptional }) => {
     const { form, choices } = parameterOf(name);
-    const text = choices?.join("|") ?? form;
+    const text =
+      choices !== undefined && choices.length <= CHOICES_SHOWN_MAX ? choices.join("|") : form;
     return isOptional ? `[${text}]` : text;
   });
   return forms.join(" ");
@@ -48,7 +52,11 @@ export function clauseLines(word: Word): string[] {
     const { form, choices, help } = parameterOf(name);
     return [`${name} ${choices?.join("|") ?? form ?? ""}`, help];
   });
+  for (const { name } of placesOf(word).toReversed()) {
+    const { form = "", choices = [] } = parameterOf(name);
+    if (choices.length > CHOICES_SHOWN_MAX) rows.unshift([form, `One of ${choices.join(", ")}`]);
+  }
   if (word.hasTags) rows.push(["NAME=VALUE", "A tag"]);
   if (word.hasQuery) rows.push(["SELECT …", "Instead of a topic: new rows of this query"]);
-  return rows.map(([form, help]) => `  ${form.padEnd(21)} ${help}`);
+  return rows.map(([form, help]) => `  ${form.padEnd(25)} ${help}`);
 }

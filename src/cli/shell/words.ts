@@ -3,6 +3,7 @@
  * cannot differ. It is loaded at every start of the program: what a word does is loaded when it
  * runs.
  */
+import { limitNames } from "../../engine/limits/limit-names.ts";
 import type { WordAction } from "./arguments.ts";
 import type { ParameterName } from "./parameters.ts";
 
@@ -17,7 +18,7 @@ export interface Word {
   readonly hasTags?: true;
   /** It also takes a SELECT statement instead of all that. */
   readonly hasQuery?: true;
-  /** It changes something, which no transaction of the shell would take back. */
+  /** It changes events or their delivery, which no transaction of the shell would take back. */
   readonly isChange?: true;
   readonly example: string;
   load(): Promise<WordAction>;
@@ -62,7 +63,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "groups",
-    summary: "List the groups of consumers with their lag",
+    summary: "List groups of consumers with their lag",
     places: ["topic?"],
     clauses: [],
     example: "groups emails",
@@ -213,11 +214,18 @@ export const words: readonly Word[] = [
     load: async () => (await pauses()).resume,
   },
   {
+    name: "limits",
+    summary: "List, set or remove limits and quotas",
+    places: ["change?", "kind?", "name?"],
+    clauses: limitNames,
+    example: "limits set namespace team1 requestsPerSecond 100 storageBytes 10GB",
+    load: async () => (await import("./words/limits.ts")).limits,
+  },
+  {
     name: "reload",
     summary: "Make the server read its settings again",
     places: [],
     clauses: [],
-    isChange: true,
     example: "reload",
     load: async () => (await import("./words/reload.ts")).reload,
   },

@@ -1,12 +1,15 @@
 /** What `status` has learnt of a server, and the rules by which some of it needs attention. */
+import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import type { ErrorAnswer, GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
 import { counted, sizeText, spanText } from "../people-text.ts";
 import { healthText } from "./group-health.ts";
+import { refusalText } from "./limits.ts";
 
 const LATE_MS = 60_000;
 const RECENT_MS = 3_600_000;
 const FREE_SHARE_MIN = 0.1;
+const FULL_SHARE = 0.9;
 
 /** What the user may not see, or the server cannot say now, is missing. */
 export interface Findings {
@@ -15,12 +18,13 @@ export interface Findings {
   readonly topics?: readonly TopicAnswer[] | undefined;
   readonly groups?: readonly GroupAnswer[] | undefined;
   readonly schedules?: readonly ScheduleAnswer[] | undefined;
+  readonly limits?: readonly LimitReport[] | undefined;
   readonly errors?: readonly ErrorAnswer[] | undefined;
 }
 
 /** A sentence for each thing, the gravest kind first. */
 export function attentionOf(findings: Findings, now: number): string[] {
-  const { readiness, server, groups = [], schedules = [], errors = [] } = findings;
+  const { readiness, server, groups = [], schedules = [], limits = [], errors = [] } = findings;
   const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
   const disk = server?.disk;
   if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
@@ -38,6 +42,12 @@ export function attentionOf(findings: Findings, now: number): string[] {
     if (paused || now - nextAt <= LATE_MS) continue;
     lines.push(`Schedule ${name} of ${topic} is ${spanText(now - nextAt)} late`);
   }
+  // The count of refusals never falls, so it tells nothing of now by itself.
+  lines.push(
+    ...limits
+      .filter((each) => each.refused > 0 && each.used >= FULL_SHARE * each.max)
+      .map(refusalText),
+  );
   for (const { count, topic, pattern, lastAt } of errors) {
     if (now - lastAt > RECENT_MS) continue;
     const last = `the last ${spanText(now - lastAt)} ago`;

@@ -7,7 +7,7 @@ test("topics, groups and schedules list what there is, and whether it is paused"
   const shell = await prompt();
   assert.match(await shell.enter("topics"), /^No topics yet/);
   await bury("mail", { a: "no" });
-  await api("PUT", "topics/mail/schedules/daily", { cron: "30 6 * * *", payload: "x" });
+  await api("PUT", "topics/mail/schedules/daily", { cron: "30 6 29 2 *", payload: "x" });
   await output("publish mail b x at 2100-01-01T00:00:00Z");
   assert.equal(await output("pause mail"), "Topic mail is paused\n");
   assert.match(
@@ -18,7 +18,7 @@ test("topics, groups and schedules list what there is, and whether it is paused"
   await output("pause mail mailer");
   assert.match(await shell.enter("groups mail"), /^mailer +mail +0 .*\/s .*\/s +1 +0 +paused$/m);
   await output("pause mail schedule daily");
-  assert.match(await output("schedules"), /^mail\tdaily\t30 6 \* \* \*\tUTC\t.*\t0\tpaused\n$/);
+  assert.match(await output("schedules"), /^mail\tdaily\t30 6 29 2 \*\tUTC\t.*\t0\tpaused\n$/);
   for (const what of ["mail", "mail mailer", "mail schedule daily"]) await output(`resume ${what}`);
   for (const list of ["topics", "groups", "schedules"]) {
     assert.deepEqual(

@@ -66,10 +66,7 @@ async function deadByError(run: Run, given: Arguments): Promise<void> {
   if (other !== undefined)
     throw wrongUse(`by error counts a whole topic or group: leave out ${other}`);
   const scope = { topic: given.text("topic"), group: given.text("group") };
-  const ask = (): Promise<{ errors: ErrorAnswer[]; complete: boolean }> => {
-    return run.get(apiPath`dead-letters/errors`, scope);
-  };
-  const { errors } = await polled(run, ask, whileCounting);
+  const errors = await readErrors(run, scope);
   await printList<ErrorAnswer>(run, {
     pages: [errors.slice(0, given.number("limit"))],
     columns: withoutKnown<ErrorAnswer>(run, given, [
@@ -82,6 +79,13 @@ async function deadByError(run: Run, given: Arguments): Promise<void> {
     ]),
     empty: "No dead letters",
   });
+}
+
+export async function readErrors(run: Run, scope: Query = {}): Promise<readonly ErrorAnswer[]> {
+  const ask = (): Promise<{ errors: ErrorAnswer[]; complete: boolean }> => {
+    return run.get(apiPath`dead-letters/errors`, scope);
+  };
+  return (await polled(run, ask, whileCounting)).errors;
 }
 
 /** People need no column for what they have just typed; programs count on the same columns. */

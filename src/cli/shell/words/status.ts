@@ -1,36 +1,40 @@
 /** `status`: what is wrong, and the main figures. It fails if the server is not ready. */
+import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
-import type { ErrorAnswer, TopicAnswer } from "../answers.ts";
+import type { TopicAnswer } from "../answers.ts";
 import { printList, tagsText, textColumn, textIf } from "../columns.ts";
 import { Refusal } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
 import { counted, countText, sizeText, spanText } from "../people-text.ts";
 import { safeJson, safeLine } from "../safe-text.ts";
 import type { Run } from "../session.ts";
-import { pairLines } from "../table.ts";
+import { pairLines, Table } from "../table.ts";
 import { attentionOf } from "./attention.ts";
 import type { Findings } from "./attention.ts";
+import { limitColumns, readLimits } from "./limits.ts";
 import { readGroups, readSchedules, readTopics } from "./lists.ts";
+import { readErrors } from "./searches.ts";
 
-const ATTENTION_LINES_MAX = 5;
+const LINES_MAX = 5;
 const backlogNames = ["pending", "waiting", "out", "dead"] as const;
 
 type Fact = readonly [name: string, text: string];
 
 export async function status(run: Run): Promise<void> {
   const findings = await readFindings(run);
-  const { readiness, server, topics } = findings;
+  const { readiness, server, topics, limits } = findings;
   const attention = attentionOf(findings, Date.now());
   const facts = factsOf(findings).filter(([, text]) => text !== "");
   if (run.format === "json") {
     const events = topics && backlogOf(topics);
-    await run.screen.print([safeJson({ ...readiness, attention, events, server })]);
+    await run.screen.print([safeJson({ ...readiness, attention, events, limits, server })]);
   } else if (run.format === "table") {
-    const shown = attention.slice(0, ATTENTION_LINES_MAX);
+    const shown = attention.slice(0, LINES_MAX);
     if (attention.length > shown.length) shown.push(`and ${attention.length - shown.length} more`);
     await run.screen.print([headlineOf(findings, attention.length)], "bold");
     await run.screen.print(shown.map((line) => `  ${safeLine(line)}`));
     await run.screen.print(["", ...pairLines(facts)]);
+    await printNearest(run, limits ?? []);
   } else {
     await printList<Fact>(run, {
       pages: [attention.map((line) => ["attention", line]), facts],
@@ -60,19 +64,30 @@ async function readFindings(run: Run): Promise<Findings> {
   const ifTold = <Part>(part: Promise<Part>): Promise<Part | undefined> => {
     return part.catch((error: unknown) => {
       const code = error instanceof Refusal ? error.status : 0;
-      if (code === 403 || (code >= 500 && !readiness.ready)) return undefined;
+      if (code === 403 || code === 429 || (code >= 500 && !readiness.ready)) return undefined;
       throw error;
     });
   };
-  // One first: a wrong password is not to be tried five times.
+  // One first: a wrong password is not to be tried six times.
   const server = await ifTold(run.get<ServerStatus>(apiPath`server`));
-  const [topics, groups, schedules, dead] = await Promise.all([
+  const [topics, groups, schedules, limits, errors] = await Promise.all([
     ifTold(readTopics(run)),
     ifTold(readGroups(run)),
     ifTold(readSchedules(run)),
-    ifTold(run.get<{ errors: ErrorAnswer[] }>(apiPath`dead-letters/errors`)),
+    ifTold(readLimits(run)),
+    ifTold(readErrors(run)),
   ]);
-  return { readiness, server, topics, groups, schedules, errors: dead?.errors };
+  return { readiness, server, topics, groups, schedules, limits, errors };
+}
+
+/** The limits that have refused most, and then those that are nearest to it. */
+async function printNearest(run: Run, limits: readonly LimitReport[]): Promise<void> {
+  if (limits.length === 0) return;
+  const sorted = limits.toSorted(
+    (a, b) => b.refused - a.refused || b.used / b.max - a.used / a.max,
+  );
+  await run.screen.print([""]);
+  await new Table(run, limitColumns).add(sorted.slice(0, LINES_MAX));
 }
 
 function headlineOf({ groups }: Findings, things: number): string {
@@ -80,13 +95,20 @@ function headlineOf({ groups }: Findings, things: number): string {
   return groups === undefined ? "The server is ready" : "All is on time";
 }
 
-function factsOf({ server, topics, groups, schedules }: Findings): Fact[] {
+function factsOf({ server, topics, groups, schedules, limits = [] }: Findings): Fact[] {
   const kinds = Object.entries({ topic: topics, group: groups, schedule: schedules });
+  const refusals = limits.reduce((sum, { refused }) => sum + refused, 0);
   const counts = kinds.flatMap(([noun, all]) => (all ? [counted(all.length, noun)] : []));
   return [
     ...(server === undefined ? [] : serverFacts(server)),
     ["events", textIf(topics, backlogText)],
     ["in", counts.join(", ")],
+    [
+      "limits",
+      limits.length === 0
+        ? ""
+        : `${countText(limits.length)}, with ${counted(refusals, "refusal")}`,
+    ],
   ];
 }
 

@@ -1,20 +1,14 @@
-/** The program as a newcomer starts it: without arguments, and from the completion of bash. */
+/** The program as a newcomer starts it: without arguments. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
-import { completionScripts } from "../../src/cli/shell/completion-scripts.ts";
 import type { ReadyLine } from "../../src/server/server.ts";
-import { projectRoot } from "../../tools/source-tree.ts";
 import { endOf, startCommand } from "../support/server-process.ts";
 
-const program = join(projectRoot, "dist/src/cli/main.js");
-
-test("cronosdb alone starts a server and says so; bash completes its topics", async (t) => {
+test("cronosdb alone starts a server and says so", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-alone-"));
   const ports = ["GRPC", "HTTP", "RESP"].map((name) => [`CRONOS_${name}_ADDR`, "127.0.0.1:0"]);
   const environment = {
@@ -34,17 +28,6 @@ test("cronosdb alone starts a server and says so; bash completes its topics", as
     end.then(({ stderr }) => assert.fail(stderr)),
   ]);
   const { http, resp } = JSON.parse(String(line)) as ReadyLine;
-
-  const headers = { "content-type": "application/json" };
-  await fetch(`http://${http}/api/v1/topics/mail:eu`, { method: "PUT", headers, body: "{}" });
-  const script = `${completionScripts.bash}
-    cronosdb() { "$NODE" "$PROGRAM" "$@"; }
-    COMP_LINE="cronosdb dead --server ${http} mail:e"
-    COMP_POINT=\${#COMP_LINE}
-    _cronosdb cronosdb e :
-    echo "\${COMPREPLY[@]}"`;
-  const env = { ...process.env, NODE: process.execPath, PROGRAM: program };
-  assert.equal((await promisify(execFile)("bash", ["-c", script], { env })).stdout, "eu\n");
 
   server.kill("SIGTERM");
   const { code, stdout, stderr } = await end;

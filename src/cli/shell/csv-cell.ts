@@ -1,0 +1,8 @@
+/** A cell of CSV, as `cronosdb export` writes it and `cronosdb import` reads it. */
+import { markedText } from "../transfer/cell-values.ts";
+import { quotedCell } from "../transfer/export-documents.ts";
+import { safeText, withoutFormula } from "./safe-text.ts";
+
+export function csvCell(text: string): string {
+  return text === "" ? "" : quotedCell(withoutFormula(markedText(safeText(text))));
+}

@@ -1,0 +1,80 @@
+/** `limits`: lists them with their use, sets some, or removes all of one subject. */
+import { limitNames, subjectKinds } from "../../../engine/limits/limit-names.ts";
+import type { LimitName, SubjectKind } from "../../../engine/limits/limit-names.ts";
+import type { LimitReport } from "../../../engine/limits/limits.ts";
+import type { Arguments } from "../arguments.ts";
+import { countColumn, printList, printOutcome, textColumn } from "../columns.ts";
+import { wrongUse } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { subjectWords } from "../parameters.ts";
+import { countText, sizeText } from "../people-text.ts";
+import type { Run } from "../session.ts";
+import type { Column } from "../table.ts";
+
+const example = "limits set user ann requestsPerSecond 100";
+
+export const limitColumns: readonly Column<LimitReport>[] = [
+  textColumn("kind", (row) => wordOf(row.kind)),
+  textColumn("name", (row) => row.name),
+  textColumn("limit", (row) => row.limit),
+  ...(["max", "used"] as const).map((name) => ({
+    ...countColumn<LimitReport>(name, (row) => row[name]),
+    shown: (row: LimitReport) => amountText(row.limit, row[name]),
+  })),
+  countColumn("refused", (row) => row.refused),
+];
+
+export async function readLimits(run: Run): Promise<readonly LimitReport[]> {
+  return (await askLimits<{ limits: LimitReport[] }>(run, { path: apiPath`limits` })).limits;
+}
+
+export async function limits(run: Run, given: Arguments): Promise<void> {
+  const [change, word, name] = [given.text("change"), given.text("kind"), given.text("name")];
+  const values = limitNames.flatMap((limit) => {
+    return given.has(limit) ? [[limit, given.number(limit)] as const] : [];
+  });
+  if ((change === "set") !== values.length > 0) {
+    throw wrongUse(`Limits and their values go with set, as in: ${example}; none removes one`);
+  }
+  const own = (await readLimits(run)).filter((each) => {
+    return (word ?? wordOf(each.kind)) === wordOf(each.kind) && (name ?? each.name) === each.name;
+  });
+  if (change === undefined) return printLimits(run, own);
+  const kind = Object.entries(subjectWords).find(([, each]) => each === word)?.[0];
+  if (kind === undefined || name === undefined) throw wrongUse(`Say whose, as in: ${example}`);
+  const path = apiPath`limits/${kind}/${name}`;
+  // The server replaces all of them, and the user has named only some.
+  const merged = new Map([...own.map(({ limit, max }) => [limit, max] as const), ...values]);
+  const kept = change === "set" ? [...merged].filter(([, max]) => max !== 0) : [];
+  if (kept.length === 0) {
+    const answer = await askLimits<{ deleted: boolean }>(run, { method: "DELETE", path });
+    const state = answer.deleted ? "has no limits now" : "had no limits";
+    return printOutcome(run, answer, `The ${word} ${name} ${state}`);
+  }
+  const body = Object.fromEntries(kept);
+  const answer = await askLimits<{ limits: LimitReport[] }>(run, { method: "PUT", path, body });
+  return printLimits(run, answer.limits);
+}
+
+export function refusalText({ kind, name, limit, max, refused }: LimitReport): string {
+  const times = refused === 1 ? "once" : `${countText(refused)} times`;
+  const why = `${limit} is ${amountText(limit, max)}`;
+  return `The ${subjectKinds[kind]} ${name} was refused ${times}: ${why}`;
+}
+
+/** Limits are in no namespace. */
+function askLimits<Body>(run: Run, request: Parameters<Run["ask"]>[0]): Promise<Body> {
+  return run.ask({ ...request, query: { namespace: undefined } });
+}
+
+function printLimits(run: Run, rows: readonly LimitReport[]): Promise<void> {
+  return printList(run, { pages: [rows], columns: limitColumns, empty: "No limits" });
+}
+
+function wordOf(kind: SubjectKind): string {
+  return subjectWords[kind];
+}
+
+function amountText(limit: LimitName, amount: number): string {
+  return /bytes/i.test(limit) ? sizeText(amount) : countText(amount);
+}
