@@ -4,6 +4,7 @@
  */
 import { connect } from "node:net";
 import type { Socket } from "node:net";
+import type { TestContext } from "node:test";
 import { int32At, readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
@@ -11,6 +12,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { listenMongo } from "../../src/protocols/mongo/listen.ts";
 import type { MongoServerOptions } from "../../src/protocols/mongo/mongo-server.ts";
+import { documentOf, plain } from "./documents-fixture.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
 const HEADER_BYTES = 16;
@@ -76,7 +78,7 @@ export class MongoSocket {
 
   /** Sends a command and returns its answer. */
   async ask(command: Fields): Promise<Readonly<Record<string, BsonValue>> | undefined> {
-    this.send(opMsg({ ...command, $db: "test" }));
+    this.send(opMsg({ ...command, $db: command["$db"] ?? "test" }));
     const message = await this.message();
     return message && Object.fromEntries(readDocument(message, HEADER_BYTES + 5));
   }
@@ -111,5 +113,21 @@ export async function mongoFixture(options: Partial<MongoServerOptions> = {}) {
       await listener.close();
       await engine.close();
     },
+  };
+}
+
+type Plain = Readonly<Record<string, unknown>>;
+
+/** Commands and answers as plain objects, on a database that ends with the test. */
+export async function mongoCommander(t: TestContext): Promise<(command: Plain) => Promise<Plain>> {
+  const fixture = await mongoFixture();
+  const socket = fixture.connect();
+  t.after(() => {
+    socket.close();
+    return fixture.close();
+  });
+  return async (command) => {
+    const answer = await socket.ask(Object.fromEntries(documentOf(command)));
+    return plain(bson(answer ?? {})) as Plain;
   };
 }

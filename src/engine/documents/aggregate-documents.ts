@@ -69,6 +69,11 @@ export function compileAggregate(
   return { bucket: source?.bucket, context, pipeline };
 }
 
+/** Whether it reads no field of its documents, as that of the drivers' countDocuments(). */
+export function onlyCounts({ start }: Pipeline): boolean {
+  return start.kind === "documents" && start.fields?.size === 0;
+}
+
 interface ViewRun {
   readonly bucket: Bucket | undefined;
   readonly pipeline: BsonArray;
@@ -111,7 +116,8 @@ class PipelineRun {
     if (start.kind === "none") return [];
     if (start.kind === "special") return this.#special(view, start.stage, start.argument);
     const { hint } = request;
-    return new Selection(this.#bucket, { ...start, hint }, context).documents(view);
+    const selection = new Selection(this.#bucket, { ...start, hint }, context);
+    return onlyCounts(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 
   /** Other buckets, for stages in so many views on each other; `own` is the usual database. */

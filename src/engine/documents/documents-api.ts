@@ -276,6 +276,12 @@ export interface ChangeFeed {
   close(): void;
 }
 
+export type ExplainRequest = (FindRequest | AggregateRequest) & {
+  readonly isRun?: boolean | undefined;
+  /** It is about count(), not find(). */
+  readonly isCount?: boolean | undefined;
+};
+
 export interface Explanation {
   /** As MongoDB's explain has it: queryPlanner and executionStats. */
   readonly winningPlan: BsonDocument;
@@ -283,6 +289,7 @@ export interface Explanation {
   /** With `isRun` only. */
   readonly keysExamined?: number | undefined;
   readonly documentsExamined?: number | undefined;
+  /** Of a count: its result. */
   readonly documentsReturned?: number | undefined;
   readonly durationMs?: number | undefined;
 }
@@ -348,10 +355,7 @@ export interface Documents {
   findAndModify(session: Session, request: FindAndModifyRequest): Soon<FindAndModifyResult>;
   /** Forgets what was done in these sessions of clients: see Once. */
   endOnce(sessions: readonly WriteName["session"][]): Promise<void>;
-  explain(
-    session: Session,
-    request: (FindRequest | AggregateRequest) & { readonly isRun?: boolean | undefined },
-  ): Soon<Explanation>;
+  explain(session: Session, request: ExplainRequest): Soon<Explanation>;
   /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
   searchVectors(session: Session, request: VectorRequest): Soon<readonly VectorMatch[]>;
   /** Changes from now on, or from where the request says. */

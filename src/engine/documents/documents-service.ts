@@ -304,7 +304,9 @@ export class DocumentsService implements Documents {
       return explain(this.#parts, session, request);
     } catch (error) {
       if (!isRefusedView(error) || "pipeline" in request) throw error;
-      return explain(this.#parts, session, { ...aggregationOf(request), isRun: request.isRun });
+      const { isRun, isCount = false } = request;
+      const ofView = isCount ? countRequest(request) : aggregationOf(request);
+      return explain(this.#parts, session, { ...ofView, isRun, isCount });
     }
   }
 

@@ -2,6 +2,7 @@
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileSort } from "../../mql/compile-sort.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -9,6 +10,7 @@ import type { Filter } from "../../mql/filter/filter.ts";
 import { letValues } from "../../mql/let-values.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { TURN_DOCUMENTS } from "../../mql/pipeline/stage.ts";
 import type { QueryContext, SharedMemory } from "../../mql/query-context.ts";
 import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
@@ -16,9 +18,10 @@ import type { Steps } from "../../mql/steps.ts";
 import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
+import type { AccessPath } from "../../models/documents/plan/access-path.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan } from "../../models/documents/plan/choose-plan.ts";
-import { countOf, documentsOf } from "../../models/documents/plan/scan.ts";
+import { documentsOf, idKeysOn } from "../../models/documents/plan/scan.ts";
 import type { ReadCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -77,7 +80,14 @@ export interface SelectionRequest {
   readonly hint?: string | BsonDocument | undefined;
 }
 
+/** How documents are counted: by the figures of their bucket, by an index alone, or by reading. */
+export type CountPlan =
+  | { readonly kind: "figures" }
+  | { readonly kind: "index"; readonly path: AccessPath; readonly plan: Plan }
+  | { readonly kind: "documents"; readonly plan: Plan | undefined };
+
 const everything: BsonDocument = new Map();
+const blank = encodeDocument(everything);
 const byDistance: BsonDocument = new Map([["distance", new Map([["$meta", "geoNearDistance"]])]]);
 
 export class Selection {
@@ -113,7 +123,7 @@ export class Selection {
     return this.filter.distance === undefined ? undefined : byDistance;
   }
 
-  plan(view: ReadView): Plan | undefined {
+  plan(view: ReadView, { isCount = false } = {}): Plan | undefined {
     if (this.#bucket === undefined) return undefined;
     const { limit } = this.#request;
     return choosePlan({
@@ -125,6 +135,7 @@ export class Selection {
       limit: limit && limit + (this.#request.skip ?? 0),
       hint: this.#hint.index,
       isReversed: this.#hint.isReversed,
+      isCount,
     });
   }
 
@@ -150,32 +161,59 @@ export class Selection {
     return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
   }
 
+  countPlan(view: ReadView): CountPlan {
+    const isOfAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
+    if (isOfAll && this.#bucket !== undefined) return { kind: "figures" };
+    const plan = this.plan(view, { isCount: true });
+    const isCovered = plan?.read.kind === "path" && plan.read.path.isCovered;
+    return isCovered ? { kind: "index", path: plan.read.path, plan } : { kind: "documents", plan };
+  }
+
   /** How many there are. */
   *count(view: ReadView): Steps<number> {
-    const bucket = this.#bucket;
-    if (bucket === undefined) return yield 0;
-    const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
-    const { counts, filter } = this;
+    const plan = this.countPlan(view);
+    if (plan.kind === "figures") return yield this.#countByFigures(view);
     let count = 0;
-    const isOfAll = filter.node.kind === "always" && this.#hint.mayLack !== true;
-    if (isOfAll) count = figuresOf(view, bucket.id).documents;
-    else {
-      const plan = this.plan(view);
-      const scan = { view, bucketId: bucket.id, filter, counts };
-      if (plan?.read.kind === "path" && plan.read.path.isCovered) {
-        for (const each of countOf(plan.read.path, scan)) {
-          if (each === undefined) yield undefined;
-          else count = each;
-        }
-      } else if (plan !== undefined) {
-        for (const document of documentsOf(plan.read, scan)) {
-          if (document === undefined) yield undefined;
-          else if (++count >= limit + skip) break;
-        }
-      }
+    for (const match of this.#matchesBy(plan, view)) {
+      if (match === undefined) yield undefined;
+      else count++;
     }
-    return yield Math.min(Math.max(count - skip, 0), limit);
+    return yield count;
   }
+
+  /** As many as documents() has, for who only counts them: they may be empty, in any order. */
+  matches(view: ReadView): Steps<Buffer> {
+    return this.#matchesBy(this.countPlan(view), view);
+  }
+
+  #matchesBy(plan: CountPlan, view: ReadView): Steps<Buffer> {
+    if (plan.kind === "figures") return blanks(this.#countByFigures(view));
+    const bucket = this.#bucket;
+    if (plan.plan === undefined || bucket === undefined) return [];
+    const scan = { view, bucketId: bucket.id, filter: this.filter, counts: this.counts };
+    const all = plan.kind === "index"
+      ? blanksFor(idKeysOn(plan.path, scan))
+      : documentsOf(plan.plan.read, scan);
+    const { skip = 0, limit } = this.#request;
+    return skip === 0 && limit === undefined ? all : part(all, skip, limit);
+  }
+
+  #countByFigures(view: ReadView): number {
+    const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
+    const all = this.#bucket === undefined ? 0 : figuresOf(view, this.#bucket.id).documents;
+    return Math.min(Math.max(all - skip, 0), limit);
+  }
+}
+
+function* blanks(count: number): Steps<Buffer> {
+  for (let at = 1; at <= count; at++) {
+    yield blank;
+    if (at % TURN_DOCUMENTS === 0) yield undefined;
+  }
+}
+
+function* blanksFor(items: Steps<unknown>): Steps<Buffer> {
+  for (const item of items) yield item === undefined ? undefined : blank;
 }
 
 function* part(documents: Steps<Buffer>, skip: number, limit: number | undefined): Steps<Buffer> {

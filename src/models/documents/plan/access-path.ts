@@ -110,8 +110,8 @@ function pathThrough(
     !hasLongKeys(rules, wanted) &&
     // Otherwise they become larger: see cut().
     ranges.every(({ start, end }) => start.length <= bytesMax && end.length <= bytesMax) &&
-    conditions.all.length === bound &&
     bounds.length === bound &&
+    conditions.all.every(({ path }) => fields.slice(0, bound).some((each) => each.path === path)) &&
     bounds.every(({ isExact }) => isExact);
   return {
     rules,
@@ -165,17 +165,19 @@ function fieldBounds(
   const isSame = own === collation || areEqual(own?.options, collation?.options);
   if (field.isMultikey && /(?:^|\.)\d+(?:\.|$)/.test(field.path)) return undefined;
   let best: { readonly ranges: KeyRanges; readonly element: number | undefined } | undefined;
+  let met = 0;
   for (const { node, element } of conditions) {
     if (!isSame && hasText(node)) continue;
     const ranges = keyRangesOf(node, isSame ? own : undefined);
     if (ranges === undefined) continue;
     const isSameValue = !field.isMultikey || (element !== undefined && element === best?.element);
+    if (best === undefined || isSameValue) met++;
     if (best === undefined) best = { ranges, element };
     else if (isSameValue) best = { ranges: intersection(best.ranges, ranges), element };
     else if (ranges.arePoints && !best.ranges.arePoints) best = { ranges, element };
   }
   // One range for several conditions covers them all only where it is their intersection.
-  if (best === undefined || conditions.length === 1) return best?.ranges;
+  if (best === undefined || met === conditions.length) return best?.ranges;
   return { ...best.ranges, isExact: false };
 }
 

@@ -40,6 +40,8 @@ export interface PlanRequest {
   readonly hint?: string | undefined;
   /** With "$natural": from the last document to the first. */
   readonly isReversed?: boolean | undefined;
+  /** Only the number of documents is wanted. */
+  readonly isCount?: boolean | undefined;
 }
 
 export interface Plan {
@@ -74,6 +76,8 @@ export function choosePlan(request: PlanRequest): Plan {
     .filter((path) => path !== undefined);
   if (hint !== undefined) return planOf(paths[0] ?? primary, []);
   const bound = [primary, ...paths].filter(({ boundFields }) => boundFields > 0);
+  const covered = request.isCount === true ? bound.find(({ isCovered }) => isCovered) : undefined;
+  if (covered !== undefined) return planOf(covered, bound.filter((each) => each !== covered));
   const ordered = [primary, ...paths].filter(({ order }) => order !== undefined);
   const union = bound.length === 0 ? unionOf(request, wanted) : undefined;
   if (union !== undefined && ordered.length === 0) {

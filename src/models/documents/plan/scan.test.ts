@@ -5,7 +5,7 @@ import { documentsDatabase, numbered } from "../../../../test/support/documents-
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
-import { countOf, documentsOf } from "./scan.ts";
+import { documentsOf, idKeysOn } from "./scan.ts";
 
 test("scans pause, and have each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -29,8 +29,8 @@ test("scans pause, and have each document once", async () => {
     assert.equal(rows.length, expected);
     assert.equal(found.length > rows.length, expected > 100);
     if (read.kind !== "path" || !read.path.isCovered) continue;
-    const steps = [...countOf(read.path, { view, bucketId: bucket.id, filter, counts })];
-    assert.equal(steps.at(-1), expected);
+    const steps = [...idKeysOn(read.path, { view, bucketId: bucket.id, filter, counts })];
+    assert.equal(steps.filter((each) => each !== undefined).length, expected);
   }
   await engine.close();
 });

@@ -129,26 +129,25 @@ export function* idKeysOf(
   }
 }
 
-/** How many documents there are on a way on which all match. */
-export function* countOf(path: AccessPath, scan: Scan): Steps<number> {
+/** The id keys on a path, each once. No document is looked at. */
+export function* idKeysOn(path: AccessPath, scan: Scan): Steps<Key> {
   const { view, bucketId, counts } = scan;
-  let count = 0;
   if (path.rules === undefined) {
     const head = documentsHead(bucketId);
     for (const { start, end } of path.ranges) {
-      for (const _ of view.range(head + start, head + end)) {
+      for (const [row] of view.range(head + start, head + end)) {
         if (++counts.keys % STEP_ROWS === 0) yield undefined;
-        count++;
+        yield row.slice(HEAD_BYTES);
       }
     }
-  } else {
-    const seen = path.hasDoubles ? new Set<Key>() : undefined;
-    for (const idKey of idKeysOf(path, view, counts)) {
-      if (idKey === undefined) yield undefined;
-      else if (seen === undefined) count++;
-      else seen.add(idKey);
-    }
-    count += seen?.size ?? 0;
+    return;
   }
-  yield count;
+  const seen = path.hasDoubles ? new Set<Key>() : undefined;
+  for (const idKey of idKeysOf(path, view, counts)) {
+    if (idKey !== undefined && seen !== undefined) {
+      if (seen.has(idKey)) continue;
+      seen.add(idKey);
+    }
+    yield idKey;
+  }
 }

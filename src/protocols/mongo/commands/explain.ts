@@ -1,7 +1,7 @@
 /** explain: how a query is done. */
 import { BsonDate, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { AggregateRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
+import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
 import type { Explanation, Soon } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -11,22 +11,21 @@ import { aggregateRequest } from "../request/aggregate-request.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { CommandArguments } from "../request/arguments.ts";
-import { countRequest, findRequest } from "../request/find-request.ts";
+import { countedPart, countRequest, findRequest } from "../request/find-request.ts";
 import { collectionIn } from "../request/names.ts";
 import { serverVersion } from "./server-version.ts";
 
 const verbosities = ["queryPlanner", "executionStats", "allPlansExecution"] as const;
 
-type Explained = FindRequest | AggregateRequest;
-
 /** The query of a command that can be explained. */
-function queryOf(args: CommandArguments): Explained {
+function queryOf(args: CommandArguments): ExplainRequest {
   switch (args.name) {
     case "find":
       return findRequest(args);
     case "aggregate":
       return aggregateRequest(args);
     case "count":
+      return { ...countRequest(args), ...countedPart(args), isCount: true };
     case "distinct":
       return countRequest(args);
     case "findAndModify":
@@ -73,7 +72,7 @@ interface ExplainOptions {
 
 export function explained(
   { args, client, session }: Call,
-  request: Explained,
+  request: ExplainRequest,
   { command, verbosity = "queryPlanner" }: ExplainOptions = {},
 ): Soon<Answer> {
   const isRun = verbosity !== "queryPlanner";
@@ -89,7 +88,7 @@ export function explained(
       winningPlan: found.winningPlan,
       rejectedPlans: found.rejectedPlans,
     }),
-    executionStats: isRun ? executionStats(found, verbosity) : undefined,
+    executionStats: isRun ? executionStats(found, verbosity, request) : undefined,
     command,
     serverInfo: documentOf({
       host: client.server.publicAddress ?? client.connection.reachedAt,
@@ -99,15 +98,21 @@ export function explained(
   }));
 }
 
-function executionStats(found: Explanation, verbosity: string): BsonDocument {
+function executionStats(
+  found: Explanation,
+  verbosity: string,
+  { isCount = false }: ExplainRequest,
+): BsonDocument {
   const { documentsReturned = 0, durationMs = 0, keysExamined = 0, documentsExamined = 0 } = found;
   return documentOf({
     executionSuccess: true,
-    nReturned: wholeNumber(documentsReturned),
+    nReturned: isCount ? 0 : wholeNumber(documentsReturned),
     executionTimeMillis: Math.round(durationMs),
     totalKeysExamined: wholeNumber(keysExamined),
     totalDocsExamined: wholeNumber(documentsExamined),
-    executionStages: found.winningPlan,
+    executionStages: isCount
+      ? new Map([...found.winningPlan, ["nCounted", wholeNumber(documentsReturned)]])
+      : found.winningPlan,
     // Plans are compared by a few entries of their indexes, not by running them.
     allPlansExecution: verbosity === "allPlansExecution" ? [] : undefined,
   });

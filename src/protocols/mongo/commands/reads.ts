@@ -18,7 +18,7 @@ import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 import { TailingDocuments } from "../cursors/tailing-documents.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
-import { countRequest, findArguments, findRequest } from "../request/find-request.ts";
+import { countedPart, countRequest, findArguments, findRequest } from "../request/find-request.ts";
 import { queryArguments } from "../request/find-request.ts";
 
 /** How long getMore of a tailable cursor waits if it does not say. */
@@ -82,8 +82,7 @@ const count: MongoCommand = {
   rights: ofBucket("bucket.count", "read"),
   run({ args, session, client }) {
     const { documents } = client.server;
-    const [limit, skip] = [Math.abs(args.number("limit") ?? 0), args.count("skip")];
-    const request = { ...countRequest(args), skip, limit: limit === 0 ? undefined : limit };
+    const request = { ...countRequest(args), ...countedPart(args) };
     return afterwards(documents.count(session, request), (n) => documentOf({ n: wholeNumber(n) }));
   },
 };

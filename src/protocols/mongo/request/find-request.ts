@@ -53,3 +53,8 @@ export function findRequest(args: CommandArguments): FindRequest {
 export function countRequest(args: CommandArguments): FindRequest {
   return { bucket: collectionIn(args), filter: args.document("query"), ...queryOptions(args) };
 }
+
+/** Which of the documents that match count counts. */
+export function countedPart(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
+  return { skip: args.count("skip"), limit: Math.abs(args.number("limit") ?? 0) || undefined };
+}

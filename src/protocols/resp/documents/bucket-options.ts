@@ -8,6 +8,7 @@
  *   PROJECTION spec · COLLATION spec · HINT index
  *   LIMIT n                    documents of a batch; SKIP n and TOTAL n are about all of them
  *   UPSERT · NEW · ANALYZE     without a value
+ *   COUNT                      of EXPLAIN: the plan of BUCKET.COUNT
  *   ALL                        all documents instead of a batch
  */
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -33,6 +34,7 @@ export type OptionWord =
   | "UPSERT"
   | "NEW"
   | "ANALYZE"
+  | "COUNT"
   | "ALL";
 
 export interface SortBy {
@@ -55,6 +57,7 @@ export interface BucketOptions {
   readonly isUpsert?: true;
   readonly returnsNew?: true;
   readonly isAnalyzed?: true;
+  readonly isCount?: true;
   readonly isAll?: true;
 }
 
@@ -73,6 +76,7 @@ const allWords: ReadonlySet<string> = new Set<OptionWord>([
   "UPSERT",
   "NEW",
   "ANALYZE",
+  "COUNT",
   "ALL",
 ]);
 
@@ -157,6 +161,9 @@ function read(word: OptionWord, values: readonly Buffer[], options: Values): num
       return 0;
     case "ANALYZE":
       options.isAnalyzed = true;
+      return 0;
+    case "COUNT":
+      options.isCount = true;
       return 0;
     case "ALL":
       options.isAll = true;

@@ -48,3 +48,22 @@ bucketScenario("BUCKET.EXPLAIN ANALYZE runs the query", async (client) => {
   assert.equal(said.analysis["documents_examined"], 2);
   assert.equal(said.analysis["documents_returned"], 1);
 });
+
+bucketScenario("BUCKET.EXPLAIN COUNT tells that a count reads only the index", async (client) => {
+  await client.ask("BUCKET.CREATE", "b", "INDEXES", { n: { bson_type: "int32", name: "n" } });
+  await client.ask("BUCKET.INSERT", "b", "DOCS", { n: 1 }, { n: 2 }, { n: 3, x: 1 });
+  const cases = [
+    [{}, ["StoredCount", 0, 3]],
+    [{ n: { $gt: 1 } }, ["CountScan n", 0, 2]],
+    [{ x: 1 }, ["FullScan primary-index", 3, 1]],
+  ] as const;
+  for (const [query, expected] of cases) {
+    const said = await client.ask("BUCKET.EXPLAIN", "b", query, "COUNT", "ANALYZE");
+    const { plan, analysis } = said as {
+      readonly plan: unknown;
+      readonly analysis: Readonly<Record<string, number>>;
+    };
+    const read = [analysis["documents_examined"], analysis["documents_returned"]];
+    assert.deepEqual([...nodesOf(plan), ...read], expected);
+  }
+});

@@ -27,11 +27,12 @@ export function explain(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Soon<void> {
-  const options = bucketOptions(args, 2, [...queryWords, "ANALYZE"]);
+  const options = bucketOptions(args, 2, [...queryWords, "ANALYZE", "COUNT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const asked = queryIn(argumentAt(args, 1));
   const { node } = compileFilter(asked.filter, { now: 0 });
-  const request = { ...findRequest(client, { bucket, asked, options }), isRun: options.isAnalyzed };
+  const { isAnalyzed: isRun, isCount } = options;
+  const request = { ...findRequest(client, { bucket, asked, options }), isRun, isCount };
   return afterwards(
     inBucket(bucket.name, () => bucket.documents.explain(client.session, request)),
     (explanation) => {
@@ -68,6 +69,12 @@ class PlanFacts {
     const name = stage.get("stage");
     const inner = stage.get("inputStage");
     if (name === "SORT" && isDocument(inner)) return this.#withSort(stage, inner, filter);
+    if (name === "RECORD_STORE_FAST_COUNT") return this.#node("StoredCount", {});
+    if (name === "COUNT_SCAN") {
+      const index = bucketName(String(stage.get("indexName")));
+      const predicate = predicateOf(filter);
+      return this.#node("CountScan", { scanType: "COUNT_SCAN", index, predicate });
+    }
     if (name === "IXSCAN") return this.#scan(stage, filter);
     if (name === "IDHACK") return this.#scan(new Map([...stage, ["keyPattern", idKey]]), filter);
     if (name === "OR") return this.#union(stage, filter);
