@@ -38,9 +38,10 @@ function passwordIn({ args }: Call): NamedPassword | undefined {
 function changed(call: Call, before: AccessState, password?: NamedPassword): AccessState {
   const { args } = call;
   const roles = args.array("roles");
+  // Roles are all that a user may do: selectors would allow more.
+  const { selectors: _, ...own } = before;
   return {
-    ...before,
-    ...(roles === undefined ? {} : rightsOf(roles, args.database)),
+    ...(roles === undefined ? before : { ...own, ...rightsOf(roles, args.database) }),
     ...(password === undefined ? {} : { noPassword: false, passwords: [password.sha256] }),
   };
 }

@@ -66,18 +66,20 @@ function pattern(name: string): string {
   return Buffer.from(name, "utf8").toString("latin1").replaceAll(/[*?[\]\\]/g, "\\$&");
 }
 
-/** The roles of a user; of one with other rules there are none. */
+/** The roles of a user; of one whose rules allow more or less than roles do there are none. */
 export function rolesOf(state: AccessState): readonly BsonDocument[] {
   const role = (name: string, db: string): BsonDocument => documentOf({ role: name, db });
-  const isAll = state.commands.join(" ") === everything.commands.join(" ");
-  if (isAll && state.namespaces.includes("*")) return [role("root", "admin")];
-  for (const [name, rules] of commands) {
-    if (rules.join(" ") !== state.commands.join(" ")) continue;
-    return state.namespaces.map((namespace) => {
-      if (namespace === "*") return role(`${name}AnyDatabase`, "admin");
-      const text = namespace.replaceAll(/\\(.)/g, "$1");
-      return role(name, Buffer.from(text, "latin1").toString("utf8"));
-    });
-  }
-  return [];
+  if (!state.keys.some((keys) => keys.pattern === "*" && keys.read && keys.write)) return [];
+  const isEverywhere = state.namespaces.includes("*");
+  const own = state.commands.join(" ");
+  if (isEverywhere && own === everything.commands.join(" ")) return [role("root", "admin")];
+  if (state.selectors !== undefined && state.selectors.length > 0) return [];
+  const [name] = [...commands].find(([, rules]) => rules.join(" ") === own) ?? [];
+  if (name === undefined) return [];
+  if (isEverywhere) return [role(`${name}AnyDatabase`, "admin")];
+  const databases = state.namespaces.map((namespace) => {
+    return Buffer.from(namespace.replaceAll(/\\(.)/g, "$1"), "latin1").toString("utf8");
+  });
+  const areNames = databases.every((database, at) => pattern(database) === state.namespaces[at]);
+  return areNames ? databases.map((database) => role(name, database)) : [];
 }
