@@ -77,7 +77,10 @@ export class BucketDefinitions {
     this.#write(session, name, (tx, bucket) => {
       if (viewOf(bucket.settings) !== undefined) throw isView(`${session.namespaceName}.${name}`);
       const now = { ...bucket.settings, ...Object.fromEntries(given) };
-      this.#buckets.catalog.save(tx, { ...bucket, settings: settingsOf(now) });
+      const settings = settingsOf(now);
+      this.#buckets.catalog.save(tx, { ...bucket, settings });
+      const target = { namespace: session.namespace, bucket };
+      this.#buckets.noteDefinition(tx, target, { kind: "modify", was: {}, is: { settings } });
     });
   }
 
@@ -131,7 +134,8 @@ export class BucketDefinitions {
         }
         this.#buckets.drop(tx, target, other);
       }
-      this.#buckets.rename(tx, { namespace, bucket }, { namespace: target, name: to.bucket });
+      const place = { namespace: target, name: to.bucket, dropped: other };
+      this.#buckets.rename(tx, { namespace, bucket }, place);
     });
   }
 

@@ -5,10 +5,10 @@ import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
-import type { Bucket } from "../../models/documents/bucket.ts";
+import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
-import type { ChangeLog, StoredChange } from "../../models/documents/changes.ts";
+import type { ChangeLog, DefinitionKind, StoredChange } from "../../models/documents/changes.ts";
 import { bucketKey } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -117,30 +117,45 @@ export class Buckets {
 
   create(
     tx: Transaction,
-    { id: namespaceId }: SessionNamespace,
+    namespace: SessionNamespace,
     { name, settings }: { readonly name: string; readonly settings?: Bucket["settings"] },
   ): Bucket {
     const uuid = Buffer.from(this.#parts.random.bytes(UUID_BYTES));
     uuid[6] = ((uuid[6] as number) & 0x0f) | 0x40;
     uuid[8] = ((uuid[8] as number) & 0x3f) | 0x80;
-    return this.catalog.create(tx, { namespaceId, name, uuid }, settings);
+    const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
+    this.noteDefinition(tx, { namespace, bucket }, { kind: "create", is: {} });
+    return bucket;
   }
 
   drop(tx: Transaction, namespace: SessionNamespace, bucket: Bucket): void {
     checked(tx, () => this.catalog.drop(tx, bucket));
-    this.note(tx, { kind: "drop", namespace: namespace.name, bucket: bucket.name });
+    this.note(tx, { kind: "drop", ...placeOf({ namespace, bucket }) });
   }
 
-  /** Gives a bucket another name, which must be free. */
+  /** Gives a bucket another name, which must be free: `dropped` has had it until now. */
   rename(
     tx: Transaction,
     { namespace, bucket }: WriteTarget,
-    to: { readonly namespace: SessionNamespace; readonly name: string },
+    to: {
+      readonly namespace: SessionNamespace;
+      readonly name: string;
+      readonly dropped: Bucket | undefined;
+    },
   ): void {
     this.catalog.rename(tx, bucket, { namespaceId: to.namespace.id, name: to.name });
     const place = { namespace: to.namespace.name, bucket: to.name };
-    const from = { namespace: namespace.name, bucket: bucket.name };
-    this.note(tx, { kind: "rename", ...from, to: place });
+    const from = placeOf({ namespace, bucket });
+    this.note(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
+  }
+
+  /** Keeps a change of the definition of a bucket for those who watch. */
+  noteDefinition(tx: Transaction, target: WriteTarget, { kind, was, is }: DefinitionChange): void {
+    const { bucket } = target;
+    const whole = ({ settings = bucket.settings, index }: DefinitionPart): Bucket => {
+      return { ...bucket, settings, indexes: index === undefined ? [] : [index] };
+    };
+    this.note(tx, { kind, ...placeOf(target), was: was && whole(was), is: is && whole(is) });
   }
 
   /** Keeps a change for those who watch. */
@@ -162,7 +177,7 @@ export class Buckets {
     const { changes } = this.#parts;
     const noted: StoredChange[] = [];
     const vectors: VectorChange[] = [];
-    const place = { namespace: namespace.name, bucket: bucket.name };
+    const place = placeOf({ namespace, bucket });
     const isWatched = changes.keeps(tx, place);
     const note = (written: WrittenDocument): void => {
       const change = { ...place, ...changeOf(written) };
@@ -203,6 +218,23 @@ export interface WriteTarget {
   readonly namespace: SessionNamespace;
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
+}
+
+interface DefinitionChange {
+  readonly kind: DefinitionKind;
+  readonly was?: DefinitionPart;
+  readonly is?: DefinitionPart;
+}
+
+/** What a change is about. Without settings, those that the bucket has. */
+interface DefinitionPart {
+  readonly settings?: Bucket["settings"];
+  readonly index?: Index;
+}
+
+function placeOf({ namespace, bucket }: WriteTarget) {
+  const uuid = viewOf(bucket.settings) === undefined ? bucket.uuid : undefined;
+  return { namespace: namespace.name, bucket: bucket.name, uuid };
 }
 
 /**

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
+import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { writeSession } from "../../models/documents/receipts.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
 
 /** So many changes, one by one. */
@@ -121,6 +122,34 @@ test("a document of the largest size can be inserted while its bucket is watched
   assert.deepEqual(failed, []);
   const [change] = await feed.next(1, 60_000);
   assert.deepEqual([change?.kind, change?.id, change?.document], ["insert", 1, undefined]);
+  feed.close();
+  await engine.close();
+});
+
+test("a document with an _id of 8 MB can be written once while it is watched", async () => {
+  const { engine, documents, session } = await documentsDatabase();
+  const feed = documents.watch(session, { bucket: "b" });
+  const _id = "x".repeat(8 * 1024 * 1024);
+  const request = { bucket: "b", filter: documentOf({ _id }), isMulti: false, isUpsert: true };
+  for (const [at, kind] of ["insert", "update"].entries()) {
+    const once = { session: writeSession("s"), number: BigInt(at), statement: 0, mayBeDone: false };
+    await documents.update(session, { ...request, update: documentOf({ $inc: { a: 1 } }), once });
+    const [change] = await feed.next(1, 60_000);
+    assert.deepEqual([change?.kind, change?.id === _id], [kind, true]);
+  }
+  feed.close();
+  await engine.close();
+});
+
+test("an index that is built in the background is told of when it is ready", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  await insert(...numbered(501));
+  const feed = documents.watch(session, { bucket: "b", showsDefinitions: true });
+  const indexes = [{ key: documentOf({ a: 1 }), isUnique: true }, { key: documentOf({ b: 1 }) }];
+  await assert.rejects(async () => documents.createIndexes(session, "b", indexes), isCode(11_000));
+  const changes = await feed.next(10, 60_000);
+  const told = changes.map(({ kind, is }) => [kind, is?.index?.name]);
+  assert.deepEqual(told, [["createIndexes", "b_1"]]);
   feed.close();
   await engine.close();
 });

@@ -1,15 +1,17 @@
 /** Watching documents: changes as they become durable, from now on or from a token on. */
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
 import { changesFrom, nextNumber, numberAt, oldestNumber } from "../../models/documents/changes.ts";
-import { scopeOf } from "../../models/documents/changes.ts";
+import { isOfDefinition, scopeOf } from "../../models/documents/changes.ts";
 import type { BucketPlace, ChangeLog, NumberedChange } from "../../models/documents/changes.ts";
 import type { WatchedScope } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentUse } from "./document-use.ts";
-import type { ChangeFeed, DocumentChange, WatchRequest } from "./documents-api.ts";
+import type { ChangedDefinition, ChangeFeed, DocumentChange } from "./documents-api.ts";
+import type { WatchRequest } from "./documents-api.ts";
 
 /** Rows that are read before others have a turn. */
 const STEP_CHANGES = 500;
@@ -192,8 +194,9 @@ export class BucketFeed implements ChangeFeed {
     return found;
   }
 
-  #isWanted({ namespace, bucket, to }: NumberedChange): boolean {
-    const { isEverywhere = false, bucket: own } = this.#request;
+  #isWanted({ kind, namespace, bucket, to }: NumberedChange): boolean {
+    const { isEverywhere = false, bucket: own, showsDefinitions = false } = this.#request;
+    if (!showsDefinitions && isOfDefinition(kind)) return false;
     if (isEverywhere) return true;
     const isOwn = (place: BucketPlace): boolean => {
       if (place.namespace !== this.#namespace) return false;
@@ -233,10 +236,15 @@ export class BucketFeed implements ChangeFeed {
   }
 }
 
-function documentChange(change: NumberedChange): DocumentChange {
-  const { number, kind, namespace, bucket, id, before, after, description, time, to } = change;
+function documentChange({ number, after, was, is, ...change }: NumberedChange): DocumentChange {
+  const { id, before, description } = change;
+  const definitions = { was: was && definitionOf(was), is: is && definitionOf(is) };
   const token = tokenOf(number);
-  return { token, kind, namespace, bucket, id, document: after, before, description, time, to };
+  return { ...change, ...definitions, token, id, document: after, before, description };
+}
+
+function definitionOf({ settings, indexes }: Bucket): ChangedDefinition {
+  return { options: settings, index: indexes[0] };
 }
 
 function historyLost(): Error {

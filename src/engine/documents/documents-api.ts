@@ -11,6 +11,7 @@
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import type { DefinitionKind } from "../../models/documents/changes.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Session } from "../sessions/session.ts";
@@ -50,6 +51,8 @@ export interface IndexRequest {
   /** Default: as MongoDB names it, "a_1_b_-1". */
   readonly name?: string | undefined;
   readonly isUnique?: boolean | undefined;
+  /** New duplicates are refused, while those that are there may stay. */
+  readonly preparesUnique?: boolean | undefined;
   readonly isSparse?: boolean | undefined;
   readonly partialFilter?: BsonDocument | undefined;
   readonly expireAfterSeconds?: number | undefined;
@@ -62,6 +65,16 @@ export interface IndexRequest {
   readonly types?: readonly number[] | undefined;
   /** What clients gave and is only returned. */
   readonly others?: BsonDocument | undefined;
+}
+
+export interface IndexChange
+  extends Pick<IndexRequest, "expireAfterSeconds" | "isHidden" | "preparesUnique"> {
+  /** Its name, or its key. */
+  readonly index: string | BsonDocument;
+  /** True needs `preparesUnique` from before. Throws CannotConvertIndexToUnique for duplicates. */
+  readonly isUnique?: boolean | undefined;
+  /** Only throws what the change would throw. */
+  readonly isDryRun?: boolean | undefined;
 }
 
 export interface IndexInfo extends IndexRequest {
@@ -228,6 +241,7 @@ export interface VectorMatch {
 }
 
 export type ChangeKind =
+  | DefinitionKind
   | "insert"
   | "update"
   | "replace"
@@ -253,6 +267,19 @@ export interface DocumentChange {
   readonly time: number;
   /** For "rename": the new name. */
   readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
+  /** Of the bucket; views have none, nor have changes that earlier versions kept. */
+  readonly uuid?: Buffer | undefined;
+  /** For "rename": of the bucket that had the new name. */
+  readonly droppedUuid?: Buffer | undefined;
+  /** For a change of the definition: that before and after it, as far as there is one. */
+  readonly was?: ChangedDefinition | undefined;
+  readonly is?: ChangedDefinition | undefined;
+}
+
+export interface ChangedDefinition {
+  readonly options: BucketOptions;
+  /** The one that the change is about. */
+  readonly index: IndexRequest | undefined;
 }
 
 export interface WatchRequest {
@@ -264,6 +291,8 @@ export interface WatchRequest {
   readonly after?: string | undefined;
   /** Begins at this time, Unix ms. */
   readonly from?: number | undefined;
+  /** Also tells of buckets that are created or modified, and of their indexes. */
+  readonly showsDefinitions?: boolean | undefined;
 }
 
 export interface ChangeFeed {
@@ -333,14 +362,7 @@ export interface Documents {
   listIndexes(session: Session, bucket: string): readonly IndexInfo[];
   /** By name, or by key; "*": all. Returns how many there were, with that of _id. */
   dropIndexes(session: Session, bucket: string, index: string | BsonDocument): number;
-  /** Changes expireAfterSeconds or isHidden of an index. */
-  changeIndex(
-    session: Session,
-    bucket: string,
-    change: Pick<IndexRequest, "expireAfterSeconds" | "isHidden"> & {
-      readonly index: string | BsonDocument;
-    },
-  ): void;
+  changeIndex(session: Session, bucket: string, change: IndexChange): Soon<void>;
 
   /** Creates the bucket if there is none. */
   insert(session: Session, request: InsertRequest): Soon<InsertResult>;

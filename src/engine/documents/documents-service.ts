@@ -1,6 +1,4 @@
 /** The documents of an open database. */
-import { mqlError } from "../../mql/mql-error.ts";
-import { withIndex } from "../../models/documents/bucket.ts";
 import { ChangeLog } from "../../models/documents/changes.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { bucketsOf, entriesHead, rangeOf, readBucketKey } from "../../models/documents/rows.ts";
@@ -22,8 +20,9 @@ import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
 import { IndexBuilder } from "./index-builder.ts";
+import { IndexChanges } from "./index-changes.ts";
 import { VectorImages } from "./vector-images.ts";
-import { beginIndexes, createIndexes, dropIndexes, indexOf } from "./index-definitions.ts";
+import { beginIndexes, createIndexes, dropIndexes } from "./index-definitions.ts";
 import { listIndexes } from "./index-definitions.ts";
 import { findVectors } from "./find-vectors.ts";
 import { insertDocuments } from "./insert-documents.ts";
@@ -60,6 +59,7 @@ const SAMPLE_ENTRIES = 100;
 export class DocumentsService implements Documents {
   readonly #parts;
   readonly #definitions: BucketDefinitions;
+  readonly #indexChanges: IndexChanges;
   readonly #keeper: DocumentsKeeper;
 
   constructor(given: DocumentsServiceParts) {
@@ -75,6 +75,7 @@ export class DocumentsService implements Documents {
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
     this.#definitions = new BucketDefinitions(buckets);
+    this.#indexChanges = new IndexChanges(parts);
     this.#keeper = new DocumentsKeeper(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip);
@@ -214,20 +215,8 @@ export class DocumentsService implements Documents {
     return dropIndexes(this.#parts, session, { bucket, index });
   }
 
-  changeIndex(
-    session: Session,
-    name: string,
-    change: Parameters<Documents["changeIndex"]>[2],
-  ): void {
-    const { buckets } = this.#parts;
-    const namespace = buckets.namespaceToWrite(session);
-    session.write((tx) => {
-      const bucket = buckets.findIn(tx, namespace, name);
-      if (bucket === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
-      const index = indexOf(bucket, change.index);
-      const { expireAfterSeconds = index.expireAfterSeconds, isHidden = index.isHidden } = change;
-      buckets.catalog.save(tx, withIndex(bucket, { ...index, expireAfterSeconds, isHidden }));
-    });
+  changeIndex(...args: Parameters<Documents["changeIndex"]>): ReturnType<Documents["changeIndex"]> {
+    return this.#indexChanges.change(...args);
   }
 
   insert(...[session, request]: Parameters<Documents["insert"]>): ReturnType<Documents["insert"]> {

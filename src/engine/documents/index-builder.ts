@@ -15,6 +15,7 @@ import { dropEntries, bufferOf } from "../../models/documents/catalog.ts";
 import { buildKey, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import type { SessionNamespace } from "../keys/session-namespace.ts";
 import { isOfDocument } from "./insert-documents.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
@@ -164,7 +165,7 @@ export class IndexBuilder {
       }
       return undefined;
     });
-    if (last === undefined) finishBuild(this.#parts, tx, { bucket, index });
+    if (last === undefined) finishBuild(this.#parts, tx, { namespace, bucket, index });
     else tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
   }
 
@@ -185,13 +186,20 @@ export class IndexBuilder {
 }
 
 /** Makes an index ready whose entries are all there. */
-export function finishBuild({ buckets }: WriteParts, tx: Transaction, place: Place): void {
+export function finishBuild(
+  { buckets }: WriteParts,
+  tx: Transaction,
+  place: Place & { readonly namespace: SessionNamespace },
+): void {
   const { catalog } = buckets;
   const { namespaceId, name } = place.bucket;
   const bucket = catalog.find(tx, namespaceId, name) as Bucket;
   const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
-  catalog.save(tx, withIndex(bucket, { ...index, state: "ready" }));
+  const ready = { ...index, state: "ready" } as const;
+  catalog.save(tx, withIndex(bucket, ready));
   tx.delete(buildKey(index.id));
+  const target = { namespace: place.namespace, bucket };
+  buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });
 }
 
 export function withoutIndex(bucket: Bucket, indexId: number): Bucket {

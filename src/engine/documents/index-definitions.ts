@@ -160,7 +160,7 @@ function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void 
   const { namespace, name, index } = place;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
   if (!readsDocuments(index)) {
-    finishBuild(parts, tx, { bucket, index });
+    finishBuild(parts, tx, { namespace, bucket, index });
     return;
   }
   buckets.write(tx, { namespace, bucket }, (writer) => {
@@ -168,7 +168,7 @@ function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void 
     const documents = Array.from(tx.range(start, end), ([, value]) => bufferOf(value));
     for (const document of documents) writer.addEntries(document, index.id);
   });
-  finishBuild(parts, tx, { bucket, index });
+  finishBuild(parts, tx, { namespace, bucket, index });
 }
 
 export function listIndexes(
@@ -232,16 +232,20 @@ export function dropIndexes(
   const namespace = buckets.namespaceOf(session);
   return writeChecked(session, (tx) => {
     const bucket = namespace && buckets.findIn(tx, namespace, name);
-    if (bucket === undefined) {
+    if (namespace === undefined || bucket === undefined) {
       throw mqlError("NamespaceNotFound", `ns not found ${session.namespaceName}.${name}`, {
         kind: "NOT_FOUND",
       });
     }
     const doomed = index === "*" ? bucket.indexes : [indexOf(bucket, index)];
     let now = bucket;
-    for (const { id } of doomed) {
-      dropEntries(tx, id);
-      now = withoutIndex(now, id);
+    for (const each of doomed) {
+      dropEntries(tx, each.id);
+      now = withoutIndex(now, each.id);
+      // Nobody was told of the others.
+      if (each.state !== "ready") continue;
+      const change = { kind: "dropIndexes", was: { index: each } } as const;
+      buckets.noteDefinition(tx, { namespace, bucket }, change);
     }
     buckets.catalog.save(tx, now);
     tx.useReserve();

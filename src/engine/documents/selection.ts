@@ -195,6 +195,7 @@ export class Selection {
       ? blanksFor(idKeysOn(plan.path, scan))
       : documentsOf(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
+    if (limit === 0) return [];
     return skip === 0 && limit === undefined ? all : part(all, skip, limit);
   }
 

@@ -180,7 +180,7 @@ class OutWriter implements ResultWriter {
       if (old !== undefined) buckets.drop(tx, namespace, old);
       const filled = this.#find(tx);
       const bucket = { ...filled, settings: this.#settings };
-      buckets.rename(tx, { namespace, bucket }, { namespace, name: this.#name });
+      buckets.rename(tx, { namespace, bucket }, { namespace, name: this.#name, dropped: old });
     });
   }
 

@@ -138,7 +138,7 @@ export class BucketWriter {
       this.#rules.texts?.check(document);
       return;
     }
-    this.#change(rules, { idKey, document, before: undefined });
+    this.#change(rules, { idKey, document, before: undefined, isOld: true });
   }
 
   /** Writes what is about all documents. */
@@ -198,6 +198,8 @@ export class BucketWriter {
       readonly idKey: Key;
       readonly document: Buffer;
       readonly before: Buffer | undefined;
+      /** The document was there before the index. */
+      readonly isOld?: boolean;
     },
   ): void {
     const { tx } = this.#options;
@@ -207,7 +209,10 @@ export class BucketWriter {
     const head = entriesHead(rules.index.id);
     const added = without(found.keys, old);
     if (added.length > 0) {
-      if (rules.index.isUnique) this.#checkUnique(rules, { ...change, keys: added });
+      const { isUnique, preparesUnique } = rules.index;
+      if (isUnique || (preparesUnique && change.isOld !== true)) {
+        this.#checkUnique(rules, { idKey, document, keys: added });
+      }
       const value = entryValue(idKey);
       for (const key of added) tx.put(head + key + idKey, value);
     }

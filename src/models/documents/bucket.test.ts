@@ -22,6 +22,7 @@ const index: Index = {
   others: documentOf({ v: 2 }),
   state: "failed",
   error: "no",
+  preparesUnique: true,
   hasLongKeys: true,
 };
 

@@ -26,6 +26,8 @@ export interface Index {
   /** Empty for special kinds, such as text: they have no entries and serve no queries. */
   readonly fields: readonly IndexField[];
   readonly isUnique: boolean;
+  /** New duplicates are refused, while those that are there may stay. */
+  readonly preparesUnique: boolean;
   /** Documents without any of the fields have no entry. */
   readonly isSparse: boolean;
   /** Only documents that it matches have entries. */
@@ -121,6 +123,7 @@ function encodeIndex(index: Index): BsonDocument {
     key: index.key,
     multikey: flags.includes(true) ? flags : undefined,
     unique: index.isUnique || undefined,
+    prepared: index.preparesUnique || undefined,
     sparse: index.isSparse || undefined,
     partial: index.partialFilter,
     expire: index.expireAfterSeconds,
@@ -176,6 +179,7 @@ function decodeIndex(row: BsonDocument): Index {
     key,
     fields,
     isUnique: row.get("unique") === true,
+    preparesUnique: row.get("prepared") === true,
     isSparse: row.get("sparse") === true,
     partialFilter: documentIn(row, "partial"),
     expireAfterSeconds: numberIn(row, "expire"),

@@ -4,13 +4,16 @@
  * after that, so that a client can resume. Row 7 has the watched scopes: since which change, and
  * until when.
  */
-import { readDocument } from "../../bson/read.ts";
+import { Elements, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import type { PathParts } from "../../mql/update/described-path.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { decodeBucket, encodeBucket } from "./bucket.ts";
+import type { Bucket } from "./bucket.ts";
 import { bufferOf } from "./catalog.ts";
 import { changeKey, changes, nextChangeKey, readChangeKey, watchedKey } from "./rows.ts";
 
@@ -24,7 +27,19 @@ const CHANGE_BYTES = 200;
 /** Of a new document and its change together: an operation writes 32 MB, also to indexes. */
 const WRITTEN_BYTES_MAX = 32 * 1024 * 1024 - 128 * 1024;
 
+/** A longer _id is not stored beside a document that has it. */
+const SHORT_ID_BYTES = 1024;
+
+/** Changes of what a bucket is, not of what it has. */
+const definitionKinds = ["create", "createIndexes", "dropIndexes", "modify"] as const;
+export type DefinitionKind = (typeof definitionKinds)[number];
+
+export function isOfDefinition(kind: string): kind is DefinitionKind {
+  return (definitionKinds as readonly string[]).includes(kind);
+}
+
 export type StoredKind =
+  | DefinitionKind
   | "insert"
   | "update"
   | "replace"
@@ -42,6 +57,13 @@ export interface StoredChange {
   readonly after?: Buffer | undefined;
   readonly description?: UpdateDescription | undefined;
   readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
+  /** Of the bucket; views have none, nor have changes that earlier versions kept. */
+  readonly uuid?: Buffer | undefined;
+  /** Of the bucket whose name a rename has taken. */
+  readonly droppedUuid?: Buffer | undefined;
+  /** The bucket before and after a change of its definition, with only the index concerned. */
+  readonly was?: Bucket | undefined;
+  readonly is?: Bucket | undefined;
 }
 
 export interface NumberedChange extends StoredChange {
@@ -112,8 +134,10 @@ export class ChangeLog {
     if (changed.length === 0) return;
     const added = changed.map(withinRoom);
     let bytes = 0;
-    for (const { before, after } of added) {
+    for (const { before, after, was, is } of added) {
       bytes += CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0);
+      if (was !== undefined) bytes += encodeBucket(was).length;
+      if (is !== undefined) bytes += encodeBucket(is).length;
     }
     tx.atCommit((own) => {
       let number = nextNumber(own);
@@ -177,13 +201,22 @@ export class ChangeLog {
 function withinRoom(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
-  const room = WRITTEN_BYTES_MAX - 2 * after.length;
+  // The receipt of a write has the _id once more.
+  const room = WRITTEN_BYTES_MAX - 2 * after.length - longIdBytes(after);
   const old = before?.length ?? 0;
   // What is described is a part of the new document.
   if (old + after.length <= room) return change;
   const described = description ? encodeDocument(description.updatedFields).length : 0;
   if (old + described <= room) return change;
   return { ...change, before: undefined, after: described <= room ? after : undefined };
+}
+
+/** Bytes of the _id of a document, which is its first field; 0 if it is short. */
+function longIdBytes(document: Buffer | undefined): number {
+  if (document === undefined || document.length <= SHORT_ID_BYTES) return 0;
+  const first = new Elements(document);
+  first.next();
+  return first.end > SHORT_ID_BYTES ? first.end : 0;
 }
 
 const PRUNED_MAX = 10_000;
@@ -252,14 +285,22 @@ function encode(change: StoredChange, now: number): Buffer {
     ["n", namespace],
     ["b", bucket],
   ]);
-  if (id !== undefined) fields.set("i", id);
-  if (before !== undefined) fields.set("o", new Binary(0, before));
-  if (after !== undefined) fields.set("d", new Binary(0, after));
+  if (id !== undefined && longIdBytes(after ?? before) === 0) fields.set("i", id);
+  const setBytes = (name: string, bytes: Buffer | undefined): void => {
+    if (bytes !== undefined) fields.set(name, new Binary(0, bytes));
+  };
+  setBytes("o", before);
+  setBytes("d", after);
+  setBytes("c", change.uuid);
+  setBytes("x", change.droppedUuid);
+  setBytes("w", change.was && encodeBucket(change.was));
+  setBytes("s", change.is && encodeBucket(change.is));
   if (to !== undefined) fields.set("r", [to.namespace, to.bucket]);
   if (description !== undefined) {
-    const { updatedFields, removedFields, truncatedArrays } = description;
+    const { updatedFields, removedFields, truncatedArrays, ambiguousPaths } = description;
     const truncated = truncatedArrays.map(({ field, newSize }) => [field, newSize]);
-    fields.set("u", [updatedFields, [...removedFields], truncated]);
+    const told = [updatedFields, [...removedFields], truncated];
+    fields.set("u", ambiguousPaths === undefined ? told : [...told, ambiguousPaths]);
   }
   return encodeDocument(fields);
 }
@@ -267,15 +308,28 @@ function encode(change: StoredChange, now: number): Buffer {
 function decode(number: number, bytes: Buffer): NumberedChange {
   const fields = readDocument(bytes);
   const to = fields.get("r") as readonly [string, string] | undefined;
+  const bytesOf = (name: string) => (fields.get(name) as Binary | undefined)?.bytes;
+  const [before, after] = [bytesOf("o"), bytesOf("d")];
+  const document = after ?? before;
+  const bucket = fields.get("b") as string;
+  const definition = (name: string): Bucket | undefined => {
+    const row = bytesOf(name);
+    // A change knows its namespace by name only.
+    return row && decodeBucket(row, 0, bucket);
+  };
   return {
     number,
     time: timeOf(bytes),
     kind: fields.get("k") as StoredKind,
     namespace: fields.get("n") as string,
-    bucket: fields.get("b") as string,
-    id: fields.get("i"),
-    before: (fields.get("o") as Binary | undefined)?.bytes,
-    after: (fields.get("d") as Binary | undefined)?.bytes,
+    bucket,
+    id: fields.has("i") ? fields.get("i") : document && readField(document, "_id"),
+    before,
+    after,
+    uuid: bytesOf("c"),
+    droppedUuid: bytesOf("x"),
+    was: definition("w"),
+    is: definition("s"),
     description: descriptionOf(fields.get("u")),
     to: to && { namespace: to[0], bucket: to[1] },
   };
@@ -283,14 +337,16 @@ function decode(number: number, bytes: Buffer): NumberedChange {
 
 function descriptionOf(value: BsonValue | undefined): UpdateDescription | undefined {
   if (value === undefined) return undefined;
-  const [updated, removed, truncated] = value as unknown as readonly [
+  const [updated, removed, truncated, ambiguousPaths] = value as unknown as readonly [
     BsonDocument,
     readonly string[],
     readonly (readonly [string, number])[],
+    ReadonlyMap<string, PathParts>?,
   ];
   return {
     updatedFields: isDocument(updated) ? updated : new Map(),
     removedFields: removed,
     truncatedArrays: truncated.map(([field, newSize]) => ({ field, newSize })),
+    ...(ambiguousPaths && { ambiguousPaths }),
   };
 }

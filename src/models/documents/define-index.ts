@@ -16,6 +16,7 @@ export interface IndexDefinition {
   readonly key: BsonDocument;
   readonly name?: string | undefined;
   readonly isUnique?: boolean | undefined;
+  readonly preparesUnique?: boolean | undefined;
   readonly isSparse?: boolean | undefined;
   readonly partialFilter?: BsonDocument | undefined;
   readonly expireAfterSeconds?: number | undefined;
@@ -51,10 +52,7 @@ export function defineIndex(
     throw mqlError("CannotCreateIndex", `The index name '${name}' is not valid`);
   }
   if (seconds !== undefined) checkExpiry(key, seconds);
-  if (definition.isUnique === true && [...key.values()].includes("hashed")) {
-    const text = "Currently hashed indexes cannot guarantee uniqueness. Use a regular index.";
-    throw mqlError(16764, text);
-  }
+  if (definition.isUnique === true) checkUnique(definition);
   const collation = definition.collation ?? bucket.settings.collation;
   const collated = collation && makeCollation(collation);
   if (definition.partialFilter !== undefined) checkPartial(definition);
@@ -68,6 +66,7 @@ export function defineIndex(
     key: stored.key,
     fields: fieldsOf(stored.key),
     isUnique: definition.isUnique === true,
+    preparesUnique: definition.preparesUnique === true,
     isSparse: definition.isSparse === true,
     partialFilter: definition.partialFilter,
     expireAfterSeconds: seconds,
@@ -80,6 +79,17 @@ export function defineIndex(
     hasLongKeys: false,
   };
   return isThere(bucket, index) ? undefined : index;
+}
+
+/** Throws unless such an index can be unique. */
+export function checkUnique({ key, preparesUnique }: IndexDefinition): void {
+  if ([...key.values()].includes("hashed")) {
+    const text = "Currently hashed indexes cannot guarantee uniqueness. Use a regular index.";
+    throw mqlError(16764, text);
+  }
+  if (preparesUnique !== true) return;
+  const text = "cannot create an index with the 'unique' option and the 'prepareUnique' option";
+  throw mqlError("CannotCreateIndex", text);
 }
 
 export function isIdKey(key: BsonDocument): boolean {

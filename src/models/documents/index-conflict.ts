@@ -67,6 +67,7 @@ function isEquivalent(a: NewIndex, b: NewIndex): boolean {
 
 function hasSameOptions(a: NewIndex, b: NewIndex): boolean {
   if (a.expireAfterSeconds !== b.expireAfterSeconds || a.isHidden !== b.isHidden) return false;
+  if (a.preparesUnique !== b.preparesUnique) return false;
   return comparedOptions.every((name) => areEqual(a.others?.get(name), b.others?.get(name)));
 }
 
@@ -80,6 +81,7 @@ function shown(index: NewIndex): string {
     v: 2,
     unique: index.isUnique || undefined,
     hidden: index.isHidden || undefined,
+    prepareUnique: index.preparesUnique || undefined,
     key: index.key,
     name: index.name,
     partialFilterExpression: index.partialFilter,

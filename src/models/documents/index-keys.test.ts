@@ -26,6 +26,7 @@ function rulesOf(key: object, more: Partial<Index> = {}): IndexRules {
     others: undefined,
     state: "ready",
     error: undefined,
+    preparesUnique: false,
     hasLongKeys: false,
     ...more,
   });

@@ -1,25 +1,30 @@
 /** What changes streams tell of an update: the fields that it changed, by dotted path. */
 import { readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { DescribedPath } from "./described-path.ts";
+import type { PathParts } from "./described-path.ts";
 import { encodedPart, PatchedDocument } from "./patched-document.ts";
-import type { Entry, Part } from "./patched-document.ts";
+import type { Part } from "./patched-document.ts";
 import type { UpdateDescription } from "./update.ts";
 
 export function describeChanges(document: PatchedDocument): UpdateDescription {
   const updatedFields = new Map<string, BsonValue>();
   const removedFields: string[] = [];
-  const describe = (changed: PatchedDocument, path: string): void => {
-    const inner: Entry[] = [];
-    for (const entry of [...changed.patches, ...changed.added]) {
-      const { name, part, start, isToldWhole } = entry;
-      if (part === undefined) removedFields.push(path + name);
-      else if (part instanceof PatchedDocument && start > 0 && !isToldWhole) inner.push(entry);
-      else updatedFields.set(path + name, valueOf(part));
+  const ambiguousPaths = new Map<string, PathParts>();
+  const describe = (changed: PatchedDocument, parent?: DescribedPath): void => {
+    const inner: (readonly [PatchedDocument, DescribedPath])[] = [];
+    for (const { name, part, start, isToldWhole } of [...changed.patches, ...changed.added]) {
+      const path = new DescribedPath(parent, name, changed.isArray);
+      const isOpened = part instanceof PatchedDocument && start > 0 && !isToldWhole;
+      if (part === undefined) removedFields.push(path.tell(ambiguousPaths));
+      else if (isOpened) inner.push([part, path]);
+      else updatedFields.set(path.tell(ambiguousPaths), valueOf(part));
     }
-    for (const { name, part } of inner) describe(part as PatchedDocument, `${path}${name}.`);
+    for (const [part, path] of inner) describe(part, path);
   };
-  describe(document, "");
-  return { updatedFields, removedFields, truncatedArrays: [] };
+  describe(document);
+  const description = { updatedFields, removedFields, truncatedArrays: [] };
+  return ambiguousPaths.size === 0 ? description : { ...description, ambiguousPaths };
 }
 
 function valueOf(part: NonNullable<Part>): BsonValue {

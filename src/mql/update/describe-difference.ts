@@ -9,6 +9,8 @@ import { Elements, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { DescribedPath } from "./described-path.ts";
+import type { PathParts } from "./described-path.ts";
 import { areIdentical } from "./modifier.ts";
 import type { UpdateDescription } from "./update.ts";
 
@@ -36,17 +38,22 @@ export function describeDifference(before: Buffer, after: Buffer): UpdateDescrip
   const updatedFields = new Map<string, BsonValue>();
   const removedFields: string[] = [];
   const truncatedArrays: { readonly field: string; readonly newSize: number }[] = [];
-  const tell = (inner: Difference, path: string): void => {
-    const prefix = path === "" ? "" : `${path}.`;
-    if (inner.newSize !== undefined) truncatedArrays.push({ field: path, newSize: inner.newSize });
-    for (const [name, value] of [...inner.updated, ...inner.inserted]) {
-      updatedFields.set(prefix + name, readValue(value));
+  const ambiguousPaths = new Map<string, PathParts>();
+  const tell = (inner: Difference, path?: DescribedPath): void => {
+    const { newSize, isArray } = inner;
+    const pathOf = (name: string): DescribedPath => new DescribedPath(path, name, isArray);
+    if (newSize !== undefined && path !== undefined) {
+      truncatedArrays.push({ field: path.tell(ambiguousPaths), newSize });
     }
-    for (const name of inner.removed) removedFields.push(prefix + name);
-    for (const [name, child] of inner.children) tell(child, prefix + name);
+    for (const [name, value] of [...inner.updated, ...inner.inserted]) {
+      updatedFields.set(pathOf(name).tell(ambiguousPaths), readValue(value));
+    }
+    for (const name of inner.removed) removedFields.push(pathOf(name).tell(ambiguousPaths));
+    for (const [name, child] of inner.children) tell(child, pathOf(name));
   };
-  tell(difference, "");
-  return { updatedFields, removedFields, truncatedArrays };
+  tell(difference);
+  const description = { updatedFields, removedFields, truncatedArrays };
+  return ambiguousPaths.size === 0 ? description : { ...description, ambiguousPaths };
 }
 
 class Difference {
@@ -56,12 +63,12 @@ class Difference {
   readonly children = new Map<string, Difference>();
   /** Of an array that became shorter. */
   newSize: number | undefined;
-  readonly #isArray: boolean;
+  readonly isArray: boolean;
   /** Bytes of all but what is removed. */
   #size: number;
 
   constructor({ isArray = false, size = 0 } = {}) {
-    this.#isArray = isArray;
+    this.isArray = isArray;
     this.#size = size + DOCUMENT_BYTES + (isArray ? ARRAY_BYTES : 0);
   }
 
@@ -73,7 +80,7 @@ class Difference {
   }
 
   put(fields: Map<string, RawValue>, name: string, value: RawValue): void {
-    if (this.#isArray) this.#size += 1;
+    if (this.isArray) this.#size += 1;
     else if (fields.size === 0) this.#size += SECTION_BYTES;
     fields.set(name, value);
     this.#size += FIELD_BYTES + name.length + value.end - value.at;

@@ -1,6 +1,7 @@
 /** An update that is ready to be applied to documents. */
 import type { BsonValue } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import type { PathParts } from "./described-path.ts";
 
 /** What an update did to a document, as change streams tell it. */
 export interface UpdateDescription {
@@ -8,6 +9,8 @@ export interface UpdateDescription {
   readonly updatedFields: BsonDocument;
   readonly removedFields: readonly string[];
   readonly truncatedArrays: readonly { readonly field: string; readonly newSize: number }[];
+  /** The parts of those paths above that can be read in several ways; absent: there are none. */
+  readonly ambiguousPaths?: ReadonlyMap<string, PathParts>;
 }
 
 export interface ChangedDocument {

@@ -25,6 +25,7 @@ import { checkConcerns, writeConcernError } from "./request/concerns.ts";
 import { failureAnswer, isUnexpected, labelsOf } from "./request/failure.ts";
 import type { FailurePlace } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
+import { checkStableApi } from "./request/stable-api.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
 import { sessionIdOf, transactionNumber } from "./sessions/session-id.ts";
 import type { Message } from "./wire/message.ts";
@@ -104,6 +105,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
     throw mqlError("Unauthorized", `Command ${name} requires authentication`);
   }
   if (command.takes !== undefined) args.checkArguments(command.takes);
+  checkStableApi(args, command.name);
   client.lastCommand = command.name;
   client.commands++;
   client.server.traffic.countCommand(command.name);

@@ -51,9 +51,10 @@ function aggregate(call: Call): Soon<Answer> {
   const source = sourceOf(call, request);
   const isStream = firstStage(request.pipeline)[0] === "$changeStream";
   const waitMs = isStream ? STREAM_WAIT_MS : undefined;
+  const bucket = isStream || request.bucket === "" ? undefined : request.bucket;
   const batchSize = options.count("batchSize");
   return afterwards(source, (found) => {
-    return answerWithCursor(call, { ns, source: found, batchSize, waitMs });
+    return answerWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
   });
 }
 

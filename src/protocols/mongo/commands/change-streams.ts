@@ -48,16 +48,18 @@ export function openChangeStream(
   }
   const info = request.bucket === "" ? undefined : documents.findBucket(session, request.bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${args.database}.${request.bucket}`);
+  const shown = { ...shownDocuments(fields), hasImages: imagesOf(call) };
   const feed = documents.watch(session, {
     bucket: request.bucket === "" ? undefined : request.bucket,
     isEverywhere,
     after: resumeToken(fields),
     from: startTime(fields),
+    showsDefinitions: shown.isExpanded,
   });
   return new ChangeStream({
     feed,
     clock,
-    shown: { ...shownDocuments(fields), hasImages: imagesOf(call) },
+    shown,
     transform: (events) => transformed(call, events, request),
   });
 }
@@ -141,6 +143,7 @@ function shownDocuments(fields: Fields): Omit<ShownDocuments, "hasImages"> {
   return {
     ofUpdates: chosen(fields, "fullDocument", documentModes),
     before: chosen(fields, "fullDocumentBeforeChange", beforeModes),
+    isExpanded: fields.flag("showExpandedEvents") === true,
   };
 }
 

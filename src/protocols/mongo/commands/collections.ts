@@ -10,6 +10,7 @@ import { afterwards } from "../../../engine/documents/soon.ts";
 import { bucketRights, ofBucket, ofDatabase } from "../access.ts";
 import type { CommandRights } from "../access.ts";
 import { cappedOptions } from "../capped.ts";
+import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
 import { expiringOptions, isTimeseries } from "../expiring.ts";
 import { createRights, isViewInfo, viewOptions } from "../view-options.ts";
 import type { Call, MongoCommand } from "../command.ts";
@@ -18,10 +19,9 @@ import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
-import { fullCollation } from "../../../mql/full-collation.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
 import { matcher, requireAdmin } from "./databases.ts";
-import { describeIdIndex } from "./indexes.ts";
+import { changeIndex } from "./change-index.ts";
 
 const levels = ["off", "strict", "moderate"] as const;
 const actions = ["error", "warn"] as const;
@@ -155,52 +155,31 @@ function rename(call: Call): BsonDocument {
   return new Map();
 }
 
-function collMod({ args, client, session }: Call): BsonDocument {
+function collMod(call: Call): Soon<Answer> {
+  const { args, client, session } = call;
   const bucket = collectionIn(args);
   const { documents } = client.server;
   const info = documents.findBucket(session, bucket);
   if (info === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
   const options = { ...optionsIn(args), others: withImages(info, args) };
   const change = args.document("index");
-  if (change !== undefined) return changeIndex({ client, session, bucket }, change);
-  if (Object.values(options).some((value) => value !== undefined)) {
-    documents.changeBucket(session, bucket, options);
+  const hasOptions = Object.values(options).some((value) => value !== undefined);
+  if (args.flag("dryRun") === true && (change === undefined || hasOptions)) {
+    throw mqlError("InvalidOptions", "dry run mode requires an valid index modification.");
   }
-  return new Map();
+  const changed = change === undefined ? new Map() : changeIndex(call, bucket, change);
+  return afterwards(changed, (answer) => {
+    if (hasOptions || (change === undefined && !isViewInfo(info))) {
+      documents.changeBucket(session, bucket, options);
+    }
+    return answer;
+  });
 }
 
 /** The other options with new images; undefined: there is nothing new. */
 function withImages({ options }: BucketInfo, args: Fields): BsonDocument | undefined {
   const given = args.document(images);
   return given && new Map([...(options.others ?? []), [images, given]]);
-}
-
-function changeIndex(
-  { client, session, bucket }: Pick<Call, "client" | "session"> & { readonly bucket: string },
-  change: BsonDocument,
-): BsonDocument {
-  const fields = Fields.of("collMod.index", change);
-  for (const name of change.keys()) {
-    fields.checkName(name, ["name", "keyPattern", "expireAfterSeconds", "hidden"]);
-  }
-  const index = fields.text("name") ?? fields.document("keyPattern");
-  if (index === undefined) {
-    throw mqlError("InvalidOptions", "Must specify either index name or key pattern to modify");
-  }
-  const { documents } = client.server;
-  const before = documents.listIndexes(session, bucket).find(({ name, key }) => {
-    return name === index || (isDocument(index) && areEqual(key, index));
-  });
-  const expireAfterSeconds = fields.count("expireAfterSeconds");
-  const isHidden = fields.flag("hidden");
-  documents.changeIndex(session, bucket, { index, expireAfterSeconds, isHidden });
-  const hasTime = expireAfterSeconds !== undefined;
-  return documentOf({
-    expireAfterSeconds_old: hasTime ? before?.expireAfterSeconds : undefined,
-    expireAfterSeconds_new: expireAfterSeconds,
-    hidden_old: isHidden === undefined ? undefined : (before?.isHidden ?? false),
-    hidden_new: isHidden,
-  });
 }
 
 function listCollections(call: Call): Soon<Answer> {
@@ -225,16 +204,7 @@ function listCollections(call: Call): Soon<Answer> {
 
 function describe(info: BucketInfo): BsonDocument {
   const { name, uuid, options } = info;
-  const { validator, validationLevel, validationAction, others } = options;
-  const collation = fullCollation(options.collation);
-  const shown = documentOf({
-    ...Object.fromEntries(others ?? []),
-    validator,
-    // What is usual is left out, as in MongoDB.
-    validationLevel: validationLevel === "strict" ? undefined : validationLevel,
-    validationAction: validationAction === "error" ? undefined : validationAction,
-    collation,
-  });
+  const shown = describeOptions(options);
   if (isViewInfo(info)) {
     return documentOf({ name, type: "view", options: shown, info: documentOf({ readOnly: true }) });
   }
@@ -247,7 +217,7 @@ function describe(info: BucketInfo): BsonDocument {
     type: "collection",
     options: shown,
     info: documentOf({ readOnly: false, uuid: new Binary(4, uuid) }),
-    idIndex: others?.has(clusteredIndex) === true ? undefined : describeIdIndex(options),
+    idIndex: shown.has(clusteredIndex) ? undefined : describeIdIndex(options),
   });
 }
 
@@ -287,7 +257,7 @@ export const collectionCommands: readonly MongoCommand[] = [
   },
   {
     name: "collMod",
-    takes: ["index", images, ...validation],
+    takes: ["index", "dryRun", images, ...validation],
     rights: ofBucket("bucket.create", "write"),
     writes: true,
     run: collMod,

@@ -8,6 +8,7 @@ import type { Call, MongoCommand } from "../command.ts";
 import type { Batch, Wait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
+import { checkCollection } from "../cursors/read-collection.ts";
 import { cursorAnswer, documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { ofChangeStream } from "../request/failure.ts";
@@ -39,6 +40,9 @@ function getMore(call: Call): Soon<Answer> {
   }
   let batch: Soon<Batch>;
   try {
+    if (cursor.collection !== undefined) {
+      checkCollection(client.server.documents, call.session, cursor.collection);
+    }
     batch = source.next(batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize, wait);
   } catch (error) {
     return fail(call, cursor, error);

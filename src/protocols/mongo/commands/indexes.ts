@@ -2,8 +2,8 @@
 import { encodeDocument } from "../../../bson/write.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
-import type { IndexInfo, IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
+import type { IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
@@ -15,7 +15,7 @@ import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
-import { fullCollation } from "../../../mql/full-collation.ts";
+import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
 import { collectionIn } from "../request/names.ts";
 import { isExpiry, isTimeseries } from "../expiring.ts";
 
@@ -59,6 +59,7 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
     key: fields.neededDocument("key"),
     name: fields.text("name"),
     isUnique: fields.flag("unique"),
+    preparesUnique: fields.flag("prepareUnique"),
     isSparse: fields.flag("sparse"),
     partialFilter: fields.document("partialFilterExpression"),
     expireAfterSeconds: fields.number("expireAfterSeconds"),
@@ -85,17 +86,6 @@ function createIndexes({ args, client, session }: Call): Soon<Answer> {
     commitQuorum: "votingMembers",
     note: before === after ? "all indexes already exist" : undefined,
   }));
-}
-
-/** The index that every collection has. */
-export function describeIdIndex({ collation, others }: BucketOptions): BsonDocument {
-  const clustered = others?.get("clusteredIndex");
-  if (isDocument(clustered)) {
-    const expireAfterSeconds = others?.get("expireAfterSeconds");
-    return documentOf({ ...Object.fromEntries(clustered), expireAfterSeconds, clustered: true });
-  }
-  const key = documentOf({ _id: 1 });
-  return documentOf({ v: 2, key, name: "_id_", collation: fullCollation(collation) });
 }
 
 function listIndexes(call: Call): Soon<Answer> {
@@ -125,22 +115,6 @@ export function allIndexes(
   const all = client.server.documents.listIndexes(session, name);
   const others = all.filter((index) => !isExpiry(options, index)).map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
-}
-
-/** An index as clients know it. */
-function describeIndex(index: IndexInfo): BsonDocument {
-  return documentOf({
-    v: 2,
-    key: index.key,
-    name: index.name,
-    unique: index.isUnique === true ? true : undefined,
-    sparse: index.isSparse === true ? true : undefined,
-    partialFilterExpression: index.partialFilter,
-    expireAfterSeconds: index.expireAfterSeconds,
-    collation: fullCollation(index.collation),
-    hidden: index.isHidden === true ? true : undefined,
-    ...Object.fromEntries(index.others ?? []),
-  });
 }
 
 function dropIndexes({ args, client, session }: Call): BsonDocument {

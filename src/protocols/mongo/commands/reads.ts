@@ -71,7 +71,8 @@ const find: MongoCommand = {
     }
     return afterwards(client.server.documents.find(session, request), (cursor) => {
       const source = new FoundDocuments(cursor, request.limit);
-      return answerWithCursor(call, { ns, source, batchSize, isSingleBatch });
+      const { bucket } = request;
+      return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
     });
   },
 };

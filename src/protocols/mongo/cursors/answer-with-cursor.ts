@@ -7,6 +7,8 @@ import { cursorAnswer } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { sessionIdOf } from "../sessions/session-id.ts";
 import type { BatchSource } from "./batch-source.ts";
+import { readCollection } from "./read-collection.ts";
+import type { ReadCollection } from "./read-collection.ts";
 
 /** Documents of a first batch if the client does not say how many. */
 export const FIRST_BATCH = 101;
@@ -20,6 +22,8 @@ export interface CursorRequest {
   readonly isSingleBatch?: boolean | undefined;
   /** See CursorOptions. */
   readonly waitMs?: number | undefined;
+  /** The collection or view with which it ends. */
+  readonly bucket?: string | undefined;
   /** Beside the cursor in the answer. */
   readonly others?: BsonDocument | undefined;
 }
@@ -27,12 +31,13 @@ export interface CursorRequest {
 export function answerWithCursor(call: Call, request: CursorRequest): Soon<Answer> {
   const { ns, source, batchSize = FIRST_BATCH, isSingleBatch = false, others } = request;
   let isKept = false;
+  let collection: ReadCollection | undefined;
   const finish = (batch: Awaited<ReturnType<BatchSource["next"]>>): Answer => {
     const { documents, resumeToken } = batch;
     let id = 0n;
     if (!isSingleBatch && !batch.isLast) {
       isKept = true;
-      id = keep(call, request);
+      id = keep(call, request, collection);
     } else {
       source.close();
     }
@@ -41,6 +46,11 @@ export function answerWithCursor(call: Call, request: CursorRequest): Soon<Answe
   };
   try {
     const first = batchSize === 0 ? { documents: [], isLast: false } : source.next(batchSize);
+    const mayStay = first instanceof Promise || !(first.isLast || isSingleBatch);
+    // A transaction sees the collection until its end, and so does a snapshot.
+    if (mayStay && request.bucket !== undefined && call.transaction === undefined) {
+      collection = readCollection(call.client.server.documents, call.session, request.bucket);
+    }
     const answer = afterwards(first, finish);
     if (answer instanceof Promise) {
       answer.catch(() => {
@@ -54,11 +64,15 @@ export function answerWithCursor(call: Call, request: CursorRequest): Soon<Answe
   }
 }
 
-function keep({ client, args, transaction }: Call, request: CursorRequest): bigint {
+function keep(
+  { client, args, transaction }: Call,
+  request: CursorRequest,
+  collection: ReadCollection | undefined,
+): bigint {
   const { cursors } = client.server;
   const { ns, source, waitMs } = request;
   const lsid = sessionIdOf(client, args);
-  const { id } = cursors.add({ ns, source, account: client.account, lsid, waitMs });
+  const { id } = cursors.add({ ns, source, account: client.account, lsid, waitMs, collection });
   transaction?.onEnd(() => void cursors.end(id));
   return id;
 }

@@ -12,6 +12,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import { timestampOf } from "../cluster-time.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Batch, BatchSource, Wait } from "./batch-source.ts";
+import { expandedFields } from "./expanded-event.ts";
 
 /** Changes read at a time. */
 const CHANGES_MAX = 1000;
@@ -27,6 +28,8 @@ export interface ShownDocuments {
    * clients that ask for them with these modes want to know.
    */
   readonly hasImages: (change: DocumentChange) => boolean;
+  /** With showExpandedEvents. */
+  readonly isExpanded: boolean;
 }
 
 export interface ChangeStreamOptions {
@@ -135,8 +138,10 @@ function eventOf(change: DocumentChange, shown: ShownDocuments): BsonDocument {
       updatedFields: description.updatedFields,
       removedFields: description.removedFields,
       truncatedArrays: description.truncatedArrays.map((each) => documentOf({ ...each })),
+      disambiguatedPaths: shown.isExpanded ? (description.ambiguousPaths ?? new Map()) : undefined,
     }),
     fullDocumentBeforeChange: id === undefined ? undefined : before(change, shown),
+    ...(shown.isExpanded && expandedFields(change)),
   });
 }
 

@@ -7,6 +7,7 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { BatchSource } from "./batch-source.ts";
+import type { ReadCollection } from "./read-collection.ts";
 
 const CURSORS_MAX = 10_000;
 export const CURSOR_IDLE_MS = 600_000;
@@ -19,6 +20,8 @@ export interface CursorOptions {
   readonly lsid: string | undefined;
   /** How long getMore waits for documents if it does not say; absent: it does not wait. */
   readonly waitMs?: number | undefined;
+  /** It ends with this one. */
+  readonly collection?: ReadCollection | undefined;
 }
 
 export interface OpenCursor extends CursorOptions {

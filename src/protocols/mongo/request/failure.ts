@@ -76,7 +76,7 @@ const resumable: ReadonlySet<number> = new Set([
 ]);
 
 /** Facts about an error that clients read. */
-const shownDetails = ["keyPattern", "keyValue", "errInfo"] as const;
+const shownDetails = ["keyPattern", "keyValue", "errInfo", "violations"] as const;
 
 /** Where the error came up. */
 export interface FailurePlace {

@@ -1,0 +1,118 @@
+/**
+ * Changes the options of indexes. One becomes unique in two changes, beside all other work: first
+ * it refuses new duplicates (`preparesUnique`), then its entries are searched for old ones.
+ */
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { encodeValue } from "../../bson/write.ts";
+import { withIndex } from "../../models/documents/bucket.ts";
+import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import { checkUnique } from "../../models/documents/define-index.ts";
+import { findDuplicates } from "../../models/documents/find-duplicates.ts";
+import type { Duplicate } from "../../models/documents/find-duplicates.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { Session } from "../sessions/session.ts";
+import type { IndexChange, Soon } from "./documents-api.ts";
+import { indexOf } from "./index-definitions.ts";
+import type { WriteParts } from "./insert-documents.ts";
+import { StepReader } from "./step-reader.ts";
+import type { Wish } from "./step-reader.ts";
+
+/** Bytes of the ids of duplicates that an error lists; each counts for some more than it has. */
+const LISTED_BYTES_MAX = 1024 * 1024;
+const LISTED_ID_BYTES = 16;
+
+interface Place {
+  readonly bucket: Bucket;
+  readonly index: Index;
+}
+
+export class IndexChanges {
+  readonly #parts: WriteParts;
+  /** Ids of indexes that are being searched: they must go on refusing duplicates until the end. */
+  readonly #searched = new Set<number>();
+
+  constructor(parts: WriteParts) {
+    this.#parts = parts;
+  }
+
+  change(session: Session, name: string, change: IndexChange): Soon<void> {
+    const place = session.write((tx) => this.#find(tx, session, { name, change }));
+    if (this.#searched.has(place.index.id)) {
+      const text = `Index '${place.index.name}' cannot be changed while it is being made unique`;
+      throw mqlError("ConflictingOperationInProgress", text);
+    }
+    const save = (): void => {
+      if (change.isDryRun === true) return;
+      session.write((tx) => {
+        const { bucket, index } = this.#find(tx, session, { name, change });
+        if (index.id !== place.index.id) {
+          throw mqlError("IndexNotFound", "The index was dropped while it was made unique");
+        }
+        const now = changed(index, change);
+        const { buckets } = this.#parts;
+        buckets.catalog.save(tx, withIndex(bucket, now));
+        const told = { kind: "modify", was: { index }, is: { index: now } } as const;
+        buckets.noteDefinition(tx, { namespace: session.namespace, bucket }, told);
+      });
+    };
+    if (change.isUnique !== true || place.index.isUnique) return save();
+    checkPrepared(place.index);
+    this.#searched.add(place.index.id);
+    return this.#checkEntries(session, place)
+      .then(save)
+      .finally(() => this.#searched.delete(place.index.id));
+  }
+
+  #find(
+    tx: Transaction,
+    session: Session,
+    { name, change }: { readonly name: string; readonly change: IndexChange },
+  ): Place {
+    const bucket = this.#parts.buckets.get(tx, session, name);
+    return { bucket, index: indexOf(bucket, change.index) };
+  }
+
+  /** Throws if there are duplicates. */
+  async #checkEntries(session: Session, { bucket, index }: Place): Promise<void> {
+    const place = { bucketId: bucket.id, indexId: index.id };
+    const open = (view: ReadView) => findDuplicates(view, place);
+    let groups: BsonValue[][] = [];
+    let bytes = 0;
+    const take = ({ id, isFirst }: Duplicate): Wish => {
+      if (isFirst) groups.push([]);
+      const { at, end } = encodeValue(id);
+      bytes += end - at + LISTED_ID_BYTES;
+      if (bytes > LISTED_BYTES_MAX) return "end";
+      groups.at(-1)?.push(id);
+      return "more";
+    };
+    const clear = (): void => void ([groups, bytes] = [[], 0]);
+    await new StepReader<Duplicate>({ ...this.#parts, session, open }).read({ take, clear });
+    if (groups.length === 0) return;
+    const violations = groups.map((ids): BsonDocument => new Map([["ids", ids]]));
+    const text =
+      "Cannot convert the index to unique. Please resolve conflicting documents before running " +
+      "collMod again.";
+    throw mqlError("CannotConvertIndexToUnique", text, { details: { violations } });
+  }
+}
+
+function checkPrepared({ key, name, state, preparesUnique }: Index): void {
+  checkUnique({ key });
+  if (!preparesUnique) {
+    const text = "Cannot make index unique with 'prepareUnique=false'.";
+    throw mqlError("InvalidOptions", `${text} Run collMod to set it first.`);
+  }
+  if (state === "ready") return;
+  const text = `Index '${name}' must be ready to be made unique: its state is '${state}'`;
+  throw mqlError("ConflictingOperationInProgress", text);
+}
+
+function changed(index: Index, change: IndexChange): Index {
+  const { expireAfterSeconds = index.expireAfterSeconds, isHidden = index.isHidden } = change;
+  const { isUnique = index.isUnique, preparesUnique = index.preparesUnique } = change;
+  const isPrepared = preparesUnique && !isUnique;
+  return { ...index, expireAfterSeconds, isHidden, isUnique, preparesUnique: isPrepared };
+}

@@ -1,0 +1,43 @@
+/** Documents that have the same key in an index. */
+import type { Key } from "../../base/key.ts";
+import { readField } from "../../bson/read.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import type { Steps } from "../../mql/steps.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { documentAt } from "./bucket-writer.ts";
+import { entriesHead, idKeyAt, rangeOf } from "./rows.ts";
+
+/** Entries that are read before others have a turn. */
+const STEP_ROWS = 128;
+
+export interface Duplicate {
+  readonly id: BsonValue;
+  /** The first of those that have its key; they follow each other. */
+  readonly isFirst: boolean;
+}
+
+export function* findDuplicates(
+  view: ReadView,
+  { bucketId, indexId }: { readonly bucketId: number; readonly indexId: number },
+): Steps<Duplicate> {
+  const duplicate = (idKey: Key, isFirst: boolean): Duplicate => {
+    const document = documentAt(view, bucketId, idKey);
+    return { id: (document && readField(document, "_id")) ?? null, isFirst };
+  };
+  const { start, end } = rangeOf(entriesHead(indexId));
+  let [lastKey, rows] = ["", 0];
+  /** Of the document before, while no other one has its key. */
+  let alone: Key | undefined;
+  for (const [row, value] of view.range(start, end)) {
+    if (++rows % STEP_ROWS === 0) yield undefined;
+    const at = idKeyAt(row, value);
+    const [key, idKey] = [row.slice(0, at), row.slice(at)];
+    if (key !== lastKey) {
+      [lastKey, alone] = [key, idKey];
+      continue;
+    }
+    if (alone !== undefined) yield duplicate(alone, true);
+    alone = undefined;
+    yield duplicate(idKey, false);
+  }
+}

@@ -1,0 +1,76 @@
+/** collMod with `index`: changes the options of one. */
+import { areEqual } from "../../../bson/compare.ts";
+import { isDocument } from "../../../bson/types.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import type { IndexChange, IndexInfo, Soon } from "../../../engine/documents/documents-api.ts";
+import { afterwards } from "../../../engine/documents/soon.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import type { Call } from "../command.ts";
+import { documentOf } from "../request/answer.ts";
+import { Fields } from "../request/fields.ts";
+
+const options = ["expireAfterSeconds", "hidden", "unique", "prepareUnique", "forceNonUnique"];
+
+export function changeIndex(
+  { args, client, session }: Call,
+  bucket: string,
+  spec: BsonDocument,
+): Soon<BsonDocument> {
+  const change = { ...changeIn(spec), isDryRun: args.flag("dryRun") === true };
+  if (change.isDryRun && change.isUnique !== true) {
+    const text = "dry run mode requires an index modification with unique: true.";
+    throw mqlError("InvalidOptions", text);
+  }
+  const { documents } = client.server;
+  const { index } = change;
+  const before = documents.listIndexes(session, bucket).find(({ name, key }) => {
+    return name === index || (isDocument(index) && areEqual(key, index));
+  });
+  return afterwards(documents.changeIndex(session, bucket, change), () => {
+    return change.isDryRun ? new Map() : answerOf(change, before);
+  });
+}
+
+function changeIn(spec: BsonDocument): IndexChange {
+  const fields = Fields.of("collMod.index", spec);
+  for (const name of spec.keys()) fields.checkName(name, ["name", "keyPattern", ...options]);
+  const index = fields.text("name") ?? fields.document("keyPattern");
+  if (index === undefined) {
+    throw mqlError("InvalidOptions", "Must specify either index name or key pattern to modify");
+  }
+  const given = options.filter((name) => spec.has(name));
+  if (given.length === 0) {
+    const text = "no expireAfterSeconds, hidden, unique, or prepareUnique field";
+    throw mqlError("InvalidOptions", text);
+  }
+  const alone = given.find((name) => name === "prepareUnique" || name === "forceNonUnique");
+  if (alone !== undefined && given.length > 1) {
+    throw mqlError("InvalidOptions", `${alone} cannot be combined with any other modification.`);
+  }
+  const isUnique = fields.flag("unique");
+  if (isUnique === false) throw mqlError("BadValue", "Cannot make index non-unique");
+  return {
+    index,
+    expireAfterSeconds: fields.count("expireAfterSeconds"),
+    isHidden: fields.flag("hidden"),
+    preparesUnique: fields.flag("prepareUnique"),
+    isUnique: fields.flag("forceNonUnique") === true ? false : isUnique,
+  };
+}
+
+function answerOf(change: IndexChange, before: IndexInfo | undefined): BsonDocument {
+  const { expireAfterSeconds, isHidden, isUnique, preparesUnique } = change;
+  const { isUnique: wasUnique = false, preparesUnique: wasPrepared = false } = before ?? {};
+  const hasTime = expireAfterSeconds !== undefined;
+  const isPreparedAnew = !wasUnique && preparesUnique === !wasPrepared;
+  return documentOf({
+    expireAfterSeconds_old: hasTime ? before?.expireAfterSeconds : undefined,
+    expireAfterSeconds_new: expireAfterSeconds,
+    hidden_old: isHidden === undefined ? undefined : (before?.isHidden ?? false),
+    hidden_new: isHidden,
+    prepareUnique_old: isPreparedAnew ? wasPrepared : undefined,
+    prepareUnique_new: isPreparedAnew ? preparesUnique : undefined,
+    unique_new: isUnique === true && !wasUnique ? true : undefined,
+    forceNonUnique_new: isUnique === false && wasUnique ? true : undefined,
+  });
+}

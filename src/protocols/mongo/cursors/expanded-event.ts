@@ -1,0 +1,74 @@
+/** What the events of a change stream have with showExpandedEvents. */
+import { areEqual } from "../../../bson/compare.ts";
+import { Binary } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import type { BucketOptions, ChangedDefinition } from "../../../engine/documents/documents-api.ts";
+import type { DocumentChange, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import { describeIdIndex, describeIndex, describeOptions } from "../describe-definitions.ts";
+import { documentOf } from "../request/answer.ts";
+
+const SUBTYPE_UUID = 4;
+
+type Named = Readonly<Record<string, BsonValue | undefined>>;
+
+export function expandedFields(change: DocumentChange): Named {
+  const { kind, uuid, was, is, to, droppedUuid } = change;
+  const collectionUUID = uuidOf(uuid);
+  if (kind === "modify" && was !== undefined && is !== undefined) {
+    return { collectionUUID, ...modification(was, is, collectionUUID) };
+  }
+  let described: Named | undefined;
+  const index = (is ?? was)?.index;
+  if (index !== undefined) described = { indexes: [describeIndex(index)] };
+  else if (is !== undefined) described = creation(is.options);
+  else if (to !== undefined) {
+    const place = documentOf({ db: to.namespace, coll: to.bucket });
+    described = { to: place, dropTarget: uuidOf(droppedUuid) };
+  }
+  return { collectionUUID, operationDescription: described && documentOf(described) };
+}
+
+function uuidOf(bytes: Buffer | undefined): Binary | undefined {
+  return bytes && new Binary(SUBTYPE_UUID, bytes);
+}
+
+function creation(options: BucketOptions): Named {
+  const shown = describeOptions(options);
+  const hasIdIndex = !["viewOn", "clusteredIndex", "timeseries"].some((name) => shown.has(name));
+  const idIndex = hasIdIndex ? describeIdIndex(options) : undefined;
+  return { ...Object.fromEntries(shown), idIndex };
+}
+
+function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Binary): Named {
+  const shown = Object.fromEntries(describeOptions(was.options));
+  const collectionOptions = documentOf({ uuid, ...shown });
+  if (was.index === undefined || is.index === undefined) {
+    return {
+      operationDescription: difference(optionsOf(is.options), optionsOf(was.options)),
+      stateBeforeChange: documentOf({ collectionOptions }),
+    };
+  }
+  const [before, after] = [indexOptionsOf(was.index), indexOptionsOf(is.index)];
+  const changed = Object.fromEntries(difference(after, before));
+  const index = documentOf({ name: is.index.name, ...changed });
+  return {
+    operationDescription: documentOf({ index }),
+    stateBeforeChange: documentOf({ collectionOptions, indexOptions: difference(before, after) }),
+  };
+}
+
+/** With those that are as usual: a change may lead back to them. */
+function optionsOf(options: BucketOptions): Named {
+  const { validator = new Map(), validationLevel, validationAction, others = [] } = options;
+  return { validator, validationLevel, validationAction, ...Object.fromEntries(others) };
+}
+
+function indexOptionsOf(index: IndexRequest): Named {
+  const { expireAfterSeconds, isHidden: hidden, isUnique: unique, preparesUnique = false } = index;
+  return { expireAfterSeconds, hidden, unique, prepareUnique: preparesUnique };
+}
+
+/** The fields of `own` that `other` has with another value, or not at all. */
+function difference(own: Named, other: Named): BsonDocument {
+  return new Map([...documentOf(own)].filter(([name, value]) => !areEqual(value, other[name])));
+}

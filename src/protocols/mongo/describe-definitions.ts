@@ -1,0 +1,45 @@
+/** Options of collections and indexes, as MongoDB's clients know them. */
+import { isDocument } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
+import { fullCollation } from "../../mql/full-collation.ts";
+import { documentOf } from "./request/answer.ts";
+
+export function describeOptions(options: BucketOptions): BsonDocument {
+  const { validator, validationLevel, validationAction, others, collation } = options;
+  return documentOf({
+    ...Object.fromEntries(others ?? []),
+    validator,
+    // What is usual is left out, as in MongoDB.
+    validationLevel: validationLevel === "strict" ? undefined : validationLevel,
+    validationAction: validationAction === "error" ? undefined : validationAction,
+    collation: fullCollation(collation),
+  });
+}
+
+/** The index that every collection has. */
+export function describeIdIndex({ collation, others }: BucketOptions): BsonDocument {
+  const clustered = others?.get("clusteredIndex");
+  if (isDocument(clustered)) {
+    const expireAfterSeconds = others?.get("expireAfterSeconds");
+    return documentOf({ ...Object.fromEntries(clustered), expireAfterSeconds, clustered: true });
+  }
+  const key = documentOf({ _id: 1 });
+  return documentOf({ v: 2, key, name: "_id_", collation: fullCollation(collation) });
+}
+
+export function describeIndex(index: IndexRequest): BsonDocument {
+  return documentOf({
+    v: 2,
+    key: index.key,
+    name: index.name,
+    unique: index.isUnique === true ? true : undefined,
+    prepareUnique: index.preparesUnique === true ? true : undefined,
+    sparse: index.isSparse === true ? true : undefined,
+    partialFilterExpression: index.partialFilter,
+    expireAfterSeconds: index.expireAfterSeconds,
+    collation: fullCollation(index.collation),
+    hidden: index.isHidden === true ? true : undefined,
+    ...Object.fromEntries(index.others ?? []),
+  });
+}

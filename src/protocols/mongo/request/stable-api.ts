@@ -1,0 +1,88 @@
+/** MongoDB's Stable API: clients name its version, and with apiStrict want nothing beyond it. */
+import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import type { CommandArguments } from "./arguments.ts";
+
+const stableCommands: ReadonlySet<string> = new Set(
+  (
+    "abortTransaction aggregate bulkWrite collMod commitTransaction count create createIndexes " +
+    "delete drop dropDatabase dropIndexes endSessions explain find findAndModify getMore hello " +
+    "insert killCursors listCollections listDatabases listIndexes ping refreshSessions " +
+    "renameCollection saslContinue saslStart update"
+  ).split(" "),
+);
+
+/** Arguments that stable commands have beyond the API. */
+const unstableArguments: Readonly<Record<string, readonly string[]>> = {
+  aggregate: ["explain"],
+  create: "autoIndexId capped size max indexOptionDefaults storageEngine".split(" "),
+  find: "awaitData max min noCursorTimeout oplogReplay returnKey showRecordId tailable".split(" "),
+};
+
+const unstableStages: ReadonlySet<string> = new Set(
+  "$currentOp $indexStats $listLocalSessions $listSessions $planCacheStats".split(" "),
+);
+
+/** `command` is the name of the command in its usual spelling. */
+export function checkStableApi(args: CommandArguments, command: string): void {
+  const version = args.text("apiVersion");
+  const isStrict = booleanIn(args, "apiStrict");
+  // Nothing of version 1 is deprecated.
+  const refusesDeprecated = booleanIn(args, "apiDeprecationErrors");
+  if (version === undefined) {
+    if (isStrict === undefined && refusesDeprecated === undefined) return;
+    const text = "Provided apiStrict and/or apiDeprecationErrors without passing apiVersion";
+    throw mqlError(4886600, text);
+  }
+  if (version !== "1") {
+    const text = `Cannot accept API version ${version.slice(0, 100)}: it must be "1"`;
+    throw mqlError("APIVersionError", text);
+  }
+  if (isStrict === true) checkStrictly(args, command);
+}
+
+function booleanIn(args: CommandArguments, name: string): boolean | undefined {
+  const value = args.value(name) ?? undefined;
+  if (value === undefined || typeof value === "boolean") return value;
+  const wrong = `BSON field '${args.name}.${name}' is the wrong type '${typeName(value)}'`;
+  throw mqlError("TypeMismatch", `${wrong}, expected type 'bool'`);
+}
+
+function checkStrictly(args: CommandArguments, command: string): void {
+  if (!stableCommands.has(command)) {
+    throw beyond(`Provided apiStrict:true, but the command ${args.name} is not in API Version 1`);
+  }
+  const argument = unstableArguments[command]?.find((name) => args.has(name));
+  if (argument !== undefined) {
+    throw beyond(`BSON field '${argument}' is not allowed with apiStrict:true.`);
+  }
+  if (command === "aggregate") checkStages(args.value("pipeline"));
+  if (command === "createIndexes" && args.array("indexes")?.some(isTextIndex) === true) {
+    throw beyond("text indexes cannot be created with apiStrict: true");
+  }
+}
+
+function checkStages(pipeline: BsonValue | undefined): void {
+  if (!isArray(pipeline)) return;
+  for (const [name, argument] of pipeline.filter(isDocument).flatMap((stage) => [...stage])) {
+    if (unstableStages.has(name)) {
+      throw beyond(`${name} is not allowed with 'apiStrict: true' in API Version 1`);
+    }
+    if (!isDocument(argument)) continue;
+    if (name === "$collStats" && [...argument.keys()].some((option) => option !== "count")) {
+      throw beyond("only the 'count' option to $collStats is supported in API Version 1");
+    }
+    if (name === "$lookup" || name === "$unionWith") checkStages(argument.get("pipeline"));
+    if (name === "$facet") for (const inner of argument.values()) checkStages(inner);
+  }
+}
+
+function isTextIndex(spec: BsonValue): boolean {
+  const key = isDocument(spec) ? spec.get("key") : undefined;
+  return isDocument(key) && [...key.values()].includes("text");
+}
+
+function beyond(text: string): Error {
+  return mqlError("APIStrictError", text);
+}
