@@ -150,7 +150,7 @@ export class Operation implements Transaction {
 
   range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
     this.#running();
-    return this.#overlay.over(this.#tip).range(start, end, options);
+    return this.#overlay.overRange(this.#tip, start, end).range(start, end, options);
   }
 
   put(key: Key, value: Uint8Array): void {

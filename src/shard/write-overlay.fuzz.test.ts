@@ -3,6 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import { Memtable } from "../store/memtable.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Rows = ReadonlyMap<Key, string>;
@@ -93,7 +94,7 @@ test("WriteOverlay reads as a map does, and replays to the same rows", () => {
           const { from, end, reverse, limit } = step;
           const options = limit === undefined ? { reverse } : { reverse, limit };
           assert.deepEqual(
-            texts(overlay.over(below).range(from, end, options)),
+            texts(overlay.overRange(below, from, end).range(from, end, options)),
             texts(new MapView(model).range(from, end, options)),
           );
         }
@@ -121,4 +122,16 @@ test("WriteOverlay.over() stays as it was when more is written", () => {
     overlay.delete("b");
   }
   assert.deepEqual(seen, ["a", "b"]);
+});
+
+test("WriteOverlay makes no index of many writes for a few reads beside them", (t) => {
+  const indexed = t.mock.method(Memtable.prototype, "set");
+  const overlay = new WriteOverlay();
+  const below = new MapView(new Map());
+  for (let at = 0; at < 100; at++) overlay.put(`a${at}`, Buffer.from("1"));
+  assert.equal(overlay.lookup("a7")?.toString(), "1");
+  assert.equal(overlay.overRange(below, "b", "c"), below);
+  assert.equal(indexed.mock.callCount(), 0);
+  for (let at = 0; at < 100; at++) assert.equal(overlay.lookup(`a${at}`)?.toString(), "1");
+  assert.equal(indexed.mock.callCount(), 100);
 });

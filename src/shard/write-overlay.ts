@@ -2,8 +2,8 @@
  * Own writes of a transaction, laid over the view it reads: reads see them first.
  *
  * Writes are kept in order in parallel arrays (most operations write and never read back, so a put
- * costs three array pushes). Reads look through them while they are few; else the first read that
- * follows a write puts them into a memtable, which finds single keys and ranges fast.
+ * costs three array pushes). Reads look through them while the writes or the reads are few; else
+ * the first read that follows a write puts them into a memtable, which finds keys and ranges fast.
  * A write is a put (value), a delete (undefined) or a deleteRange (`ends` holds its end).
  */
 import type { Key } from "../base/key.ts";
@@ -19,6 +19,9 @@ type End = Key | undefined | typeof single;
 
 /** Up to so many writes a key is looked for among all of them. */
 const scannedWritesMax = 8;
+
+/** So many reads look through more writes: an index of them costs as much as dozens of looks. */
+const longScansMax = 8;
 
 /** Arrays longer than this are given back instead of being kept for the next transaction. */
 const keptWritesMax = 1024;
@@ -39,6 +42,7 @@ export class WriteOverlay {
   /** The first `#indexedCount` writes, for reading. */
   #index: Memtable | undefined;
   #indexedCount = 0;
+  #longScans = 0;
   /** Writes may be taken back one by one. */
   #isMarked = false;
   /** What the index had for the key of each write that came into it since; newest last. */
@@ -61,6 +65,7 @@ export class WriteOverlay {
     }
     this.#forgetIndex();
     this.#isMarked = false;
+    this.#longScans = 0;
   }
 
   /** A size that truncate() can go back to. Costs nothing for the first writes. */
@@ -107,7 +112,7 @@ export class WriteOverlay {
   /** What own writes say about a key: its value, null (deleted), or undefined (nothing). */
   lookup(key: Key): Entry | undefined {
     const count = this.#keys.length;
-    if (count > scannedWritesMax || this.#indexedCount > 0) return this.#indexed().lookup(key);
+    if (!this.#takesScan()) return this.#indexed().lookup(key);
     for (let at = count - 1; at >= 0; at--) {
       const written = this.#keys[at] as Key;
       const end = this.#ends[at] as End;
@@ -124,6 +129,21 @@ export class WriteOverlay {
   over(below: ReadView): ReadView {
     if (this.#keys.length === 0) return below;
     return new LayeredView(this.#indexed().image(), noLayers, below);
+  }
+
+  /** The same for keys in a range: often no write is in it, and then none has to be indexed. */
+  overRange(below: ReadView, start: Key, end: Key | undefined): ReadView {
+    if (this.#keys.length === 0) return below;
+    const isAffected = (key: Key, at: number): boolean => {
+      return (end === undefined || key < end) && (key >= start || this.#ends[at] !== single);
+    };
+    return this.#takesScan() && !this.#keys.some(isAffected) ? below : this.over(below);
+  }
+
+  /** Whether the next read looks through all writes, and not into their index. */
+  #takesScan(): boolean {
+    if (this.#indexedCount > 0) return false;
+    return this.#keys.length <= scannedWritesMax || ++this.#longScans <= longScansMax;
   }
 
   #push(key: Key, value: Uint8Array | undefined, end: End): void {
