@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
@@ -86,4 +87,26 @@ test("who waits for a build hears that the database was closed", async () => {
   await session.settled();
   await engine.close();
   await rejected;
+});
+
+test("a unique index finds a duplicate wherever its search pauses", async (t) => {
+  const { engine, documents, session, insert, update } = await documentsDatabase();
+  await insert(...numbered(600, (a) => ({ a })));
+  const unique = [{ ...index, isUnique: true }];
+  const original = BucketWriter.prototype.checkEntries;
+  t.mock.method(BucketWriter.prototype, "checkEntries", function (
+    this: BucketWriter,
+    ...[id, from]: Parameters<typeof original>
+  ) {
+    return original.call(this, id, from, () => true);
+  });
+  for (const a of [0, 62, 63, 64, 598]) {
+    await update({ _id: 599 }, { $set: { a } });
+    const built = async () => documents.createIndexes(session, "b", unique);
+    await assert.rejects(built, new RegExp(`dup key: { a: ${a} }`));
+  }
+  await update({ _id: 599 }, { $set: { a: 599 } });
+  await documents.createIndexes(session, "b", unique);
+  checkDocumentRows(session.view());
+  await engine.close();
 });

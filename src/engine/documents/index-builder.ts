@@ -1,6 +1,7 @@
 /**
  * Builds indexes beside all other work: first the index is defined, and writers keep its entries;
- * then those of the documents that were there before are added, a few milliseconds at a time. How
+ * then those of the documents that were there before are added, a few milliseconds at a time. At
+ * last the entries of a unique index are searched for duplicates, of which writers add none. How
  * far it is is stored, so that a build goes on after a restart or with another leader.
  *
  *   building ──┬── ready
@@ -12,7 +13,8 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropEntries, bufferOf } from "../../models/documents/catalog.ts";
-import { buildKey, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
+import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
+import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../keys/session-namespace.ts";
@@ -149,21 +151,27 @@ export class IndexBuilder {
     return known === undefined ? undefined : this.#find(view, indexId, undefined);
   }
 
-  /** Adds entries for a few milliseconds; at the end the index is ready. */
+  /** Adds or checks entries for a few milliseconds; at the end the index is ready. */
   #slice(tx: Transaction, { bucket, index }: Place): void {
     if (index.state !== "building") return;
     const { clock, buckets, namespaceName } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
+    const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentsHead(bucket.id);
-    const reached = tx.get(buildKey(index.id));
-    const start = reached === undefined ? head : `${head}${bufferOf(reached).toString("latin1")}\0`;
+    const stored = tx.get(buildKey(index.id));
+    const reached = stored && bufferOf(stored).toString("latin1");
     const namespace = { id: bucket.namespaceId, name: namespaceName(bucket.namespaceId) ?? "" };
     const last = buckets.write(tx, { namespace, bucket }, (writer) => {
+      if (reached?.startsWith(CHECKING) === true) {
+        const key = writer.checkEntries(index.id, reached.slice(CHECKING.length), isOver);
+        return key === undefined ? undefined : CHECKING + key;
+      }
+      const start = reached === undefined ? head : `${head}${reached}\0`;
       for (const [row, value] of tx.range(start, rangeOf(head).end)) {
         writer.addEntries(bufferOf(value), index.id);
-        if (clock.monotonic() > deadline) return row.slice(HEAD_BYTES);
+        if (isOver()) return row.slice(HEAD_BYTES);
       }
-      return undefined;
+      return index.isUnique ? CHECKING : undefined;
     });
     if (last === undefined) finishBuild(this.#parts, tx, { namespace, bucket, index });
     else tx.put(buildKey(index.id), Buffer.from(last, "latin1"));

@@ -9,7 +9,8 @@ import { bufferOf, dropEntries, takeId } from "../../models/documents/catalog.ts
 import { defaultName, defineIndex, INDEXES_MAX } from "../../models/documents/define-index.ts";
 import { isIdKey } from "../../models/documents/define-index.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
-import { buildKey, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
+import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
+import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { isTextKey } from "../../models/documents/text-definition.ts";
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -167,6 +168,7 @@ function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void 
     const { start, end } = rangeOf(documentsHead(bucket.id));
     const documents = Array.from(tx.range(start, end), ([, value]) => bufferOf(value));
     for (const document of documents) writer.addEntries(document, index.id);
+    writer.checkEntries(index.id);
   });
   finishBuild(parts, tx, { namespace, bucket, index });
 }
@@ -201,6 +203,7 @@ function progressOf(view: ReadView, bucket: Bucket, { id }: Index): number {
   const [last] = view.range(start, end, { limit: 1, reverse: true });
   if (first === undefined || last === undefined) return 0;
   const at = bufferOf(reached).toString("latin1");
+  if (at.startsWith(CHECKING)) return 1;
   return shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
 }
 

@@ -2,8 +2,9 @@
  * Writes documents of one bucket in one operation: their rows, the entries of all indexes, the
  * figures. finish() must be called at the end; a throw before it leaves work for a savepoint.
  */
+import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix } from "../../base/key.ts";
+import { joinKey, keyAfterPrefix } from "../../base/key.ts";
 import { orderedKeyOf } from "../../bson/ordered-key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -23,10 +24,13 @@ import { addFigures } from "./figures.ts";
 import type { DocumentKeys } from "./index-keys.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
 import { documentsHead, entriesHead, entryValue, ID_KEY_BYTES_MAX, idKeyAt } from "./rows.ts";
-import { shortKey } from "./rows.ts";
+import { HEAD_BYTES, rangeOf, shortKey } from "./rows.ts";
 
 /** Largest document, in bytes, as in MongoDB. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Entries that are compared between two questions whether it is time to stop. */
+const CHECKED_ENTRIES = 64;
 
 export const idName = Buffer.from("_id");
 
@@ -128,7 +132,7 @@ export class BucketWriter {
     onWritten?.({ kind: "delete", before: document, after: undefined });
   }
 
-  /** Adds the entries of a document to an index that did not have them. */
+  /** Adds the entries of a document to an index that did not have them; see checkEntries(). */
   addEntries(document: Buffer, indexId: number): void {
     const rules = this.#rules.indexes.find(({ index }) => index.id === indexId);
     const vectors = this.#rules.vectors.find((each) => each.indexId === indexId);
@@ -139,6 +143,31 @@ export class BucketWriter {
       return;
     }
     this.#change(rules, { idKey, document, before: undefined, isOld: true });
+  }
+
+  /**
+   * Throws DuplicateKey if addEntries() gave a unique index the same key twice. One pass over the
+   * entries costs a fraction of a look for each. It begins at the key `from`, and ends early when
+   * `isOver` says so: then it returns the key to go on from.
+   */
+  checkEntries(indexId: number, from: Key = "", isOver = (): boolean => false): Key | undefined {
+    const { tx, bucket, fullName } = this.#options;
+    const rules = this.#rules.indexes.find(({ index }) => index.id === indexId);
+    if (rules?.index.isUnique !== true) return undefined;
+    const head = entriesHead(indexId);
+    let last: Key | undefined;
+    let count = 0;
+    for (const [row, value] of tx.range(head + from, rangeOf(head).end)) {
+      const at = idKeyAt(row, value);
+      const key = row.slice(HEAD_BYTES, at);
+      if (key === last) {
+        const values = rules.finder.valuesOf(must(documentAt(tx, bucket.id, row.slice(at))), key);
+        throw duplicateKey(fullName, { index: rules.index.name, pattern: rules.index.key, values });
+      }
+      if (++count % CHECKED_ENTRIES === 0 && isOver()) return key;
+      last = key;
+    }
+    return undefined;
   }
 
   /** Writes what is about all documents. */
@@ -210,11 +239,11 @@ export class BucketWriter {
     const added = without(found.keys, old);
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
-      if (isUnique || (preparesUnique && change.isOld !== true)) {
+      if ((isUnique || preparesUnique) && change.isOld !== true) {
         this.#checkUnique(rules, { idKey, document, keys: added });
       }
       const value = entryValue(idKey);
-      for (const key of added) tx.put(head + key + idKey, value);
+      for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
     for (const key of without(old, found.keys)) tx.delete(head + key + idKey);
     this.#noteShape(rules, found);

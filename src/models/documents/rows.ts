@@ -11,7 +11,9 @@
  *   5  change     number u48                                      BSON (changes.ts)
  *   6  next       nothing                                         u48: the next number of a change
  *   7  watched    nothing                                         BSON: what changes are kept of
- *   8  build      index id u32                                    id key that a build has reached
+ *   8  build      index id u32                                    id key that a build has reached;
+ *                                                                 then ff, and the fields of an
+ *                                                                 entry (index-builder.ts)
  *   9  vector     index id u32, id key                            f32 for each dimension
  *   10 binding    namespace id u32, name                          BSON (bindings.ts)
  *   11 receipt    session, 16 bytes; from the second statement    what a write did (receipts.ts)
@@ -150,6 +152,9 @@ export function readChangeKey(row: Key): number {
 
 /** Bounds of all changes. */
 export const changes: RowRange = rangeOf(changeKind);
+
+/** Begins the row of a build that has all entries, and looks for duplicates. No id key does. */
+export const CHECKING: Key = "\xff";
 
 export function buildKey(indexId: number): Key {
   return buildKind + keyU32(indexId);
