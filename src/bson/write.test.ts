@@ -53,3 +53,10 @@ test("names with a zero byte are refused", () => {
   assert.throws(() => encodeDocument(documentOf({ a: new BsonRegex("\0", "") })), /zero byte/);
   assert.equal(readDocument(encodeDocument(documentOf({ a: "x\0" }))).get("a"), "x\0");
 });
+
+test("item() writes what field() does with the place as its name", () => {
+  for (const place of [0, 9, 10, 99, 100, 1_234_567]) {
+    const expected = written((writer) => writer.field(String(place), "x"));
+    assert.deepEqual(written((writer) => writer.item(place, "x")), expected);
+  }
+});

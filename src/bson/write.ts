@@ -10,6 +10,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 const FIRST_BYTES = 512;
 const OLD_BINARY = 2;
 const SHORT_TEXT = 24;
+const DIGIT_ZERO = 0x30;
 
 /**
  * Writes one document after the other. Between begin…() and end() it writes into a nested one.
@@ -29,6 +30,21 @@ export class BsonWriter {
   /** Writes a field with its value. */
   field(name: string, value: BsonValue): void {
     this.#header(typeOf(value), name);
+    this.#value(value);
+  }
+
+  /** Writes an element of an array. Making a text of its place would take most of the time. */
+  item(place: number, value: BsonValue): void {
+    let digits = 1;
+    for (let next = 10; next <= place; next *= 10) digits++;
+    this.#reserve(digits + 2);
+    const bytes = this.#bytes;
+    bytes[this.#at] = typeOf(value);
+    for (let at = digits, left = place; at > 0; at--, left = Math.floor(left / 10)) {
+      bytes[this.#at + at] = DIGIT_ZERO + (left % 10);
+    }
+    bytes[this.#at + digits + 1] = 0;
+    this.#at += digits + 2;
     this.#value(value);
   }
 
@@ -169,7 +185,7 @@ export class BsonWriter {
 
   #array(array: BsonArray): void {
     this.#begin();
-    for (let at = 0; at < array.length; at++) this.field(String(at), array[at] as BsonValue);
+    for (let at = 0; at < array.length; at++) this.item(at, array[at] as BsonValue);
     this.end();
   }
 

@@ -1,4 +1,5 @@
 /** Buckets that an aggregation pipeline names beside its own: rules for users are about them. */
+import { isNested } from "../../bson/compare.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
@@ -21,7 +22,7 @@ const writingStages: ReadonlySet<string> = new Set(["$merge", "$out"]);
 
 /** Looks at everything in the pipeline, also at pipelines within stages. */
 export function bucketsInPipeline(value: BsonValue): readonly NamedBucket[] {
-  if (isArray(value)) return value.flatMap(bucketsInPipeline);
+  if (isArray(value)) return value.filter(isNested).flatMap(bucketsInPipeline);
   if (!isDocument(value)) return [];
   return Array.from(value).flatMap(([stage, argument]) => {
     const field = namingFields.get(stage);

@@ -5,6 +5,7 @@ import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import { LargeMap } from "../../mql/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Projection } from "../../mql/projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
@@ -206,7 +207,7 @@ export function checkDocuments(
 export class DistinctValues {
   readonly #path: string;
   readonly #collation: Collation | undefined;
-  readonly #values = new Map<string, BsonValue>();
+  #values = new LargeMap<BsonValue>();
   #bytes = 0;
 
   constructor(path: string, collation: Collation | undefined) {
@@ -215,7 +216,7 @@ export class DistinctValues {
   }
 
   get all(): BsonArray {
-    return [...this.#values.values()];
+    return this.#values.values();
   }
 
   add(document: Buffer): void {
@@ -223,15 +224,15 @@ export class DistinctValues {
     for (const value of valuesAt(document, this.#path)) {
       const isFolded = collation !== undefined && typeof value === "string";
       const key = orderedKey(isFolded ? collation.foldText(value) : value);
-      if (this.#values.has(key)) continue;
-      this.#values.set(key, value);
+      if (this.#values.get(key) !== undefined) continue;
+      this.#values.add(key, value);
       this.#bytes += key.length;
       if (this.#bytes > DOCUMENT_BYTES_MAX) throw mqlError(17_217, "distinct too big, 16mb cap");
     }
   }
 
   clear(): void {
-    this.#values.clear();
+    this.#values = new LargeMap();
     this.#bytes = 0;
   }
 }

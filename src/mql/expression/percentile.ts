@@ -4,6 +4,7 @@ import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../bson/t
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
+import { RankedNumbers } from "./ranked-numbers.ts";
 import type { Scope, Value } from "./scope.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
@@ -67,39 +68,36 @@ function wantedOf(value: BsonValue, scope: Scope): readonly number[] {
 /** Holds all numbers, so that results are exact; NaN is none. */
 export class Percentile implements ValueAccumulator {
   readonly #rule: PercentileRule;
-  readonly #numbers: number[] = [];
+  readonly #numbers = new RankedNumbers();
 
   constructor(rule: PercentileRule) {
     this.#rule = rule;
   }
 
   get heldBytes(): number {
-    return this.#numbers.length * 8;
+    return this.#numbers.count * 8;
   }
 
   add(value: Value): void {
     const number = isNumeric(value) ? toDouble(value) : Number.NaN;
-    if (!Number.isNaN(number)) this.#numbers.push(number);
+    if (!Number.isNaN(number)) this.#numbers.add(number);
   }
 
   result(): Value {
     const { wanted, isMedian } = this.#rule;
-    const sorted = Float64Array.from(this.#numbers).sort();
-    const results = wanted.map((each) => this.#at(sorted, each));
+    const results = wanted.map((each) => this.#at(each));
     return isMedian ? results[0] : results;
   }
 
-  #at(sorted: Float64Array, wanted: number): BsonValue {
-    const { length } = sorted;
-    if (length === 0) return null;
+  #at(wanted: number): BsonValue {
+    const numbers = this.#numbers;
+    const { count } = numbers;
+    if (count === 0) return null;
     if (!this.#rule.isContinuous) {
-      return doubleOf(sorted[Math.max(0, Math.ceil(length * wanted) - 1)] as number);
+      return doubleOf(numbers.at(Math.max(0, Math.ceil(count * wanted) - 1)));
     }
-    const place = wanted * (length - 1);
-    const [below, above] = [
-      sorted[Math.floor(place)] as number,
-      sorted[Math.ceil(place)] as number,
-    ];
+    const place = wanted * (count - 1);
+    const [below, above] = [numbers.at(Math.floor(place)), numbers.at(Math.ceil(place))];
     return doubleOf(below === above ? below : below + (above - below) * (place % 1));
   }
 }

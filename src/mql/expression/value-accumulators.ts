@@ -4,6 +4,7 @@ import { compareValues } from "../../bson/compare.ts";
 import { doubleOf, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
+import { LargeMap } from "../large-map.ts";
 import { groupKey } from "../pipeline/group-key.ts";
 import { bytesOfValue } from "../pipeline/held-bytes.ts";
 import { FirstByKey, LastValues } from "./chosen-values.ts";
@@ -166,7 +167,7 @@ class Pushed implements ValueAccumulator {
 }
 
 class ValueSet implements ValueAccumulator {
-  readonly #values = new Map<string, BsonValue>();
+  readonly #values = new LargeMap<BsonValue>();
   readonly #collation: Collation | undefined;
   #bytes = 0;
 
@@ -181,13 +182,13 @@ class ValueSet implements ValueAccumulator {
   add(value: Value): void {
     if (value === undefined) return;
     const key = groupKey(value, this.#collation);
-    if (this.#values.has(key)) return;
-    this.#values.set(key, value);
+    if (this.#values.get(key) !== undefined) return;
+    this.#values.add(key, value);
     this.#bytes += bytesOfValue(value) + key.length;
   }
 
   result(): Value {
-    return [...this.#values.values()];
+    return this.#values.values();
   }
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { areEqual } from "../../bson/compare.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { BsonSymbol, doubleOf, minKey } from "../../bson/types.ts";
+import { BsonSymbol, doubleOf, minKey, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { makeCollation } from "../make-collation.ts";
@@ -12,7 +12,8 @@ import { MISSING } from "./value-test.ts";
 const numbers: readonly BsonValue[] = [1, 2n, doubleOf(1), 1.5, Number.NaN, 0.1, 2 ** 53];
 const largeNumbers: readonly BsonValue[] = [2n ** 53n, 2n ** 53n + 1n, parseDecimal("0.1") ?? 0];
 const others: readonly BsonValue[] = ["", "a", "é", new BsonSymbol("a"), null, true, minKey, [1]];
-const values = [...numbers, ...largeNumbers, ...others, new Map([["a", "x"]])];
+const ids = ["ab".repeat(12), "cd".repeat(12)].map((hex) => new ObjectId(hex));
+const values = [...numbers, ...largeNumbers, ...others, ...ids, new Map([["a", "x"]])];
 
 test("inTest() finds the values that are equal to one of the list", () => {
   for (const [at, wanted] of values.entries()) {

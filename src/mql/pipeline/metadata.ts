@@ -7,6 +7,7 @@
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
+import { isNested } from "../../bson/compare.ts";
 import { doubleOf, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
@@ -112,7 +113,7 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
 
 /** The metadata that a value asks for. */
 function usesOf(value: BsonValue): readonly string[] {
-  if (isArray(value)) return value.flatMap(usesOf);
+  if (isArray(value)) return value.filter(isNested).flatMap(usesOf);
   if (!isDocument(value)) return [];
   const own = value.get("$meta");
   return typeof own === "string" ? [own] : [...value.values()].flatMap(usesOf);

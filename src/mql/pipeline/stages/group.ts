@@ -4,6 +4,7 @@ import { isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
+import { LargeMap } from "../../large-map.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Steps } from "../../steps.ts";
@@ -105,7 +106,7 @@ class Groups {
   readonly #plan: GroupPlan;
   readonly #held: HeldBytes;
   readonly #slots: FieldSlots;
-  readonly #groups = new Map<string, Group>();
+  readonly #groups = new LargeMap<Group>();
   /** Groups by the bytes of their key: for most documents no key has to be decoded. */
   readonly #byBytes = new BytesMap<Group>();
 
@@ -148,7 +149,7 @@ class Groups {
     const known = this.#groups.get(key);
     if (known !== undefined) return known;
     const group = { id, values: fields.create(id ?? null) };
-    this.#groups.set(key, group);
+    this.#groups.add(key, group);
     const bytes = group.values.reduce((sum, { heldBytes }) => sum + heldBytes, GROUP_BYTES);
     this.#held.add(bytes + key.length + bytesOfValue(id));
     return group;

@@ -1,6 +1,8 @@
 /** find, count and distinct. */
 import { compareValues } from "../../../bson/compare.ts";
+import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
+import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { inSlices } from "../../../engine/in-slices.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
@@ -23,6 +25,8 @@ import { queryArguments } from "../request/find-request.ts";
 
 /** How long getMore of a tailable cursor waits if it does not say. */
 const AWAIT_MS = 1000;
+/** Values that are written between two looks at the clock. */
+const STEP_VALUES = 2048;
 
 function tail({ client, session }: Call, request: FindRequest): Soon<BatchSource> {
   const { clock, documents } = client.server;
@@ -98,23 +102,35 @@ const distinct: MongoCommand = {
     const path = args.text("key") ?? args.missing("key");
     const request = { ...countRequest(args), path };
     const { documents, clock } = client.server;
-    const sorted = afterwards(documents.distinct(session, request), (found) => {
-      return sortedValues(found, clock);
+    const found = documents.distinct(session, request);
+    const encoded = afterwards(found, (values) => soonDone(sortedArray(values), clock));
+    return afterwards(encoded, (bytes) => (writer: BsonWriter) => {
+      writer.rawField("values", { bytes, type: bsonTypes.array, at: 0, end: bytes.length });
+      if (snapshotTime !== undefined) writer.field("atClusterTime", snapshotTime);
     });
-    return afterwards(sorted, (values) => documentOf({ values, atClusterTime: snapshotTime }));
   },
 };
 
-/** At once if they are few. */
-function sortedValues(values: BsonArray, clock: Clock): Soon<BsonArray> {
-  const sorting = sortedInSteps(values, compareValues);
-  const first = sorting.next();
-  if (first.done === true) return first.value;
-  let sorted: BsonArray = [];
-  function* rest(): Iterable<undefined> {
-    sorted = yield* sorting;
+/** The values in their order as an array in BSON; it yields where others may have a turn. */
+function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
+  const sorted = yield* sortedInSteps(values, compareValues);
+  const writer = new BsonWriter();
+  for (const [at, value] of sorted.entries()) {
+    writer.item(at, value);
+    if ((at + 1) % STEP_VALUES === 0) yield undefined;
   }
-  return inSlices(rest(), () => {}, clock).then(() => sorted);
+  return writer.finish();
+}
+
+/** At once if it has only one step. */
+function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): Soon<T> {
+  const first = steps.next();
+  if (first.done === true) return first.value;
+  let result: T;
+  function* rest(): Iterable<undefined> {
+    result = yield* steps;
+  }
+  return inSlices(rest(), () => {}, clock).then(() => result);
 }
 
 export const readCommands: readonly MongoCommand[] = [find, count, distinct];

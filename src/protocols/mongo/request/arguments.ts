@@ -5,11 +5,14 @@
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, nameOfType } from "../../../bson/types.ts";
-import type { BsonDocument } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Message } from "../wire/message.ts";
 import { Fields } from "./fields.ts";
+
+/** Such an argument is decoded once, however often it is asked for: for rights, and to be done. */
+const LARGE_BYTES = 4096;
 
 /** Those that every command may have. */
 const general: ReadonlySet<string> = new Set([
@@ -47,9 +50,14 @@ export class CommandArguments extends Fields {
     const elements = new Elements(body);
     while (elements.next()) fields.set(elements.name, elements.keep());
     const [name = ""] = fields.keys();
+    let large: Map<string, BsonValue> | undefined;
     super(name, (field) => {
       const found = fields.get(field);
-      return found === undefined ? undefined : readValue(found);
+      if (found === undefined) return undefined;
+      if (found.end - found.at < LARGE_BYTES) return readValue(found);
+      large ??= new Map();
+      if (!large.has(field)) large.set(field, readValue(found));
+      return large.get(field);
     });
     this.name = name;
     this.#fields = fields;
