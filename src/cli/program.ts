@@ -1,7 +1,5 @@
 /** The commands of `cronosdb`. Each loads what it needs when it runs, so that it starts fast. */
 import { Command, CommanderError } from "commander";
-import { isCronosError } from "../base/errors.ts";
-import { readSettingsAgain } from "../server/config/read-settings.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
@@ -27,7 +25,6 @@ export async function runProgram(version: string): Promise<void> {
   const exit = (status: number): void => void (process.exitCode = status);
   const program = programOf(version, { machine: process, exit });
   const args = process.argv.slice(2);
-  if (args.length === 0) await prepareWelcome();
   try {
     await program.parseAsync(args.length === 0 ? ["serve"] : args, { from: "user" });
   } catch (error) {
@@ -63,23 +60,4 @@ export function programOf(version: string, host: CommandHost): Command {
     .addCommand(candidatesCommand(host, program), { hidden: true });
   tellMistakes(program);
   return program;
-}
-
-async function prepareWelcome(): Promise<void> {
-  const { afterReadyLine, welcomeText } = await import("./welcome.ts");
-  afterReadyLine(process.stdout, (ready) => {
-    const dataDir = dataDirInUse();
-    const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
-    process.stderr.write(welcomeText(ready, { dataDir, program }));
-  });
-}
-
-/** Undefined: the configuration came through a pipe, and cannot be read a second time. */
-function dataDirInUse(): string | undefined {
-  try {
-    return readSettingsAgain({ flags: {}, environment: process.env }).values["data-dir"];
-  } catch (error) {
-    if (isCronosError(error)) return undefined;
-    throw error;
-  }
 }

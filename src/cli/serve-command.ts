@@ -5,6 +5,8 @@ import type { Setting, SettingName, SettingValues } from "../server/config/decla
 import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
 import { readSettings, readSettingsAgain } from "../server/config/read-settings.ts";
 import { runServer, tellStartError } from "../server/run-server.ts";
+import type { ReadyLine } from "../server/server.ts";
+import { welcomeText } from "./welcome.ts";
 
 export function serveCommand(): Command {
   const command = new Command("serve")
@@ -34,10 +36,18 @@ async function serve(flags: Record<string, unknown>, file: string | undefined): 
     const read = (): SettingValues => readSettingsAgain(sources).values;
     const warnings = [...unused, ...plainTextWarnings(values)];
     const { serverParts } = await import("../server/server-parts.ts");
-    return await runServer({ values, read, warnings, parts: serverParts() });
+    const onReady = (ready: ReadyLine): void => welcome(ready, values["data-dir"]);
+    return await runServer({ values, read, warnings, parts: serverParts(), onReady });
   } catch (error) {
     return tellStartError(error);
   }
+}
+
+/** For somebody who has typed only the program's name. */
+function welcome(ready: ReadyLine, dataDir: string): void {
+  if (process.argv.length > 2) return;
+  const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
+  process.stderr.write(welcomeText(ready, { dataDir, program }));
 }
 
 function flagOption(name: SettingName): Option {

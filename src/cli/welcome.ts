@@ -1,6 +1,5 @@
 /** What `cronosdb` without arguments says once its server is ready. */
 import { resolve } from "node:path";
-import type { Writable } from "node:stream";
 import type { ReadyLine } from "../server/server.ts";
 
 const ports = [
@@ -13,7 +12,7 @@ const ports = [
 ] as const;
 
 export interface Start {
-  readonly dataDir: string | undefined;
+  readonly dataDir: string;
   /** How the user has called the program: "cronosdb" or "npx cronosdb". */
   readonly program: string;
 }
@@ -22,7 +21,7 @@ export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): stri
   const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
   const shell = `${program} shell${url === "http://127.0.0.1:8080" ? "" : ` ${url}`}`;
   const rows = [
-    ...(dataDir === undefined ? [] : [["Data", resolve(dataDir)]]),
+    ["Data", resolve(dataDir)],
     ...ports.flatMap(([name, label]) => (ready[name] === null ? [] : [[label, ready[name]]])),
   ];
   return [
@@ -33,18 +32,4 @@ export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): stri
     `All commands and settings:    ${program} --help`,
     "\n",
   ].join("\n");
-}
-
-/** Calls `tell` once, behind the ready line: only that has the ports that were really opened. */
-export function afterReadyLine(stdout: Writable, tell: (ready: ReadyLine) => void): void {
-  const { write } = stdout;
-  stdout.write = (...args: unknown[]): boolean => {
-    const hasRoom = Reflect.apply(write, stdout, args) as boolean;
-    const [text] = args;
-    if (typeof text === "string" && text.startsWith('{"ready":')) {
-      stdout.write = write;
-      tell(JSON.parse(text) as ReadyLine);
-    }
-    return hasRoom;
-  };
 }

@@ -34,13 +34,16 @@ export interface RunOptions {
   /** Logged once the logger is ready, e.g. about settings that are not used. */
   readonly warnings: readonly string[];
   readonly parts: Omit<ServerParts, "log">;
+  /** Called behind the ready line. */
+  readonly onReady?: (line: ReadyLine) => void;
 }
 
 /**
  * Runs until a signal; resolves with the exit status. Errors are written to stderr. Rejects with
  * INVALID_ARGUMENT for values that do not go together.
  */
-export async function runServer({ values, read, warnings, parts }: RunOptions): Promise<number> {
+export async function runServer(options: RunOptions): Promise<number> {
+  const { values, read, warnings, parts } = options;
   const config = serverConfig(values);
   if (listenerNames.every((name) => config[name] === undefined)) {
     const text = "Every address is off: the server would be unreachable";
@@ -57,7 +60,10 @@ export async function runServer({ values, read, warnings, parts }: RunOptions): 
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
   const signalled = endSignal(() => reloadAtSignal(settings));
   let server: Pick<Server, "stop"> | EndSignal;
-  const onReady = (line: ReadyLine): void => tellReady(log, config, line);
+  const onReady = (line: ReadyLine): void => {
+    tellReady(log, config, line);
+    options.onReady?.(line);
+  };
   try {
     tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });
     const starting = start(config, { ...parts, log, tls, settings }, onReady);

@@ -67,8 +67,10 @@ function modelName(byte: number): string {
 /** The first letter of the row keys of each model. */
 const modelNames = new Map([
   ["A", "users"],
+  ["D", "documents"],
   ["E", "events"],
   ["K", "keys"],
+  ["L", "limits"],
   ["N", "namespaces"],
   ["S", "time series"],
   ["T", "transactions"],

@@ -170,3 +170,12 @@ test("readSettings() rejects a misspelt CRONOS_REQUIREPASS, unless there is a pa
     assert.doesNotThrow(() => read({ [name]: "x" }));
   }
 });
+
+test("the shell's variables are no mistake, but its password alone does not protect", () => {
+  const environment = { CRONOS_URL: "http://localhost:8080", CRONOS_PASSWORD: "x" };
+  const warningsOf = (more: object) => {
+    return readSettings({ flags: {}, environment: { ...environment, ...more } }).warnings;
+  };
+  assert.deepEqual(warningsOf({ CRONOS_REQUIREPASS: "x" }), []);
+  assert.match(warningsOf({}).join(), /^CRONOS_PASSWORD is for clients: .* CRONOS_REQUIREPASS$/);
+});

@@ -83,9 +83,19 @@ function unknownVariables(environment: Readonly<Record<string, string | undefine
   const known = [...settingNames, "config"].map(environmentName);
   return Object.keys(environment)
     .filter((name) => name.startsWith("CRONOS_") && !known.includes(name))
+    .filter((name) => !isOfClients(name, environment))
     .map((name) => {
+      if (name === "CRONOS_PASSWORD") {
+        return `${name} is for clients: the server's password is set with CRONOS_REQUIREPASS`;
+      }
       return unknownText(name, { known, what: "environment variable", where: "environment" });
     });
+}
+
+/** The shell reads these. A password that the server has not got may have been meant for it. */
+function isOfClients(name: string, environment: Readonly<Record<string, unknown>>): boolean {
+  if (name === "CRONOS_PASSWORD") return "CRONOS_REQUIREPASS" in environment;
+  return name === "CRONOS_URL";
 }
 
 /** Edits of the name that sets the password that still count as meant for it. */
