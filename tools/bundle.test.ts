@@ -31,3 +31,21 @@ test("an error in the program tells the line of its source", () => {
   });
   assert.match(stdout, /\/src\/engine\/open\.ts:\d+:\d+/);
 });
+
+test("nothing but the start of tracing loads OpenTelemetry's SDK", () => {
+  const files = new Set(["dist/src/cli/main.js", "dist/lib/index.js"]);
+  for (const file of files) {
+    const code = readFileSync(join(projectRoot, file), "utf8");
+    assert.ok(!/^\/\/ node_modules\/@opentelemetry\/(?!api\/)/m.test(code), file);
+    for (const [, name = ""] of code.matchAll(/(?:from |import ?\(?)"\.[./\w]*\/([^/"]+\.js)"/g)) {
+      if (!name.startsWith("start-sdk-")) files.add(`dist/lib/${name}`);
+    }
+  }
+  assert.ok(files.size > 20);
+});
+
+test("the declarations need no package of OpenTelemetry", () => {
+  for (const file of filesUnder("dist/types", ".d.ts")) {
+    assert.doesNotMatch(readFileSync(join(projectRoot, file), "utf8"), /"@opentelemetry\//, file);
+  }
+});

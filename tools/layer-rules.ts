@@ -36,7 +36,7 @@ export const layers: readonly Layer[] = [
   {
     name: "ports",
     mayImport: ["base"],
-    holds: "the doors outside: clock, disk, randomness; the real and the simulated ones",
+    holds: "the doors outside: clock, disk, randomness, traces; the real and the simulated ones",
   },
   {
     name: "log",
@@ -254,6 +254,8 @@ export const packagePlaces: readonly PackagePlace[] = [
   { name: "zod", layers: ["protocols", "server"] },
   { name: "pino", layers: ["server", "cli"] },
   { name: "prom-client", layers: ["protocols", "server"] },
+  { name: "@opentelemetry/api", layers: ["ports", "engine", "protocols", "client", "server"] },
+  { name: "@opentelemetry/", layers: ["server"] },
   { name: "commander", layers: ["cli"] },
   { name: "mongodb", layers: ["cli"] },
 ];

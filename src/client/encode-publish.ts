@@ -9,12 +9,15 @@
  */
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
+import { keyU48Max } from "../base/key.ts";
 import { varintField, varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { EventEncoder, timedEvent } from "../models/events/messages/event-encoder.ts";
 import { eventError } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
 import { looksLikeSeconds } from "../models/events/messages/time-in-seconds.ts";
+import { takesTrace, traceEntries } from "../models/events/messages/trace-meta.ts";
+import { activeTrace } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | wireBytes;
 const allowDuplicateField = varintField(2, 1);
@@ -36,6 +39,9 @@ export function encodePublish(
   { allowDuplicate, replace, now }: EncodeOptions,
 ): Buffer {
   encoder.reset();
+  // Added here, it reaches the consumers whether the server traces or not.
+  const trace = activeTrace();
+  const entries = trace && traceEntries(trace);
   const ends = new Float64Array(events.length);
   const optionField =
     replace === true ? replaceField : allowDuplicate === true ? allowDuplicateField : noField;
@@ -43,6 +49,7 @@ export function encodePublish(
   let start = 0;
   events.forEach((event, index) => {
     addOrLeaveEmpty(event, now);
+    if (entries !== undefined) addTraceAt(start, entries);
     ends[index] = encoder.length;
     size += 1 + varintSize(encoder.length - start) + encoder.length - start;
     start = encoder.length;
@@ -70,6 +77,24 @@ function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
     if (!isCronosError(thrown)) throw thrown;
     encoder.length = start;
   }
+}
+
+/** To the last event, which begins at `start`. */
+function addTraceAt(start: number, entries: Buffer): void {
+  const event = encoder.bytes.subarray(start, encoder.length);
+  if (event.length > 0 && takesTrace(event, entries)) encoder.addFields(entries);
+}
+
+/** The meta of a valid event, with the context of the active span as encodePublish() adds it. */
+export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
+  const trace = activeTrace();
+  if (trace === undefined) return event.meta;
+  encoder.reset();
+  const { topic, id, payload, meta = {}, priority = 0 } = event;
+  // The server sets the time of a delay; none takes more bytes than this one.
+  encoder.add({ topic, id, payload, meta, priority, at: keyU48Max });
+  const isTaken = takesTrace(encoder.bytes.subarray(0, encoder.length), traceEntries(trace));
+  return isTaken ? { ...event.meta, ...trace } : event.meta;
 }
 
 /** The engine's error for the event, with its own field names; undefined for a valid event. */

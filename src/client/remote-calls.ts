@@ -25,6 +25,8 @@ import type { ConnectTls } from "./connect-tls.ts";
 import { isReading, isRefusal, Retries } from "./retries.ts";
 import { serverAddresses } from "./server-addresses.ts";
 import { ServerChannel } from "./server-channel.ts";
+import { inCallSpan, withTrace } from "./traced-calls.ts";
+import type { Rpc } from "./traced-calls.ts";
 
 /** What a stream may have on its way to us before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
@@ -163,10 +165,19 @@ export class RemoteCalls {
    * the proto file says the answer is.
    */
   // oxlint-disable-next-line max-params -- what is called, with what, and how
-  async call<Answer>(
+  call<Answer>(
     service: ServiceName,
     name: string,
     request: object = {},
+    options: CallOptions = {},
+  ): Promise<Answer> {
+    const rpc = { service, name };
+    return inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
+  }
+
+  async #call<Answer>(
+    { service, name }: Rpc,
+    request: object,
     { signal, isRepeatable = isReading(service, name, request) }: CallOptions = {},
   ): Promise<Answer> {
     const method = methodOf(service, name);
@@ -197,7 +208,7 @@ export class RemoteCalls {
         (message: object) => (isEncoded(message) ? message : method.requestSerialize(message)),
         method.responseDeserialize,
         request,
-        this.#metadata,
+        withTrace(this.#metadata),
         (failure, answer) => {
           signal?.removeEventListener("abort", abort);
           channel.answered(client, failure?.code ?? status.OK);
@@ -219,7 +230,7 @@ export class RemoteCalls {
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        this.#metadata,
+        withTrace(this.#metadata),
       );
     });
   }
@@ -232,12 +243,15 @@ export class RemoteCalls {
         method.path,
         method.requestSerialize,
         method.responseDeserialize,
-        this.#metadata,
+        withTrace(this.#metadata),
       );
     });
   }
 
-  /** A stream in both directions, of messages that are encoded by the caller. */
+  /**
+   * A stream in both directions, of messages that are encoded by the caller. It serves many
+   * callers, so it is part of no trace.
+   */
   stream(service: ServiceName, name: string): ClientDuplexStream<Buffer, Buffer> {
     const method = methodOf(service, name);
     return this.#watched((client) => {

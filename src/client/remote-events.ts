@@ -11,6 +11,7 @@ import type {
   PublishOptions,
 } from "../engine/events/events-api.ts";
 import { checkPublishOptions } from "../engine/events/event-publishing.ts";
+import { inSendSpan } from "../engine/events/event-spans.ts";
 import type { Clock } from "../ports/clock.ts";
 import { groupInfo } from "../protocols/grpc/messages/convert-groups.ts";
 import type {
@@ -35,9 +36,11 @@ export function remoteEvents(
   clock: Clock,
 ): EventsApi {
   const others = eventCalls(calls);
+  const { publish, publishBatch } = publishing(calls, clock);
   return {
     ...others,
-    ...publishing(calls, clock),
+    publish: (event, options) => inSendSpan(event, () => publish(event, options)),
+    publishBatch: (events, options) => inSendSpan(events, () => publishBatch(events, options)),
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
     replay: (options) => replayRemote(calls, options),

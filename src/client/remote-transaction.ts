@@ -21,7 +21,7 @@ import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-stat
 import { checkBucketName, checkedRemoteKeys, checkedRemoteZMap } from "./client-arguments.ts";
 import { checkNamespace } from "./client-arguments.ts";
 import { checkedRemoteBucket } from "../engine/arguments/bucket-arguments.ts";
-import { refusalOf } from "./encode-publish.ts";
+import { refusalOf, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
@@ -217,7 +217,8 @@ function eventsOver(
       const payload = textOfNumber(event.payload);
       const delay = at === undefined ? { in: event.in ?? 0 } : {};
       const how = { ...options, priority, ...delay };
-      await change("publish", [topic, id, at, payload, how, tagsOf(event)]);
+      const meta = tracedMeta(event);
+      await change("publish", [topic, id, at, payload, how, tagsOf({ meta })]);
     },
     cancel: ({ topic, prefix, meta, ids = [] }) => {
       return change("cancel", [topic, { prefix }, tagsOf({ meta }), ...ids]);

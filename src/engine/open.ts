@@ -19,6 +19,7 @@ import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { untraced } from "../ports/tracing.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { DamageReports } from "./damage-reports.ts";
@@ -86,9 +87,9 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
     const text = `Clock must be "real" or "simulated": got ${String(time)}`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  if (time === "real") return openWith(new RealClock(), path, options);
+  if (time === "real") return untraced(() => openWith(new RealClock(), path, options))();
   const clock = new SimulatedClock(new RealClock().now());
-  const engine = await openWith(clock, path, options);
+  const engine = await untraced(() => openWith(clock, path, options))();
   return Object.assign(engine, { clock });
 }
 

@@ -11,6 +11,8 @@
  *
  * The last part of a sleep is handed to the timer of the event loop, whose unit is 1 ms: a timer
  * fires typically within 1 ms of its time when the loop is free.
+ *
+ * What the clock calls is part of no trace; a request that awaits it goes on in its own.
  */
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
@@ -18,6 +20,7 @@ import type { Clock, Timer } from "./clock.ts";
 import { afterPromises, monotonicTime, nextTurn, sleep, wallTime } from "./machine-time.ts";
 import type { Sleep } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
+import { untraced } from "./tracing.ts";
 
 /** Below the 250 ms of the contract by what a wake may be late itself. */
 const sleepMsMax = 240;
@@ -57,11 +60,11 @@ export class RealClock implements Clock {
   }
 
   soon(run: () => void): void {
-    nextTurn(run);
+    nextTurn(untraced(run));
   }
 
   afterPromises(run: () => void): void {
-    afterPromises(run);
+    afterPromises(untraced(run));
   }
 
   keepAlive(): Timer {
@@ -69,7 +72,7 @@ export class RealClock implements Clock {
   }
 
   after(delayMs: number, fire: () => void): Timer {
-    return new DelayTimer(monotonicTime() + delayMs, fire);
+    return new DelayTimer(monotonicTime() + delayMs, untraced(fire));
   }
 
   handle<T>(run: () => T): T {
@@ -83,17 +86,18 @@ export class RealClock implements Clock {
     const due = this.#waiting.nextDue();
     if (due === undefined) return;
     const now = this.#wallTime();
+    const wake = untraced(() => this.#wake());
     if (due <= now) {
       // Keeps the process alive, but for one turn only.
       let isCancelled = false;
       nextTurn(() => {
-        if (!isCancelled) this.#wake();
+        if (!isCancelled) wake();
       });
       this.#sleep = { wakeAt: due, cancel: () => (isCancelled = true) };
       return;
     }
     const sleepMs = Math.min(Math.ceil(due - now), sleepMsMax);
-    const { cancel } = sleep(sleepMs, () => this.#wake());
+    const { cancel } = sleep(sleepMs, wake);
     this.#sleep = { wakeAt: now + sleepMs, cancel };
   }
 

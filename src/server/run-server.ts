@@ -21,6 +21,7 @@ import { listenerNames, Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
 import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
+import { startTracing } from "./tracing/start-tracing.ts";
 
 const stderrDescriptor = 2;
 /** What a shell reports for a process that a signal ended. */
@@ -59,6 +60,7 @@ export async function runServer(options: RunOptions): Promise<number> {
   const settings = new RunningSettings(values, { read, reloadTls, log });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
   const signalled = endSignal(() => reloadAtSignal(settings));
+  const tracing = await startTracing(config.engine.nodeId, { clock: parts.clock, log });
   let server: Pick<Server, "stop"> | EndSignal;
   const onReady = (line: ReadyLine): void => {
     tellReady(log, config, line);
@@ -79,6 +81,7 @@ export async function runServer(options: RunOptions): Promise<number> {
   const signal = await signalled;
   log.info({ signal }, "Stopping");
   await server.stop();
+  await tracing?.stop();
   log.info({}, "Stopped: everything that was acknowledged is on disk");
   if (signal === "SIGHUP") await endBySignal();
   return exitCodes.ok;

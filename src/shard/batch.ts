@@ -9,6 +9,7 @@ import type { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { MutationArena } from "../log/mutation-arena.ts";
 import type { TipMark } from "../store/store.ts";
+import type { BatchSpans } from "./batch-spans.ts";
 
 /** What a sealed batch gets. */
 export interface Seal {
@@ -35,6 +36,8 @@ export class Batch implements Pending {
   seal: Seal | undefined;
   /** How its own append ended, before or after those of other batches. */
   appended: "durable" | CronosError | undefined;
+  /** Undefined: no sampled span waits for it. */
+  spans: BatchSpans | undefined;
   readonly #hooks: (() => void)[] = [];
   #resolve!: () => void;
   #reject!: (error: unknown) => void;
@@ -60,12 +63,22 @@ export class Batch implements Pending {
   /** Runs the hooks in the order of their operations, then resolves `settled`. */
   becomeDurable(): void {
     this.state = "durable";
+    this.#endSpans();
     this.#resolve();
     for (const hook of this.#hooks) hook();
   }
 
   becomeLost(error: CronosError): void {
     this.state = "lost";
+    this.#endSpans(error.code);
     this.#reject(error);
+  }
+
+  #endSpans(errorType?: string): void {
+    const { spans, seal, operations } = this;
+    if (spans === undefined) return;
+    this.spans = undefined;
+    const attributes = { "cronosdb.log.index": seal?.index, "cronosdb.log.operations": operations };
+    spans.end(attributes, errorType);
   }
 }

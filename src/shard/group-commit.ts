@@ -20,6 +20,9 @@ import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import type { Clock } from "../ports/clock.ts";
+import { untraced } from "../ports/tracing.ts";
+import { BatchSpans } from "./batch-spans.ts";
+import type { WaitingSpan } from "./batch-spans.ts";
 import { Batch } from "./batch.ts";
 import type { Seal } from "./batch.ts";
 
@@ -72,6 +75,7 @@ export class GroupCommit {
     this.#events = events;
     this.#tipIndex = options.log.head;
     this.operationBytesMax = Math.floor(options.log.bodyBytesMax / 2);
+    options.log.onSync((durationMs) => this.#synced(durationMs));
   }
 
   /** The batch that operations write to. */
@@ -149,6 +153,12 @@ export class GroupCommit {
     });
   }
 
+  /** The span waits until everything that ran until now is durable, and is to show that. */
+  showWait(span: WaitingSpan): void {
+    const { newest } = this;
+    if (newest !== undefined) (newest.spans ??= new BatchSpans()).add(span);
+  }
+
   /** Seals the open batch now; does nothing when it is empty. */
   seal(): void {
     const batch = this.#open;
@@ -188,7 +198,8 @@ export class GroupCommit {
 
   #appendWaiting(): void {
     while (this.#atLog < this.#sealed.length && this.#atLog < this.#log.inFlightMax) {
-      this.#append(this.#sealed[this.#atLog++] as Batch);
+      const batch = this.#sealed[this.#atLog++] as Batch;
+      untraced(() => this.#append(batch))();
     }
   }
 
@@ -209,6 +220,13 @@ export class GroupCommit {
         this.#settleOldest();
       },
     );
+  }
+
+  #synced(durationMs: number): void {
+    for (const batch of this.#sealed) {
+      if (sealOf(batch).index > this.#log.head) break;
+      batch.spans?.synced(durationMs);
+    }
   }
 
   /** A log may reject a later append before an earlier one resolves: each waits for its turn. */

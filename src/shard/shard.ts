@@ -32,9 +32,11 @@ import { shardTimeMs } from "../base/ids.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
+import { recordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { TipMark } from "../store/store.ts";
 import type { Store } from "../store/store.ts";
+import type { WaitingSpan } from "./batch-spans.ts";
 import type { Batch, Pending, Seal } from "./batch.ts";
 import { DiskReserve, hasRoomForRows } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
@@ -290,6 +292,7 @@ export class Shard {
       this.#commits.open.addHooks(durable);
       this.#commits.wrote();
     }
+    this.showWait(recordingSpan());
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
@@ -362,6 +365,11 @@ export class Shard {
    */
   tipDurable(): Promise<void> {
     return this.#commits.newest?.settled ?? alreadyDurable;
+  }
+
+  /** Shows the wait for tipDurable() below the span. run() does that for the active one. */
+  showWait(span: WaitingSpan | undefined): void {
+    if (span !== undefined) this.#commits.showWait(span);
   }
 
   /**

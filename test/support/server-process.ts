@@ -26,6 +26,8 @@ export interface ProgramOptions {
   readonly program?: string;
   /** A command and arguments that start the server as their child. */
   readonly launcher?: readonly string[];
+  /** Beside the variables of this process. */
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 export class ServerProcess {
@@ -100,11 +102,7 @@ export function runCommand(
 /** Starts `cronosdb` with these arguments. */
 export function startCommand(
   args: readonly string[],
-  {
-    program = ownProgram,
-    launcher = [],
-    environment = {},
-  }: ProgramOptions & { readonly environment?: Readonly<Record<string, string>> },
+  { program = ownProgram, launcher = [], environment = {} }: ProgramOptions,
 ): ChildProcessByStdio<null, Readable, Readable> {
   const [command = "", ...rest] = [...launcher, process.execPath, "--enable-source-maps", program];
   return spawn(command, [...rest, ...args], {

@@ -17,12 +17,13 @@ export async function wholeServer(t: TestContext, flags: Readonly<Record<string,
   const ports = Object.fromEntries(names.map((name) => [name, "127.0.0.1:0"]));
   const read = () => readSettings({ flags: { ...ports, ...flags }, environment: {} }).values;
   const settings = new RunningSettings(read(), { read, log: { info: log, warn: log } });
+  const opened = await memoryEngine(clock, (message) => log({}, message));
   const server = await Server.start(settings.config, {
     clock,
     settings,
     log: { info: log, warn: log, error: log },
     listeners,
-    openEngine: async (_config, { warn }) => (await memoryEngine(clock, warn)).engine,
+    openEngine: async () => opened.engine,
   });
   const { grpc, http, resp, admin, mongo } = server.readyLine;
   const connections: RespConnection[] = [];
@@ -37,6 +38,8 @@ export async function wholeServer(t: TestContext, flags: Readonly<Record<string,
   };
   return {
     logged,
+    /** Of the database; it can be made to fail. */
+    log: opened.log,
     grpc: String(grpc),
     http: `http://${http}`,
     resp: String(resp),

@@ -10,7 +10,9 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Place } from "../../models/events/dedup/find-event.ts";
 import type { KnownIds, PublishOutcome } from "../../models/events/publish/publish.ts";
 import { scheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { addTrace } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { activeTrace } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
@@ -235,6 +237,8 @@ function publishList(
   { options, namespaceId, forgotten }: Target & { readonly options: PublishOptions },
 ): Published {
   const { list } = model;
+  const trace = activeTrace();
+  if (trace !== undefined) addTrace(list, trace);
   if (options.replace === true) return model.publishInPlace(tx, { list, namespaceId, forgotten });
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }

@@ -73,6 +73,7 @@ import { EventReplays } from "./event-replays.ts";
 import { EventTake, nothingTaken, TAKE_COUNT_MAX } from "./event-take.ts";
 import type { EncodedTake, EventTakes, TakeOptions } from "./event-take.ts";
 import type { EngineMetrics } from "../metrics.ts";
+import { inSendSpan } from "./event-spans.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { SentPosition, resumeTarget } from "./sent-position.ts";
 import { LocalSubscription } from "./subscription.ts";
@@ -174,7 +175,8 @@ export class EventsService
   }
 
   async publish(event: AnyEventInput, options: PublishOptions = {}): Promise<PublishReceipt> {
-    return this.#parts.publishing.publish(event, options, this.#namespaceId);
+    const { publishing } = this.#parts;
+    return inSendSpan(event, () => publishing.publish(event, options, this.#namespaceId));
   }
 
   async publishEncoded(
@@ -188,7 +190,8 @@ export class EventsService
     events: readonly AnyEventInput[],
     options: PublishOptions = {},
   ): Promise<BatchReceipt> {
-    return this.#parts.publishing.publishBatch(events, options, this.#namespaceId);
+    const { publishing } = this.#parts;
+    return inSendSpan(events, () => publishing.publishBatch(events, options, this.#namespaceId));
   }
 
   async publishBatchEncoded(batch: Uint8Array): Promise<BatchReceipt> {

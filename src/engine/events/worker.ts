@@ -8,9 +8,11 @@
 import { isError } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
+import { isTracing, untraced } from "../../ports/tracing.ts";
 import { checkShape, fields, number, optional } from "../arguments/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
+import { inProcessSpan } from "./event-spans.ts";
 import type {
   EventWorker,
   SubscribeOptions,
@@ -58,8 +60,9 @@ export class Worker implements EventWorker {
     this.#handler = handler;
     this.#parts = parts;
     this.#concurrency = checkOptions(options, handler);
-    this.#source = this.#subscribe();
-    this.done = this.#work();
+    // It outlives the span in which it is made.
+    this.#source = untraced(() => this.#subscribe())();
+    this.done = untraced(() => this.#work())();
   }
 
   get running(): number {
@@ -156,7 +159,7 @@ export class Worker implements EventWorker {
       const release = current.hold();
       this.#running.add(current);
       try {
-        await this.#callHandler(current);
+        await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
         if (!this.#isClosing) event = source.takeAfter(current);
         this.#answer(current, () => current.ack());
       } catch (error) {
@@ -169,6 +172,11 @@ export class Worker implements EventWorker {
         release();
       }
     }
+  }
+
+  #callInSpan(event: TakenEvent): Promise<unknown> {
+    const { group = WORK_GROUP_DEFAULT } = this.#options;
+    return inProcessSpan(event, group, () => this.#callHandler(event));
   }
 
   /** The result settles when the handler is done; it rejects when that throws or takes too long. */

@@ -10,6 +10,8 @@
 import { Server, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
 import type { Clock } from "../../ports/clock.ts";
+import { isTracing } from "../../ports/tracing.ts";
+import { traceCalls } from "./call-spans.ts";
 import { takeConnections } from "./connections.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
@@ -139,7 +141,7 @@ function interceptors({ clock, engine, clients, onCall }: GrpcListenOptions): Se
   const { users, limits } = engine;
   const all = clients ?? new Clients(clock, users);
   const open = openCalls({ clock, users, limits, onCall, clients: all });
-  return [refuseTooMany, open];
+  return [...(isTracing() ? [traceCalls] : []), refuseTooMany, open];
 }
 
 function addServices(server: Server, engine: GrpcEngine, live: LiveCalls): void {

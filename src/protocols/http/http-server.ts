@@ -42,6 +42,7 @@ import { hasLargeBody, readBodies, toldBytes, untoldBytes } from "./read-body.ts
 import type { BodyConfig } from "./read-body.ts";
 import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
+import { traceRequests } from "./request-spans.ts";
 import { alone, isEventStream, isInNamespace, noBrokers } from "./route.ts";
 import { limitsPath, namespaceParameter, seriesPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
@@ -183,6 +184,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   });
   const endless = new OpenStreams();
   const { users, clock } = options.backend;
+  traceRequests(server);
   listRequests(server, { users, clock, clients: options.clients ?? new Clients(clock, users) });
   limitBodies(server);
   readBodies(server, clock);

@@ -13,11 +13,13 @@
  * not read (OUTPUT_WAITING_BYTES).
  */
 import type { Timer } from "../../ports/clock.ts";
+import { isTracing } from "../../ports/tracing.ts";
 import type { ClientSocket, RelayedConnection } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { WriteTurn } from "../resp/output-queue.ts";
 import { MongoClient } from "./client.ts";
 import type { ClientConnection } from "./client.ts";
+import { dispatchInSpan } from "./command-spans.ts";
 import type { CommandLookup } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Reply } from "./dispatch.ts";
@@ -223,7 +225,7 @@ export class MongoConnection implements ClientConnection {
   #answer(message: Message, isCompressed: boolean): Promise<void> | undefined {
     const askedAt = this.#server.clock.monotonic();
     this.client.hasWaited = false;
-    const reply = dispatch(this.client, message, this.#commands);
+    const reply = (isTracing() ? dispatchInSpan : dispatch)(this.client, message, this.#commands);
     const send = (made: Reply): Promise<void> | undefined => {
       if (!this.client.hasWaited) this.#tellTime(askedAt, made.settled);
       return this.#send(message, made, isCompressed);

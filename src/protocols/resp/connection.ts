@@ -16,8 +16,10 @@
  * pushes (above PUSH_BYTES_MAX the connection ends).
  */
 import type { Timer } from "../../ports/clock.ts";
+import { isTracing } from "../../ports/tracing.ts";
 import type { ClientSocket, RelayedConnection } from "../open-port.ts";
 import { ConnectedClient } from "./client.ts";
+import { CommandSpans } from "./command-spans.ts";
 import type { ClientConnection, CommandSpec, SentCommand } from "./command.ts";
 import { dispatch, isRefused } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
@@ -70,6 +72,8 @@ export class Connection implements ClientConnection {
   readonly #output: OutputQueue;
   /** On a node that follows. */
   readonly #relay: Relay | undefined;
+  /** While the server traces. */
+  readonly #spans: CommandSpans | undefined;
   /** It goes on at the node that leads, or will: it is not this server's any more. */
   #isPassedOn = false;
   /** It waits for a running command, or for capacity. */
@@ -113,6 +117,7 @@ export class Connection implements ClientConnection {
     this.#quietMs = "taken" in socket ? LINGER_MS : QUIET_MS;
     this.#reply = new ReplyWriter(slab);
     this.#reply.onError = server.clients.stats.error;
+    this.#spans = isTracing() ? new CommandSpans(this.#reply) : undefined;
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => {
         if (this.#stalled) this.#work();
@@ -274,6 +279,7 @@ export class Connection implements ClientConnection {
     const since = this.#server.clock.monotonic();
     this.client.lastCommand = spec;
     this.#held = true;
+    this.#spans?.held();
     this.#wait(admission, () => {
       this.#held = false;
       return this.#timed(request, since);
@@ -391,7 +397,8 @@ export class Connection implements ClientConnection {
     const before = reply.length;
     const { errors } = reply;
     if (client.replyMode === "skip-next") client.replyMode = "skip-this";
-    const done = dispatch(client, request, reply);
+    const spans = this.#spans;
+    const done = spans ? spans.dispatch(client, request) : dispatch(client, request, reply);
     if (done === undefined) {
       if (this.#relay !== undefined) {
         const passed = this.#loggedIn(this.#relay, request, { before, errors });
@@ -454,7 +461,7 @@ export class Connection implements ClientConnection {
       if (this.#blocked) this.#askedAt = this.#server.clock.monotonic();
       this.#blocked = false;
       this.#timeSeen = -1;
-      if (this.#gone) return;
+      if (this.#gone) return this.#spans?.end();
       const done = next?.();
       if (done === undefined) this.#work();
       else this.#wait(done);
@@ -466,6 +473,7 @@ export class Connection implements ClientConnection {
   #flush(): void {
     const settled = this.client.session.settled();
     this.#tellTime(settled);
+    this.#spans?.end(settled);
     const from = this.#dependentFrom;
     const count = this.#dependents;
     this.#dependentFrom = -1;

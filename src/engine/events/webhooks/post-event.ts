@@ -4,6 +4,7 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { EventDelivery } from "../events-api.ts";
 import { messageId, signedHeaders } from "./signature.ts";
+import { tracedPost } from "./traced-post.ts";
 import type { Outbound, PostAnswer, WebhookRow } from "./webhook.ts";
 
 /** The longest wait that a receiver can ask for. */
@@ -37,7 +38,8 @@ export async function postEvent(event: EventDelivery, posting: Posting): Promise
   let error: string;
   let delayMs: number | undefined;
   try {
-    const answer = await outbound.post({ url: new URL(row.url), headers, body, timeoutMs, signal });
+    const post = { url: new URL(row.url), headers, body, timeoutMs, signal };
+    const answer = await tracedPost(outbound, post, meta);
     if (answer.status >= 200 && answer.status < 300) return;
     error = errorOf(answer);
     delayMs = delayOf(answer, clock.now());

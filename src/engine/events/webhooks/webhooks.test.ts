@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { caller, failureOf } from "../../../../test/support/recorded-spans.ts";
+import { RecordedSpans, traceparentOf } from "../../../../test/support/recorded-spans.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { signedHeaders } from "./signature.ts";
 import type { Outbound, Post, PostAnswer, WebhookRequest } from "./webhook.ts";
@@ -181,4 +183,30 @@ test("what is wrong is refused before a group is made", async (t) => {
   await assert.rejects(put({ url: "https://b.example" }), { code: "PERMISSION_DENIED" });
   await assert.rejects(put({ secret: "hunter2" }), /^(?!.*hunter2).*whsec_ and 24 to 64/);
   assert.deepEqual(await db.events.listGroups("t"), []);
+});
+
+test("a post has the trace context of its event, if that is one", async (t) => {
+  const { db, receiver, put } = await setUp(t);
+  await put({ concurrency: 1 });
+  const { traceparent, tracestate } = caller;
+  await db.publish("a", db.now + 1, { meta: { traceparent, tracestate } });
+  await db.publish("b", db.now + 2, { meta: { traceparent: "x\r\ny: z", tracestate } });
+  await db.advance(100);
+  assert.deepEqual(
+    receiver.posts.map(({ headers }) => [headers["traceparent"], headers["tracestate"]]),
+    [[traceparent, tracestate], [undefined, undefined]],
+  );
+});
+
+test("where the server traces, a post is a span of that trace", async (t) => {
+  const spans = new RecordedSpans(t);
+  const { receiver, put, publish } = await setUp(t);
+  await put();
+  receiver.answers.push({ status: 503 });
+  await publish("a");
+  const post = await spans.ended("POST");
+  assert.match(spans.tree(await spans.ended("send t")), /process t\(.*POST/);
+  assert.equal(receiver.posts[0]?.headers["traceparent"], traceparentOf(post));
+  assert.equal(failureOf(post), "503");
+  assert.doesNotMatch(spans.text, /token|hook/);
 });

@@ -22,6 +22,11 @@ test("bindingLine() makes fields of the payload's members and tags of the metada
   assert.equal(line, 'my\\ m,host=a\\ b,region=eu n=1.5,s="a \\"b\\"",ok=true 1234');
 });
 
+test("bindingLine() makes no tags of a trace context", () => {
+  const meta = { host: "a", traceparent: "00-1-2-01", tracestate: "a=b" };
+  assert.equal(lineOf(event('{"n":1}', meta), all), "my\\ m,host=a n=1 1234");
+});
+
 test("bindingLine() takes the names it is given, from payload or metadata", () => {
   const spec = { measurement: "m", tags: ["who"], fields: ["n", "size"] };
   const line = lineOf(event('{"n":1,"x":2,"who":"me"}', { size: "big" }), spec);

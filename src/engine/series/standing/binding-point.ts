@@ -6,6 +6,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
+import { isTraceField } from "../../../ports/trace-context.ts";
 import { escapedName } from "../results/line-format.ts";
 
 export interface BindingSpec {
@@ -29,7 +30,9 @@ export function bindingLine(
 ): string {
   const payload = readPayload(event);
   const value = (name: string): Scalar | undefined => payload.get(name) ?? event.meta[name];
-  const tagNames = spec.tags.length > 0 ? spec.tags : Object.keys(event.meta).toSorted();
+  // As a tag, the trace context would make a series of each event.
+  const metaNames = Object.keys(event.meta).filter((name) => !isTraceField(name));
+  const tagNames = spec.tags.length > 0 ? spec.tags : metaNames.toSorted();
   const others = [...payload.keys()].filter((name) => !tagNames.includes(name));
   const fieldNames = spec.fields.length > 0 ? spec.fields : others;
   const tags = tagNames.flatMap((name) => {

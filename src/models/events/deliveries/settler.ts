@@ -6,6 +6,7 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { recordingSpan } from "../../../ports/tracing.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
@@ -51,6 +52,8 @@ interface Settlement {
 
 interface Pending extends Settlement {
   readonly at: GroupPartition | undefined;
+  /** Of the request, in a trace. */
+  readonly traced: ReturnType<typeof recordingSpan>;
   readonly resolve: (committedOffset: number) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -112,7 +115,7 @@ export class Settler {
     delivery.isAcknowledged = outcome.ok;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
     return new Promise((resolve, reject) => {
-      this.#pending.push({ delivery, outcome, at, resolve, reject });
+      this.#pending.push({ delivery, outcome, at, traced: recordingSpan(), resolve, reject });
       if (this.#scheduled) return;
       this.#scheduled = true;
       this.#clock.soon(() => this.flush());
@@ -176,6 +179,7 @@ export class Settler {
       return;
     }
     for (const at of touched) at.advance();
+    for (const { traced } of batch) this.#shard.showWait(traced);
     for (const { delivery } of batch) this.#dispatcher.drop(delivery);
     this.#onSettled();
     this.#shard.tipDurable().then(

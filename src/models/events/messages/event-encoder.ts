@@ -79,6 +79,13 @@ export class EventEncoder {
     }
   }
 
+  /** Appends fields that are encoded already to the last event. */
+  addFields(fields: Uint8Array): void {
+    this.#reserve(fields.length);
+    this.bytes.set(fields, this.length);
+    this.length += fields.length;
+  }
+
   #payload(payload: Uint8Array): void {
     this.#reserve(payload.length + 6);
     this.bytes[this.length++] = 0x1a;

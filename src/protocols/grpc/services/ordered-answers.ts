@@ -11,6 +11,7 @@
 import { status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { nextTurn } from "../../../ports/machine-time.ts";
+import { inThisTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./live-calls.ts";
 import type { CallFailure, LiveCalls } from "./live-calls.ts";
 
@@ -37,7 +38,7 @@ export function answerInOrder(
   options: AnswerOptions,
 ): void {
   const answers = new OrderedAnswers(call, options);
-  call.on("data", (request: Buffer) => answers.serve(request));
+  call.on("data", inThisTrace((request: Buffer) => answers.serve(request)));
   call.on("end", () => answers.end());
   const forget = options.live.add((reason) => {
     call.removeAllListeners("data");

@@ -1,0 +1,32 @@
+/**
+ * The client's side of a trace. The application's instrumentation of gRPC does not reach the copy
+ * of the library that is bundled here.
+ */
+import { SpanKind, trace } from "@opentelemetry/api";
+import type { Metadata } from "@grpc/grpc-js";
+import { activeTrace } from "../ports/trace-context.ts";
+import { inSpan, isTracing } from "../ports/tracing.ts";
+import { fullServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { rpcAttributes } from "../protocols/grpc/messages/rpc-attributes.ts";
+
+export interface Rpc {
+  readonly service: ServiceName;
+  readonly name: string;
+}
+
+/** Runs a call in a span, if it is part of a trace: those of the client itself are not. */
+export function inCallSpan<T>(rpc: Rpc, call: () => Promise<T>): Promise<T> {
+  if (!isTracing() || trace.getActiveSpan() === undefined) return call();
+  const name = `${fullServiceName(rpc.service)}/${rpc.name}`;
+  return inSpan(name, { kind: SpanKind.CLIENT, attributes: rpcAttributes(name) }, call);
+}
+
+/** The metadata with the context of the active span. */
+export function withTrace(metadata: Metadata): Metadata {
+  const fields = activeTrace();
+  if (fields === undefined) return metadata;
+  const traced = metadata.clone();
+  for (const [name, value] of Object.entries(fields)) traced.set(name, value);
+  return traced;
+}

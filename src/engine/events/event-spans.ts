@@ -1,0 +1,60 @@
+/**
+ * The spans of publishing and of handling events, by OpenTelemetry's conventions for messaging; the
+ * same in one process and in the remote client.
+ */
+import { SpanKind } from "@opentelemetry/api";
+import type { Attributes } from "@opentelemetry/api";
+import { TOPIC_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
+import { continuing, isServing, readTrace } from "../../ports/trace-context.ts";
+import { inSpan, isTracing } from "../../ports/tracing.ts";
+import type { AnyEventInput, EventDelivery } from "./events-api.ts";
+
+/** Runs a publish in a span. A server has that of the request instead. */
+export function inSendSpan<T>(
+  given: AnyEventInput | readonly AnyEventInput[],
+  publish: () => Promise<T>,
+): Promise<T> {
+  if (!isTracing() || isServing()) return publish();
+  const topic = topicOf([given].flat());
+  const attributes = {
+    ...messaging("send", topic),
+    ...(Array.isArray(given) && { "messaging.batch.message_count": given.length }),
+  };
+  const name = topic === undefined ? "send" : `send ${topic}`;
+  return inSpan(name, { kind: SpanKind.PRODUCER, attributes }, publish);
+}
+
+/** Runs a handler in a span, which continues the trace of the event's publish if it has one. */
+export function inProcessSpan(
+  event: EventDelivery,
+  group: string,
+  handle: () => unknown,
+): Promise<unknown> {
+  const published = readTrace(event.meta);
+  const attributes = {
+    ...messaging("process", event.topic),
+    "messaging.consumer.group.name": group,
+    "messaging.destination.partition.id": String(event.partition),
+    "cronosdb.event.offset": event.offset,
+    "cronosdb.event.attempt": event.attempt,
+  };
+  const links = published === undefined ? [] : [{ context: published }];
+  const options = { kind: SpanKind.CONSUMER, parent: continuing(published), attributes, links };
+  return inSpan(`process ${event.topic}`, options, handle);
+}
+
+function messaging(operation: "send" | "process", topic: string | undefined): Attributes {
+  return {
+    "messaging.system": "cronosdb",
+    "messaging.operation.name": operation,
+    "messaging.operation.type": operation,
+    ...(topic !== undefined && { "messaging.destination.name": topic }),
+  };
+}
+
+/** The topic that all of them have. They are not checked yet. */
+function topicOf(events: readonly (AnyEventInput | undefined)[]): string | undefined {
+  const topic: unknown = events[0]?.topic;
+  if (typeof topic !== "string" || topic.length > TOPIC_CHARACTERS_MAX) return undefined;
+  return events.every((event) => event?.topic === topic) ? topic : undefined;
+}

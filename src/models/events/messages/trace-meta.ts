@@ -1,0 +1,58 @@
+/**
+ * The trace context of a publish as two entries of the events' meta, so that it is stored and
+ * delivered like any other. An event is left as it is if it has one of the two already, or if they
+ * would take it over the limit of meta: tracing never makes a publish fail.
+ */
+import { bytesField } from "../../../base/protobuf.ts";
+import type { TraceFields } from "../../../ports/trace-context.ts";
+import { eventError, META_BYTES_MAX } from "./event-error.ts";
+import type { EventList } from "./event-list.ts";
+import { FieldReader } from "./field-reader.ts";
+import { tagOf } from "./tag-of.ts";
+
+const PAYLOAD = 3;
+const META = 5;
+const names = [Buffer.from("traceparent"), Buffer.from("tracestate")];
+
+/** Used by one call at a time. */
+const reader = new FieldReader();
+
+/** What is appended to an Event message. */
+export function traceEntries(fields: TraceFields): Buffer {
+  return Buffer.concat(Object.entries(fields).map(([name, value]) => {
+    return bytesField(META, Buffer.concat([bytesField(1, name), bytesField(2, value)]));
+  }));
+}
+
+/** Whether they are appended to this Event message, which must be well-formed. */
+export function takesTrace(event: Uint8Array, entries: Buffer): boolean {
+  let payloadBytes = 0;
+  let hasMeta = false;
+  reader.over(event, 0, event.length);
+  while (reader.next()) {
+    if (reader.field === PAYLOAD && reader.wireType === 2) payloadBytes = reader.end - reader.start;
+    hasMeta ||= reader.field === META;
+  }
+  if (event.length - payloadBytes + entries.length > META_BYTES_MAX) return false;
+  return !hasMeta || names.every((name) => tagOf(event, name) === undefined);
+}
+
+/** Gives the list new bytes, in which its valid events have the context. */
+export function addTrace(list: EventList, fields: TraceFields): void {
+  const entries = traceEntries(fields);
+  const parts: Uint8Array[] = [];
+  const places = [list.start, list.end, list.idStart, list.idEnd, list.topicStart, list.topicEnd];
+  let length = 0;
+  for (let i = 0; i < list.count; i++) {
+    const event = list.bytes.subarray(list.start[i], list.end[i]);
+    const shift = length - (list.start[i] as number);
+    for (const place of places) place[i] = (place[i] as number) + shift;
+    parts.push(event);
+    length += event.length;
+    if (list.error[i] !== eventError.none || !takesTrace(event, entries)) continue;
+    parts.push(entries);
+    length += entries.length;
+    list.end[i] = length;
+  }
+  list.bytes = Buffer.concat(parts, length);
+}

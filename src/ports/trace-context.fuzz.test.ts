@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createTraceState, defaultTextMapGetter, ROOT_CONTEXT, trace } from "@opentelemetry/api";
+import { W3CTraceContextPropagator } from "@opentelemetry/core";
+import fc from "fast-check";
+import { caller } from "../../test/support/recorded-spans.ts";
+import { readTrace, traceFields } from "./trace-context.ts";
+
+const digits = (length: number) => fc.oneof(
+  { arbitrary: fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`)), weight: 12 },
+  fc.constantFrom("0", "f", "A").map((digit) => digit.repeat(length)),
+  fc.string({ maxLength: length + 1 }),
+);
+
+const traceparents = fc
+  .tuple(
+    fc.oneof(fc.constant("00"), digits(2)),
+    digits(32),
+    digits(16),
+    digits(2),
+    fc.constantFrom("", "", "", "-more", "x"),
+  )
+  .map((parts) => `${parts.slice(0, 4).join("-")}${parts[4]}`.trim());
+
+test("readTrace() reads a traceparent as the SDK does", () => {
+  const propagator = new W3CTraceContextPropagator();
+  fc.assert(fc.property(traceparents, (traceparent) => {
+    const read = propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
+    assert.deepEqual(readTrace({ traceparent }), trace.getSpanContext(read));
+  }), { numRuns: 500 });
+});
+
+test("traceFields() writes what was read", () => {
+  const { traceparent, tracestate } = caller;
+  const read = readTrace(caller) ?? assert.fail("Not read");
+  assert.deepEqual(traceFields(read), { traceparent, tracestate });
+});
+
+test("traceFields() writes only what a header can hold, whatever the state is", () => {
+  const read = readTrace(caller) ?? assert.fail("Not read");
+  fc.assert(fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
+    const sent = readTrace({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
+    const set = { ...read, traceState: createTraceState().set("a", text) };
+    for (const each of [sent, set]) {
+      assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);
+    }
+  }));
+});

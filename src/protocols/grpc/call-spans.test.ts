@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { Client, credentials, Metadata } from "@grpc/grpc-js";
+import { caller, RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { bytesField, varintField } from "../../base/protobuf.ts";
+
+const publish = "cronos_db.EventService/Publish";
+const { traceparent, tracestate } = caller;
+const asIs = (bytes: Buffer): Buffer => bytes;
+
+/** A PublishRequest, which is a PublishBatchRequest, too. */
+function requestOf(id: string): Buffer {
+  const fields = [bytesField(1, id), varintField(2, 1), bytesField(3, "x"), bytesField(4, "t")];
+  return bytesField(1, Buffer.concat(fields));
+}
+
+async function setUp(t: TestContext) {
+  const spans = new RecordedSpans(t);
+  const { grpc, http } = await wholeServer(t);
+  const client = new Client(grpc, credentials.createInsecure());
+  t.after(() => client.close());
+  const metaOf = async (id: string): Promise<unknown> => {
+    const answer = await fetch(`${http}/api/v1/topics/t/events/${id}`);
+    return ((await answer.json()) as { meta: unknown }).meta;
+  };
+  const metadata = Metadata.fromHttp2Headers({ traceparent, tracestate });
+  return { spans, client, metadata, metaOf };
+}
+
+test("a call continues the caller's trace, down to the sync and into its event", async (t) => {
+  const { spans, client, metadata, metaOf } = await setUp(t);
+  await new Promise((resolve) => {
+    client.makeUnaryRequest(`/${publish}`, asIs, asIs, requestOf("a"), metadata, resolve);
+  });
+  const span = await spans.ended(publish);
+  assert.equal(spans.tree(span), `${publish}(log append(log sync))`);
+  assert.equal(span.parentSpanContext?.spanId, caller.spanId);
+  assert.deepEqual(span.attributes, {
+    "rpc.system.name": "grpc",
+    "rpc.method": publish,
+    "rpc.status_code": "OK",
+    "client.address": "127.0.0.1",
+  });
+  assert.deepEqual(await metaOf("a"), { traceparent: traceparentOf(span), tracestate });
+});
+
+test("the events of a stream have its context, also after it was paused", async (t) => {
+  const { spans, client, metadata, metaOf } = await setUp(t);
+  const stream = client.makeBidiStreamRequest(`/${publish}Stream`, asIs, asIs, metadata);
+  // More than the server takes at a time.
+  for (let n = 0; n < 1100; n++) stream.write(requestOf(`e${n}`));
+  await once(stream.end().resume(), "end");
+  const meta = { traceparent: traceparentOf(await spans.ended(`${publish}Stream`)), tracestate };
+  assert.deepEqual([await metaOf("e0"), await metaOf("e1099")], [meta, meta]);
+});

@@ -1,0 +1,75 @@
+/** A span for each call, by OpenTelemetry's conventions for gRPC. That of a stream ends with it. */
+import { ServerInterceptingCall, status } from "@grpc/grpc-js";
+import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
+import type { Attributes } from "@opentelemetry/api";
+import { startRequest } from "../../ports/trace-context.ts";
+import type { ServedRequest } from "../../ports/trace-context.ts";
+import { endSpan } from "../../ports/tracing.ts";
+import { rpcAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
+
+/** Those of the conventions, and that of a full disk. The others are the client's fault. */
+const faults: ReadonlySet<status> = new Set([
+  status.UNKNOWN,
+  status.DEADLINE_EXCEEDED,
+  status.UNIMPLEMENTED,
+  status.INTERNAL,
+  status.UNAVAILABLE,
+  status.DATA_LOSS,
+  status.RESOURCE_EXHAUSTED,
+]);
+
+/** To be the first interceptor: it sees the statuses that the others send. */
+export const traceCalls: ServerInterceptor = ({ path }, call) => new TracedCall(path, call);
+
+class TracedCall extends ServerInterceptingCall {
+  readonly #path: string;
+  /** From its metadata until its end. */
+  #request: ServedRequest | undefined;
+
+  constructor(path: string, call: Parameters<ServerInterceptor>[1]) {
+    super(call);
+    this.#path = path;
+  }
+
+  override start(next: Parameters<ServerInterceptingCall["start"]>[0]): void {
+    super.start({
+      onReceiveMetadata: (metadata) => {
+        this.#begin(metadata);
+        this.#within(() => next.onReceiveMetadata(metadata));
+      },
+      onReceiveMessage: (message: unknown) => this.#within(() => next.onReceiveMessage(message)),
+      onReceiveHalfClose: () => this.#within(() => next.onReceiveHalfClose()),
+      onCancel: () => {
+        this.#end(status.CANCELLED);
+        next.onCancel();
+      },
+    });
+  }
+
+  override sendStatus(sent: Parameters<ServerInterceptingCall["sendStatus"]>[0]): void {
+    this.#end(sent.code ?? status.OK);
+    super.sendStatus(sent);
+  }
+
+  #begin(metadata: Metadata): void {
+    const name = this.#path.slice(1);
+    const { remoteAddress } = this.getConnectionInfo();
+    const attributes: Attributes = { ...rpcAttributes(name), "client.address": remoteAddress };
+    const [traceparent] = metadata.get("traceparent");
+    const tracestate = metadata.get("tracestate").join(",");
+    this.#request = startRequest(name, { attributes }, { traceparent, tracestate });
+  }
+
+  #within(run: () => void): void {
+    if (this.#request === undefined) run();
+    else this.#request.within(run);
+  }
+
+  #end(code: status): void {
+    const span = this.#request?.span;
+    if (span === undefined) return;
+    this.#request = undefined;
+    span.setAttribute(rpcStatusAttribute, status[code]);
+    endSpan(span, faults.has(code) ? status[code] : undefined);
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * A span for each request, by OpenTelemetry's conventions for HTTP servers. It has the route and
+ * not the URL, which may hold ids, queries and passwords.
+ */
+import type { FastifyInstance } from "fastify";
+import { startRequest } from "../../ports/trace-context.ts";
+import { endSpan, isTracing } from "../../ports/tracing.ts";
+
+const knownMethods = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|TRACE|CONNECT)$/;
+
+/** To be called before other hooks are added, so that the span includes them. */
+export function traceRequests(server: FastifyInstance): void {
+  if (!isTracing()) return;
+  server.addHook("onRequest", (request, { raw: response }, done) => {
+    const method = knownMethods.test(request.method) ? request.method : undefined;
+    const route = request.routeOptions.url?.replaceAll(/:(\w+)/g, "{$1}");
+    const attributes = {
+      "http.request.method": method ?? "_OTHER",
+      "http.route": route,
+      "url.scheme": request.protocol,
+      "network.protocol.version": request.raw.httpVersion,
+      "client.address": request.ip,
+    };
+    const name = `${method ?? "HTTP"} ${route ?? ""}`.trimEnd();
+    const { traceparent, tracestate } = request.headers;
+    const { span, within } = startRequest(name, { attributes }, { traceparent, tracestate });
+    response.once("close", () => {
+      // Otherwise the client has left before the answer.
+      const status = response.headersSent ? response.statusCode : undefined;
+      if (status !== undefined) span.setAttribute("http.response.status_code", status);
+      endSpan(span, status !== undefined && status >= 500 ? String(status) : undefined);
+    });
+    within(done);
+  });
+}

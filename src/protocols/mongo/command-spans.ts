@@ -1,0 +1,72 @@
+/**
+ * A span for each command, by OpenTelemetry's conventions for databases. It ends when the answer
+ * may be sent, which is when all that it tells is durable.
+ */
+import type { Span } from "@opentelemetry/api";
+import { readField } from "../../bson/read.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
+import type { Soon } from "../../engine/documents/documents-api.ts";
+import { afterwards } from "../../engine/documents/soon.ts";
+import { codeNameOf } from "../../mql/mql-error.ts";
+import { startRequest } from "../../ports/trace-context.ts";
+import { endSpan } from "../../ports/tracing.ts";
+import type { MongoClient } from "./client.ts";
+import type { CommandLookup } from "./command.ts";
+import { dispatch } from "./dispatch.ts";
+import type { Reply } from "./dispatch.ts";
+import { commandNameOf } from "./wire/message.ts";
+import type { Message } from "./wire/message.ts";
+
+/** Commands whose value is a collection. That of others may be the name of a user. */
+const onCollection = new RegExp(
+  "^(?:find|insert|update|delete|findAndModify|aggregate|count|distinct|create|drop|collMod|" +
+    "(?:create|drop|list)Indexes)$",
+);
+/** Of the name of a database or a collection, which is not checked yet. */
+const NAME_CHARACTERS_MAX = 255;
+
+/** As dispatch(). */
+export function dispatchInSpan(
+  client: MongoClient,
+  message: Message,
+  commands: CommandLookup,
+): Soon<Reply> {
+  const { body, database } = message;
+  const sentName = commandNameOf(body);
+  const operation = commands.find(sentName)?.name;
+  const collection = onCollection.test(operation ?? "") ? nameIn(body, sentName) : undefined;
+  const attributes = {
+    "db.system.name": "cronosdb",
+    "db.operation.name": operation,
+    "db.namespace": nameIn(body, "$db") ?? database?.slice(0, NAME_CHARACTERS_MAX),
+    "db.collection.name": collection,
+    "network.protocol.name": "mongodb",
+    "client.address": client.remoteAddress.replace(/:\d+$/, ""),
+  };
+  const name = `${operation ?? "cronosdb"} ${collection ?? ""}`.trimEnd();
+  const { span, within } = startRequest(name, { attributes });
+  const reply = within(() => dispatch(client, message, commands));
+  if (!span.isRecording()) return reply;
+  return afterwards(reply, (made) => {
+    const { document, settled, instead } = made;
+    if (made.isCut === true) endSpan(span);
+    else if (settled === undefined) end(span, document);
+    else settled.then(() => end(span, document), (error: unknown) => end(span, instead(error)));
+    return made;
+  });
+}
+
+function nameIn(body: Buffer, field: string): string | undefined {
+  const value = readField(body, field);
+  return typeof value === "string" ? value.slice(0, NAME_CHARACTERS_MAX) : undefined;
+}
+
+/** The span has failed if the command has, or one of its statements. */
+function end(span: Span, answer: Buffer): void {
+  const errors = readField(answer, "writeErrors");
+  const [first] = isArray(errors) ? errors : [];
+  const code = isDocument(first) ? first.get("code") : readField(answer, "code");
+  if (code === undefined) return endSpan(span);
+  span.setAttribute("db.response.status_code", String(Number(code)));
+  endSpan(span, codeNameOf(Number(code)));
+}

@@ -1,0 +1,55 @@
+/** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
+import { toCronosError } from "../../base/errors.ts";
+import { RareWarnings } from "../../engine/rare-warnings.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { isTracing } from "../../ports/tracing.ts";
+import { tracingSettings } from "../config/tracing-settings.ts";
+import type { ServerLog } from "../server.ts";
+
+/** How long a server that stops waits for its collector. */
+const FLUSH_MS_MAX = 5000;
+
+export interface Tracing {
+  /** Sends the spans that are left. Does not reject. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Variables that are not supported are logged, and leave tracing off: they are often set for all
+ * programs of a machine, and are no reason for a database not to start.
+ */
+export async function startTracing(
+  nodeId: string,
+  { clock, log }: { readonly clock: Clock; readonly log: ServerLog },
+): Promise<Tracing | undefined> {
+  // An agent that was loaded before the program has its own provider, which gets the spans.
+  if (isTracing()) return undefined;
+  const warn = (message: string): void => log.warn({}, message);
+  const warnings = new RareWarnings({ clock, warn });
+  try {
+    const settings = tracingSettings(process.env);
+    if (settings === undefined) return undefined;
+    const { startSdk } = await import("./start-sdk.ts");
+    const sdk = startSdk(settings, { nodeId, warnings });
+    const { otlp, hasConsole, ratio } = settings;
+    log.info({ otlp, console: hasConsole, ratio }, "Tracing is on");
+    return { stop: () => flush(sdk.shutdown(), { clock, warn }) };
+  } catch (error) {
+    warn(`Tracing is off: ${toCronosError(error).message}`);
+    return undefined;
+  }
+}
+
+async function flush(
+  sending: Promise<void>,
+  { clock, warn }: { readonly clock: Clock; readonly warn: (message: string) => void },
+): Promise<void> {
+  let patience: Timer | undefined;
+  const late = new Promise<string>((resolve) => {
+    patience = clock.after(FLUSH_MS_MAX, () => resolve(`no answer within ${FLUSH_MS_MAX} ms`));
+  });
+  const failed = sending.catch((error: unknown) => toCronosError(error).message);
+  const fault = await Promise.race([failed, late]);
+  patience?.cancel();
+  if (fault !== undefined) warn(`Tracing: the last spans were not sent: ${fault}`);
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { hrTimeToMilliseconds as ms } from "@opentelemetry/core";
+import { failureOf, RecordedSpans } from "../../test/support/recorded-spans.ts";
+import { bytes, openTestShard } from "../../test/support/test-shard.ts";
+import { CronosError } from "../base/errors.ts";
+import { recordingSpan } from "../ports/tracing.ts";
+import { APPENDS_SHOWN_MAX } from "./batch-spans.ts";
+import type { Shard } from "./shard.ts";
+
+function write(shard: Shard): Promise<void> {
+  return shard.execute((tx) => tx.put("k", bytes("v")));
+}
+
+for (const groupCommit of [true, false]) {
+  test(`each request of a record shows its append and sync; grouped: ${groupCommit}`, async (t) => {
+    const spans = new RecordedSpans(t);
+    const { shard } = await openTestShard({ groupCommit });
+    const names = ["a", "b", "c"];
+    const requests = await Promise.all(names.map((name) => spans.around(name, () => write(shard))));
+    assert.deepEqual(
+      requests.map((request) => spans.tree(request)),
+      names.map((name) => `${name}(log append(log sync))`),
+    );
+    const appends = requests.flatMap((request) => spans.children(request));
+    assert.deepEqual(
+      appends.map(({ attributes }) => Object.values(attributes).join(" of ")),
+      groupCommit ? ["1 of 3", "1 of 3", "1 of 3"] : ["1 of 1", "2 of 1", "3 of 1"],
+    );
+    for (const parent of [...requests, ...appends]) {
+      const [child = assert.fail("No child")] = spans.children(parent);
+      assert.ok(ms(parent.startTime) <= ms(child.startTime), child.name);
+      assert.ok(ms(child.endTime) <= ms(parent.endTime), child.name);
+    }
+  });
+}
+
+test("a record that is lost is an error of all who wait for it", async (t) => {
+  const spans = new RecordedSpans(t);
+  const { shard, log } = await openTestShard();
+  log.failNext(new CronosError("IO", "Disk is gone"));
+  const request = await spans.around("a", () => assert.rejects(write(shard)));
+  assert.equal(spans.tree(request), "a(log append)");
+  assert.deepEqual(spans.children(request).map(failureOf), ["IO"]);
+});
+
+test("a span shows each record once, and not more than a limit", async (t) => {
+  const spans = new RecordedSpans(t);
+  const { shard } = await openTestShard();
+  const twice = await spans.around("a", () => Promise.all([write(shard), write(shard)]));
+  assert.equal(spans.children(twice).length, 1);
+  const stream = await spans.around("b", async () => {
+    for (let n = 0; n <= APPENDS_SHOWN_MAX; n++) await write(shard);
+  });
+  assert.equal(spans.children(stream).length, APPENDS_SHOWN_MAX);
+});
+
+test("what follows a record is no part of the request that wrote it", async (t) => {
+  const spans = new RecordedSpans(t);
+  const { shard } = await openTestShard({ groupCommit: false });
+  const seen: unknown[] = [];
+  await spans.around("a", () => shard.execute((tx) => {
+    tx.put("k", bytes("v"));
+    tx.onDurable(() => seen.push(recordingSpan()));
+  }));
+  await write(shard);
+  assert.deepEqual(seen, [undefined]);
+  assert.equal(spans.all.length, 3);
+});

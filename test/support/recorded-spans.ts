@@ -1,0 +1,81 @@
+/** A provider of OpenTelemetry for one test, which keeps the spans in memory. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { context, SpanStatusCode, trace } from "@opentelemetry/api";
+import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
+import { InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace";
+import { TracerProvider } from "@opentelemetry/sdk-trace";
+import type { ReadableSpan } from "@opentelemetry/sdk-trace";
+import { inSpan } from "../../src/ports/tracing.ts";
+import { turn } from "./test-shard.ts";
+
+/** The example of W3C Trace Context. */
+export const caller = {
+  traceId: "4bf92f3577b34da6a3ce929d0e0e4736",
+  spanId: "00f067aa0ba902b7",
+  traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
+  tracestate: "rojo=00f067aa0ba902b7,congo=t61rcWkgMzE",
+} as const;
+
+export class RecordedSpans {
+  readonly #exporter = new InMemorySpanExporter();
+
+  /** Until the end of the test. */
+  constructor(t: TestContext) {
+    const spanProcessors = [new SimpleSpanProcessor({ exporter: this.#exporter })];
+    assert.ok(context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
+    assert.ok(trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors })));
+    t.after(() => {
+      trace.disable();
+      context.disable();
+    });
+  }
+
+  /** Those that have ended, in that order. */
+  get all(): readonly ReadableSpan[] {
+    return this.#exporter.getFinishedSpans();
+  }
+
+  /** Waits until so many spans of this name have ended, and returns the last of them. */
+  async ended(name: string, count = 1): Promise<ReadableSpan> {
+    for (;;) {
+      const found = this.all.filter((span) => span.name === name)[count - 1];
+      if (found !== undefined) return found;
+      await turn();
+    }
+  }
+
+  /** Runs `work` in a span of the application, and returns that. */
+  async around(name: string, work: () => unknown): Promise<ReadableSpan> {
+    await inSpan(name, {}, work);
+    return this.all.findLast((span) => span.name === name) ?? assert.fail(`No span ${name}`);
+  }
+
+  children(parent: ReadableSpan): readonly ReadableSpan[] {
+    const { spanId } = parent.spanContext();
+    return this.all.filter((span) => span.parentSpanContext?.spanId === spanId);
+  }
+
+  /** "a(b(c), d)" */
+  tree(root: ReadableSpan): string {
+    const below = this.children(root).map((child) => this.tree(child));
+    return below.length === 0 ? root.name : `${root.name}(${below.join(", ")})`;
+  }
+
+  /** All that a collector would get of them but ids and times. */
+  get text(): string {
+    return JSON.stringify(this.all.map((span) => {
+      return [span.name, span.attributes, span.status, span.events];
+    }));
+  }
+}
+
+export function traceparentOf(span: ReadableSpan): string {
+  const { traceId, spanId } = span.spanContext();
+  return `00-${traceId}-${spanId}-01`;
+}
+
+/** Its `error.type` if it has the status of an error. */
+export function failureOf({ status, attributes }: ReadableSpan): unknown {
+  return status.code === SpanStatusCode.ERROR ? attributes["error.type"] : undefined;
+}
