@@ -1,4 +1,6 @@
 /** The backup that a running server makes, over its HTTP interface. */
+import type { IncomingMessage } from "node:http";
+import { text } from "node:stream/consumers";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
@@ -6,6 +8,8 @@ import type { Clock } from "../../ports/clock.ts";
 import { httpTarget, reasonOf, shownTarget } from "../http-target.ts";
 
 const ANSWER_MS_MAX = 30_000;
+/** Also while whoever gets the backup takes nothing. */
+const SILENCE_MS_MAX = 300_000;
 
 /** Resolves with the bytes as they arrive. Rejects with UNAVAILABLE, or what the server refuses. */
 export async function remoteBackup(
@@ -18,18 +22,24 @@ export async function remoteBackup(
   const timer = clock.after(ANSWER_MS_MAX, () => patience.abort(new Error("it takes too long")));
   const query = since === undefined ? "" : `?since=${since.index}&checksum=${since.chain}`;
   const path = new URL(`/api/v1/backup${query}`, origin);
-  let answer: Response;
+  // fetch() takes twice the processor time for a large body.
+  const { get } = await (path.protocol === "https:" ? import("node:https") : import("node:http"));
+  let answer: IncomingMessage;
   try {
-    answer = await fetch(path, { headers, signal: patience.signal });
+    answer = await new Promise((resolve, reject) => {
+      get(path, { headers, agent: false, signal: patience.signal }, resolve).on("error", reject);
+    });
   } catch (error) {
     throw unreachable(url, error);
   } finally {
     timer.cancel();
   }
-  if (answer.ok && answer.body !== null) return arriving(url, answer.body);
-  const reason = reasonOf(await answer.text());
-  const code = answer.status === 401 || answer.status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
-  throw new CronosError(code, `${shownTarget(url)} answers ${answer.status}: ${reason}`);
+  const { statusCode: status } = answer;
+  answer.setTimeout(SILENCE_MS_MAX, () => answer.destroy(new Error("nothing comes any more")));
+  if (status === 200) return arriving(url, answer);
+  const reason = reasonOf(await text(arriving(url, answer)));
+  const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
+  throw new CronosError(code, `${shownTarget(url)} answers ${status}: ${reason}`);
 }
 
 async function* arriving(

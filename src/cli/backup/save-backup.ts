@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Writable } from "node:stream";
 import { readBackup } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary } from "../../engine/backup/read-backup.ts";
-import { passedOn, saveBackup } from "../../engine/backup/save-backup.ts";
+import { saveBackup } from "../../engine/backup/save-backup.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 /** The status that a shell reports for a process that a signal ended. */
@@ -26,12 +26,15 @@ export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Prom
 
 /** What the other program gets may be incomplete when this rejects. */
 export function saveToStream(chunks: Chunks, output: Writable): Promise<BackupSummary> {
-  const written = passedOn(chunks, (chunk) => {
-    return new Promise<void>((done, fail) => {
-      output.write(chunk, (error) => (error ? fail(error) : done()));
-    });
-  });
-  return readBackup({ name: "<stdout>", chunks: written });
+  async function* written(): Chunks {
+    for await (const chunk of chunks) {
+      await new Promise<void>((done, fail) => {
+        output.write(chunk, (error) => (error ? fail(error) : done()));
+      });
+      yield chunk;
+    }
+  }
+  return readBackup({ name: "<stdout>", chunks: written() });
 }
 
 function removeWhenInterrupted(path: string): () => void {

@@ -14,12 +14,13 @@
  * another place, without being noticed.
  */
 import { crc32 } from "node:zlib";
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 
 /** Content of most blocks; a multiple of LMDB's page sizes. */
-export const pieceBytes = 128 * 1024;
+export const pieceBytes = 256 * 1024;
 const contentBytesMax = 1024 * 1024;
 const magic = Buffer.from("CRNSBKUP", "latin1");
 const formatVersion = 1;
@@ -203,21 +204,23 @@ class ByteQueue {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** The next `count` bytes; fewer only at the end. */
+  /** The next `count` bytes; fewer only at the end. Copied only if they are in several chunks. */
   async take(count: number): Promise<Buffer> {
-    const parts = [this.#held];
-    let length = this.#held.length;
+    const parts: Buffer[] = [];
+    let length = 0;
     while (length < count) {
-      const next = await this.#chunks.next();
-      if (next.done === true) break;
-      const { buffer, byteOffset, byteLength } = next.value;
-      parts.push(Buffer.from(buffer, byteOffset, byteLength));
-      length += byteLength;
+      if (this.#held.length === 0) {
+        const next = await this.#chunks.next();
+        if (next.done === true) break;
+        const { buffer, byteOffset, byteLength } = next.value;
+        this.#held = Buffer.from(buffer, byteOffset, byteLength);
+      }
+      const part = this.#held.subarray(0, count - length);
+      this.#held = this.#held.subarray(part.length);
+      parts.push(part);
+      length += part.length;
     }
-    const all = parts.length === 1 ? this.#held : Buffer.concat(parts, length);
-    const taken = all.subarray(0, count);
-    this.#held = all.subarray(taken.length);
-    this.offset += taken.length;
-    return taken;
+    this.offset += length;
+    return parts.length === 1 ? must(parts[0]) : Buffer.concat(parts, length);
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paced } from "./paced.ts";
 
-test("paced() gives all chunks, and no more than 128 KiB in a millisecond", async () => {
+test("paced() gives all chunks, and no more than 160 KiB in a millisecond", async () => {
   let nowMs = 0;
   const clock = {
     monotonic: () => nowMs,
@@ -13,10 +13,10 @@ test("paced() gives all chunks, and no more than 128 KiB in a millisecond", asyn
     },
   };
   async function* chunks(): AsyncGenerator<Uint8Array, void> {
-    for (let n = 0; n < 800; n++) yield Buffer.alloc(64 * 1024);
+    for (let n = 0; n < 1000; n++) yield Buffer.alloc(64 * 1024);
   }
   let bytes = 0;
   for await (const chunk of paced(chunks(), clock)) bytes += chunk.length;
-  assert.equal(bytes, 800 * 64 * 1024);
+  assert.equal(bytes, 1000 * 64 * 1024);
   assert.ok(nowMs > 390 && nowMs <= 400, `${nowMs} ms`);
 });

@@ -1,8 +1,8 @@
 /** Slows a backup down that a server makes beside its other work. */
 import type { Clock } from "../../ports/clock.ts";
 
-/** More than most disks that backups go to; a quarter of what one core can copy. */
-const BYTES_PER_MS = 128 * 1024;
+/** With the time that reading back takes, a backup still has 100 MB/s. */
+const BYTES_PER_MS = 160 * 1024;
 /** Timers are not exact: shorter waits are put together. */
 const WAIT_MS_MIN = 2;
 

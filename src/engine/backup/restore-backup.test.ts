@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -8,6 +8,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import { epoch } from "../../base/ids.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
+import type { DiskFile, OpenOptions } from "../../ports/disk.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -15,6 +16,7 @@ import { open } from "../open.ts";
 import { createBackup } from "./create-backup.ts";
 import { readBackup } from "./read-backup.ts";
 import { restoreBackup, shownTime } from "./restore-backup.ts";
+import { saveBackup } from "./save-backup.ts";
 
 interface NamedFile {
   readonly name: string;
@@ -136,4 +138,32 @@ test("createBackup() copies a node that was stopped", async (t) => {
   const { last } = await restoreBackup([{ name: "x", chunks }], options, parts);
   assert.deepEqual(last, position);
   await (await open(`${parent}/copy`)).close();
+});
+
+test("backups and restores are read back: a disk that changes a bit is noticed", async (t) => {
+  const parent = await directory(t);
+  const db = await open(`${parent}/data`);
+  await db.keys.set("a", "b");
+  const bytes = await collected(await createBackup(`${parent}/data`, parts));
+  await db.close();
+  /** Changes a file with this ending just before it is read. */
+  const faulty = (ending: string): RealDisk => {
+    return new (class extends RealDisk {
+      override async open(path: string, options: OpenOptions): Promise<DiskFile> {
+        if (options.mode === "read" && path.endsWith(ending)) {
+          const content = await readFile(path);
+          await writeFile(path, content.map((byte, at) => (at === 20 ? byte ^ 1 : byte)));
+        }
+        return super.open(path, options);
+      }
+    })();
+  };
+  const place = { directory: parent, name: "b", partName: "b.part" };
+  await assert.rejects(saveBackup(once(bytes), place, faulty(".part")), hasCode("CORRUPTION"));
+  for (const ending of ["base.mdb", ".segment"]) {
+    const [backups, own] = [[{ name: "x", chunks: once(bytes) }], { disk: faulty(ending) }];
+    const restoring = restoreBackup(backups, { to: `${parent}/copy` }, { ...parts, ...own });
+    await assert.rejects(restoring, /reads back differently than it was written/);
+  }
+  assert.deepEqual(await readdir(parent), ["data"]);
 });

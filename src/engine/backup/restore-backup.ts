@@ -8,6 +8,7 @@
  * A directory with a store but without a log does not open, so an interrupted restore is not taken
  * for a database.
  */
+import { crc32 } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { CopiedLog } from "../../log/segments/copied-log.ts";
@@ -17,7 +18,7 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
-import { ReadBackFile } from "./read-back-file.ts";
+import { AppendedFile } from "./appended-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 
@@ -78,8 +79,12 @@ async function readLogBack(disk: Disk, directory: string, head: LogPosition): Pr
   }
   if (problem === undefined && last === head.index) return;
   const state = problem ?? `it ends with record ${last} instead of ${head.index}`;
-  const text = `The log in ${directory} reads back differently than it was written: ${state}`;
-  throw new CronosError("CORRUPTION", text, { details: { file: directory } });
+  throw readsDifferently(directory, state);
+}
+
+function readsDifferently(path: string, state: string): CronosError {
+  const text = `${path} reads back differently than it was written: ${state}`;
+  return new CronosError("CORRUPTION", text, { details: { file: path } });
 }
 
 export function shownTime(ms: number): string {
@@ -89,7 +94,10 @@ export function shownTime(ms: number): string {
 class RestoredDirectory implements BackupReceiver {
   readonly #to: string;
   readonly #parts: RestoreParts;
-  #file: ReadBackFile | undefined;
+  #file: AppendedFile | undefined;
+  /** Of that file, and the checksum of what it was given. */
+  #path = "";
+  #crc = 0;
   readonly #at: number;
   #log: CopiedLog | undefined;
 
@@ -103,10 +111,13 @@ class RestoredDirectory implements BackupReceiver {
     const { disk } = this.#parts;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
-    this.#file = await ReadBackFile.create(disk, `${this.#to}/${path}`);
+    this.#path = `${this.#to}/${path}`;
+    this.#crc = 0;
+    this.#file = await AppendedFile.create(disk, this.#path);
   }
 
   async bytes(bytes: Uint8Array): Promise<void> {
+    if (bytes.length > 0) this.#crc = crc32(bytes, this.#crc);
     await this.#file?.append(bytes);
   }
 
@@ -148,7 +159,11 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async #endFile(): Promise<void> {
-    await this.#file?.finish();
+    await this.#file?.finish(async (chunks) => {
+      let crc = 0;
+      for await (const chunk of chunks) crc = crc32(chunk, crc);
+      if (crc !== this.#crc) throw readsDifferently(this.#path, "its checksum is wrong");
+    });
     this.#file = undefined;
   }
 

@@ -1,7 +1,7 @@
-/** Saves a backup in one file while it arrives, verifies it, and reads it back. */
+/** Saves a backup in one file while it arrives, and verifies it by reading it back. */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { ReadBackFile } from "./read-back-file.ts";
+import { AppendedFile } from "./appended-file.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 
@@ -20,11 +20,10 @@ export async function saveBackup(
 ): Promise<BackupSummary> {
   const [path, partPath] = [`${directory}/${name}`, `${directory}/${partName}`];
   await refuseExisting(disk, path);
-  const file = await ReadBackFile.create(disk, partPath);
+  const file = await AppendedFile.create(disk, partPath);
   try {
-    const written = passedOn(chunks, (chunk) => file.append(chunk));
-    const summary = await readBackup({ name: path, chunks: written });
-    await file.finish();
+    for await (const chunk of chunks) await file.append(chunk);
+    const summary = await file.finish((read) => readBackup({ name: path, chunks: read }));
     await refuseExisting(disk, path);
     await disk.rename(partPath, path);
     await disk.syncDirectory(directory);
@@ -33,17 +32,6 @@ export async function saveBackup(
     await file.close();
     await disk.remove(partPath).catch(() => {});
     throw error;
-  }
-}
-
-/** The same chunks, each when it was taken. */
-export async function* passedOn(
-  chunks: AsyncIterable<Uint8Array>,
-  take: (chunk: Uint8Array) => Promise<void>,
-): AsyncGenerator<Uint8Array, void> {
-  for await (const chunk of chunks) {
-    await take(chunk);
-    yield chunk;
   }
 }
 

@@ -1,18 +1,15 @@
 /** A file that is written from its beginning to its end, and then read back. */
-import { crc32 } from "node:zlib";
-import { CronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 
 /** Pieces are put together to so many bytes: each write and read is a way to another thread. */
 const CALL_BYTES = 1024 * 1024;
 
-export class ReadBackFile {
+export class AppendedFile {
   readonly #disk: Disk;
   readonly #file: DiskFile;
   #waiting: Uint8Array[] = [];
   #writtenBytes = 0;
   #bytes = 0;
-  #crc = 0;
 
   private constructor(disk: Disk, file: DiskFile) {
     this.#disk = disk;
@@ -20,34 +17,29 @@ export class ReadBackFile {
   }
 
   /** What the file had is lost. */
-  static async create(disk: Disk, path: string): Promise<ReadBackFile> {
+  static async create(disk: Disk, path: string): Promise<AppendedFile> {
     const file = await disk.open(path, { mode: "write" });
     await file.truncate(0).catch(async (error: unknown) => {
       await file.close();
       throw error;
     });
-    return new ReadBackFile(disk, file);
+    return new AppendedFile(disk, file);
   }
 
   /** The bytes must stay as they are. */
   async append(bytes: Uint8Array): Promise<void> {
-    if (bytes.length === 0) return;
-    this.#waiting.push(bytes);
+    if (bytes.length > 0) this.#waiting.push(bytes);
     this.#bytes += bytes.length;
-    this.#crc = crc32(bytes, this.#crc);
     if (this.#bytes - this.#writtenBytes >= CALL_BYTES) await this.#write();
   }
 
-  /** Makes it durable and closes it. Throws CORRUPTION unless it then has what was appended. */
-  async finish(): Promise<void> {
+  /** Makes it durable, closes it, and gives what it then has to `verify`. */
+  async finish<T>(verify: (chunks: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
     await this.#write();
     await this.#file.sync();
     await this.#file.close();
-    const { path } = this.#file;
-    const { bytes, crc } = await readWhole(this.#disk, path);
-    if (bytes === this.#bytes && crc === this.#crc) return;
-    const text = `File ${path} reads back differently than it was written: the disk is faulty`;
-    throw new CronosError("CORRUPTION", text, { details: { file: path } });
+    const file = await this.#disk.open(this.#file.path, { mode: "read" });
+    return verify(chunksOf(file)).finally(() => file.close());
   }
 
   /** Gives up. */
@@ -63,17 +55,11 @@ export class ReadBackFile {
   }
 }
 
-async function readWhole(disk: Disk, path: string): Promise<{ bytes: number; crc: number }> {
-  const file = await disk.open(path, { mode: "read" });
-  const buffer = Buffer.allocUnsafeSlow(CALL_BYTES);
-  try {
-    for (let bytes = 0, crc = 0; ; ) {
-      const count = await file.read(buffer, bytes);
-      if (count === 0) return { bytes, crc };
-      crc = crc32(buffer.subarray(0, count), crc);
-      bytes += count;
-    }
-  } finally {
-    await file.close();
+async function* chunksOf(file: DiskFile): AsyncGenerator<Uint8Array, void> {
+  for (let at = 0; ; at += CALL_BYTES) {
+    const chunk = Buffer.allocUnsafeSlow(CALL_BYTES);
+    const count = await file.read(chunk, at);
+    if (count > 0) yield chunk.subarray(0, count);
+    if (count < CALL_BYTES) return;
   }
 }
