@@ -11,6 +11,7 @@
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
+import { newDirectory } from "../../engine/backup/new-directory.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -46,10 +47,7 @@ export async function backupData(
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await disk.makeDirectory(to);
-  if ((await disk.list(to)).length > 0) {
-    throw new CronosError("ALREADY_EXISTS", `Directory ${to} is not empty: name a new one`);
-  }
+  await newDirectory(disk, to);
   try {
     if (directory !== undefined) return await copyData({ dataDir, directory, to }, parts);
     const copyRows = () => copyStore({ dataDir, to }, parts);

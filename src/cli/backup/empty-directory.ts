@@ -1,9 +1,11 @@
 /** Removes what a failed copy has left. */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { LOST_AND_FOUND } from "../../engine/backup/new-directory.ts";
 
 export async function emptyDirectory(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {
+    if (name === LOST_AND_FOUND) continue;
     await rm(join(directory, name), { recursive: true, force: true });
   }
 }

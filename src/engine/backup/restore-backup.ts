@@ -19,6 +19,7 @@ import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { AppendedFile } from "./appended-file.ts";
+import { newDirectory } from "./new-directory.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 
@@ -46,10 +47,7 @@ export async function restoreBackup(
   parts: RestoreParts,
 ): Promise<BackupSummary> {
   const { disk } = parts;
-  await disk.makeDirectory(to);
-  if ((await disk.list(to)).length > 0) {
-    throw new CronosError("ALREADY_EXISTS", `Directory ${to} is not empty: name a new one`);
-  }
+  await newDirectory(disk, to);
   const directory = new RestoredDirectory({ to, at }, parts);
   try {
     const summary = await readBackups(backups, directory);

@@ -1,0 +1,71 @@
+/** Follows deploy/Containerfile in the root of a stage. What it does not know is an error. */
+import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
+import { basename, join, posix } from "node:path";
+import { projectRoot } from "../../tools/source-tree.ts";
+import { deployFile } from "./stage.ts";
+import type { Stage } from "./stage.ts";
+
+export interface Image {
+  env: Record<string, string>;
+  entrypoint: readonly string[];
+  command: readonly string[];
+  healthCheck: readonly string[];
+  stopSignal: NodeJS.Signals;
+  ports: readonly string[];
+  /** Absent where the rehearsal cannot be another user. */
+  user?: { readonly uid: number; readonly gid: number };
+}
+
+export interface BuildOptions {
+  /** A checkout, or the installed package. */
+  readonly context: string;
+  /** Without a registry and without root: lmdb is the checkout's, the user stays the same. */
+  readonly isQuick: boolean;
+}
+
+export async function buildImage(stage: Stage, options: BuildOptions): Promise<Image> {
+  const lists = { entrypoint: [], command: [], healthCheck: [], ports: [] };
+  const image: Image = { env: {}, stopSignal: "SIGTERM", ...lists };
+  const hasUsers = !options.isQuick && process.getuid?.() === 0;
+  let directory = "/";
+  for (const line of deployFile("Containerfile").replaceAll(/\\\n\s*/g, "").split("\n")) {
+    const [, word, rest = ""] = /^([A-Z]+) (.*)$/.exec(line) ?? [];
+    const cwd = stage.path(directory);
+    if (word === "WORKDIR") mkdirSync(stage.path((directory = rest)), { recursive: true });
+    else if (word === "COPY") copy(rest, { from: options.context, to: cwd });
+    else if (word === "RUN" && options.isQuick && rest.startsWith("npm install")) {
+      mkdirSync(join(cwd, "node_modules"));
+      symlinkSync(join(projectRoot, "node_modules/lmdb"), join(cwd, "node_modules/lmdb"));
+    } else if (word === "RUN") {
+      const command = stage.rooted(hasUsers ? rest : rest.replace(/ -o \d+ -g \d+/, ""));
+      await stage.run(["sh", "-c", command], { cwd, env: process.env });
+    } else if (word === "USER") {
+      const [uid = 0, gid = 0] = rest.split(":").map(Number);
+      if (hasUsers) image.user = { uid, gid };
+    } else if (word !== undefined) describe(image, word, rest);
+  }
+  return image;
+}
+
+function describe(image: Image, word: string, rest: string): void {
+  const list = (): string[] => JSON.parse(rest.slice(rest.indexOf("["))) as string[];
+  if (word === "ENTRYPOINT") image.entrypoint = list();
+  else if (word === "CMD") image.command = list();
+  else if (word === "HEALTHCHECK") image.healthCheck = list();
+  else if (word === "STOPSIGNAL") image.stopSignal = rest as NodeJS.Signals;
+  else if (word === "EXPOSE") image.ports = rest.split(" ");
+  else if (word === "ENV") {
+    for (const [, name = "", value = ""] of rest.matchAll(/(\w+)=(\S+)/g)) image.env[name] = value;
+  } else if (word !== "FROM" && word !== "VOLUME") throw new Error(`${word} is not rehearsed`);
+}
+
+function copy(words: string, { from, to }: { readonly from: string; readonly to: string }): void {
+  const [source = "", target = ""] = words.split(" ");
+  const pattern = new RegExp(`^${source.replace(".", "\\.").replace("*", ".*")}$`);
+  const names = source.includes("*") ? readdirSync(from).filter((n) => pattern.test(n)) : [source];
+  for (const name of names) {
+    const isInto = target.endsWith("/") && statSync(join(from, name)).isFile();
+    const path = isInto ? posix.join(target, basename(name)) : target;
+    cpSync(join(from, name), join(to, path), { recursive: true });
+  }
+}

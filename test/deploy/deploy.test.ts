@@ -1,0 +1,52 @@
+/** The files of deploy/ work. `npm run rehearse` has the steps that take long or need programs. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { alone } from "../../src/protocols/http/route.ts";
+import { ServerMetrics } from "../../src/server/metrics/server-metrics.ts";
+import { projectRoot } from "../../tools/source-tree.ts";
+import { FakeEvents } from "../support/fake-events.ts";
+import { buildImage } from "./build-image.ts";
+import type { Image } from "./build-image.ts";
+import { alertRules, dashboardQueries, metricsIn } from "./queries.ts";
+import { rehearseOne } from "./rehearse-compose.ts";
+import { rehearseUnit } from "./rehearse-unit.ts";
+import { Stage } from "./stage.ts";
+
+const stage = new Stage();
+let image: Image;
+
+before(async () => {
+  image = await buildImage(stage, { context: projectRoot, isQuick: true });
+});
+after(() => stage.close());
+
+test("the unit starts, reloads and stops a server, and gives up at a wrong setting", async () => {
+  await rehearseUnit(stage);
+});
+
+test("the image serves as compose.yaml says, and comes back on a new disk", async () => {
+  await rehearseOne({ stage, image });
+});
+
+test("alerts and dashboard name only metrics that a node has", async () => {
+  const metrics = new ServerMetrics();
+  metrics.observeCluster(() => alone);
+  metrics.httpRequest({ method: "GET", path: "/", status: 200, durationMs: 1 });
+  metrics.grpcCall({ method: "Publish", code: "OK", details: "", durationMs: 1 });
+  const { text } = await metrics.text(new FakeEvents());
+  // Prometheus adds the first; the others are there on Linux only.
+  const known = new Set(["up", "process_open_fds", "process_max_fds"]);
+  for (const [name] of text.matchAll(/^\w+/gm)) known.add(name);
+  for (const query of [...alertRules().map(({ expr }) => expr), ...dashboardQueries()]) {
+    const names = metricsIn(query);
+    assert.ok(names.length > 0 && names.every((name) => known.has(name)), `${names} in ${query}`);
+  }
+});
+
+test("each alert has a case for promtool", () => {
+  const cases = readFileSync(join(projectRoot, "test/deploy/alert-cases.yaml"), "utf8");
+  const tested = Array.from(cases.matchAll(/alertname: (\w+)/g), ([, name]) => name);
+  assert.deepEqual(tested, alertRules().map(({ alert }) => alert));
+});

@@ -1,0 +1,31 @@
+/** The PromQL of deploy/. */
+import { parse } from "yaml";
+import { deployFile } from "./stage.ts";
+
+interface AlertFile {
+  readonly groups: readonly { readonly rules: readonly { alert: string; expr: string }[] }[];
+}
+
+interface Dashboard {
+  readonly panels: readonly { readonly targets?: readonly { readonly expr: string }[] }[];
+}
+
+export function alertRules(): AlertFile["groups"][number]["rules"] {
+  return (parse(deployFile("alerts.yaml")) as AlertFile).groups.flatMap(({ rules }) => rules);
+}
+
+/** With values in place of Grafana's variables. */
+export function dashboardQueries(): string[] {
+  const { panels } = JSON.parse(deployFile("grafana-dashboard.json")) as Dashboard;
+  return panels.flatMap(({ targets = [] }) => {
+    return targets.map(({ expr }) => {
+      return expr.replaceAll("$job", "cronosdb").replaceAll("$__rate_interval", "1m");
+    });
+  });
+}
+
+/** All names that are no label, function or operator. */
+export function metricsIn(query: string): string[] {
+  const bare = query.replaceAll(/\{[^}]*\}|\[[^\]]*\]|\bby \([^)]*\)|\band\b/g, "");
+  return bare.match(/\b[a-z]\w*\b(?!\s*\()/g) ?? [];
+}

@@ -1,0 +1,46 @@
+/** What systemd does with deploy/cronosdb.service, but for its sandbox. `cronosdb` is installed. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { must } from "../../src/base/assert.ts";
+import { deployFile, until } from "./stage.ts";
+import type { Stage } from "./stage.ts";
+
+function setting(name: string): string {
+  const found = new RegExp(`^${name}=-?(.*)$`, "m").exec(deployFile("cronosdb.service"));
+  return must(found?.[1], `The unit has ${name}`);
+}
+
+export async function rehearseUnit(stage: Stage): Promise<void> {
+  const start = stage.rooted(setting("ExecStart")).split(" ");
+  const [state, backups] = [`/var/lib/${setting("StateDirectory")}`, setting("ReadWritePaths")];
+  const configFile = must(start[start.indexOf("--config") + 1]);
+  for (const path of [dirname(configFile), stage.path(state), stage.path(backups)]) {
+    mkdirSync(path, { recursive: true });
+  }
+  const config = await stage.addressed(stage.rooted(deployFile("cronosdb.json")), "unit");
+  const configure = (more: object): void => {
+    writeFileSync(configFile, JSON.stringify({ ...(JSON.parse(config) as object), ...more }));
+  };
+
+  configure({});
+  const { child, end } = stage.start(start);
+  await Promise.race([once(must(child.stdout), "data"), end]);
+  if (child.exitCode !== null) assert.fail((await end).stderr);
+  const status = await stage.addressed("http://127.0.0.1:8080/api/v1/server", "unit");
+  // It writes where the sandbox lets it.
+  assert.ok(existsSync(stage.path(`${state}/records`)));
+  await until("a backup", () => readdirSync(stage.path(backups)).length > 0);
+
+  configure({ "query-timeout": "77s" });
+  const reload = setting("ExecReload").replace("$MAINPID", String(child.pid));
+  await stage.run(["sh", "-c", reload]);
+  await until("the reload", async () => /query-timeout/.test(await (await fetch(status)).text()));
+
+  child.kill(setting("KillSignal") as NodeJS.Signals);
+  assert.equal((await end).code, 0);
+
+  configure({ "no-setting": 1 });
+  assert.equal((await stage.start(start).end).code, Number(setting("RestartPreventExitStatus")));
+}

@@ -1,0 +1,101 @@
+/**
+ * Where the files of deploy/ are rehearsed without containers or systemd: absolute paths are in a
+ * temporary root, and each address is a free port of 127.0.0.1. All else is as the files say.
+ */
+import { spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { projectRoot } from "../../tools/source-tree.ts";
+import { freePort } from "../support/real-server.ts";
+import { endOf } from "../support/server-process.ts";
+import type { ProcessEnd } from "../support/server-process.ts";
+
+const WAIT_MS_MAX = 180_000;
+const LOOK_MS = 250;
+const absolutePath = /(?<=^|[\s"'=])\/(?!dev\/null)[\w./+-]+/g;
+const address = /\b([\w.]+):(\d{4})\b/g;
+const ownHosts: ReadonlySet<string> = new Set(["0.0.0.0", "127.0.0.1"]);
+
+export interface Started {
+  readonly child: ChildProcess;
+  readonly end: Promise<ProcessEnd>;
+}
+
+export interface StartOptions {
+  /** All of it, besides PATH. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  readonly cwd?: string;
+  readonly uid?: number;
+  readonly gid?: number;
+}
+
+export function deployFile(name: string): string {
+  return readFileSync(join(projectRoot, "deploy", name), "utf8");
+}
+
+export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
+  for (const end = performance.now() + WAIT_MS_MAX; !(await isSo()); await sleep(LOOK_MS)) {
+    if (performance.now() > end) throw new Error(`Waited in vain for ${what}`);
+  }
+}
+
+export class Stage {
+  readonly root = mkdtempSync(join(tmpdir(), "cronosdb-deploy-"));
+  readonly #ports = new Map<string, Promise<number>>();
+  readonly #started: Started[] = [];
+
+  constructor() {
+    chmodSync(this.root, 0o755);
+    mkdirSync(this.path("/usr/local/bin"), { recursive: true });
+  }
+
+  path(absolute: string): string {
+    return join(this.root, absolute);
+  }
+
+  /** The text with its paths in the root, or where they are mounted. */
+  rooted(text: string, mounts: ReadonlyMap<string, string> = new Map()): string {
+    return text.replaceAll(absolutePath, (path) => {
+      const mount = [...mounts].find(([inside]) => `${path}/`.startsWith(`${inside}/`));
+      return mount === undefined ? this.path(path) : mount[1] + path.slice(mount[0].length);
+    });
+  }
+
+  /** The text with the addresses that stand for those in it, as `host` means them. */
+  async addressed(text: string, host: string): Promise<string> {
+    const ports: number[] = [];
+    for (const [, name = "", port] of text.matchAll(address)) {
+      const key = `${ownHosts.has(name) ? host : name}:${port}`;
+      const known = this.#ports.get(key) ?? freePort();
+      this.#ports.set(key, known);
+      ports.push(await known);
+    }
+    return text.replaceAll(address, () => `127.0.0.1:${ports.shift()}`);
+  }
+
+  start([program = "", ...args]: readonly string[], options: StartOptions = {}): Started {
+    const folders = [this.path("/usr/local/bin"), dirname(process.execPath), process.env["PATH"]];
+    const env = { ...options.env, PATH: [...folders, "/usr/sbin"].join(delimiter) };
+    const child = spawn(program, args, { ...options, env, stdio: ["ignore", "pipe", "pipe"] });
+    const started = { child, end: endOf(child) };
+    this.#started.push(started);
+    return started;
+  }
+
+  /** Resolves with its output; rejects unless it ends with 0. */
+  async run(command: readonly string[], options: StartOptions = {}): Promise<string> {
+    const { code, stdout, stderr } = await this.start(command, options).end;
+    if (code === 0) return stdout;
+    throw new Error(`${command.join(" ")} ended with ${code}: ${stdout}${stderr}`);
+  }
+
+  /** Ends what still runs, and removes everything. */
+  async close(): Promise<void> {
+    for (const { child } of this.#started) child.kill("SIGKILL");
+    await Promise.allSettled(this.#started.map(({ end }) => end));
+    rmSync(this.root, { recursive: true, force: true });
+  }
+}
