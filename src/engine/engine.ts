@@ -6,6 +6,7 @@
 import { toCronosError } from "../base/errors.ts";
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
+import { livePaths } from "../models/namespaces/namespaces.ts";
 import { ZSpace } from "../models/zmap/rows.ts";
 import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
@@ -146,7 +147,7 @@ export class Engine implements Database, StatsSource {
       namespaceName: (id) => this.#namespaces.pathOf(id),
     });
     this.#zmapWatches = new ZMapWatches(this.#keysShard);
-    this.users = new Users(this.#keysShard, parts.random);
+    this.users = new Users(this.#keysShard, parts.random, parts.queryClock ?? parts.clock);
     this.#keys = new KeysShared({
       ...parts,
       shard: this.#keysShard,
@@ -410,6 +411,11 @@ export class Engine implements Database, StatsSource {
   get namespaces(): NamespacesApi {
     this.#transactor.checkOutside();
     return this.#namespaces.api;
+  }
+
+  /** Full names of all namespaces, read as they are asked for. */
+  namespaceNames(): Iterable<string> {
+    return livePaths(this.#keysShard.tip);
   }
 
   namespace(name: string): Namespace {

@@ -40,6 +40,7 @@ export function rowName(
   if (row.startsWith("A")) return `user ${shown(row.slice(1))}`;
   if (row.startsWith("L")) return `limits of ${shown(row.slice(1))}`;
   if (row.startsWith("T")) return "outcome of a transaction";
+  if (row.startsWith("O\x01")) return "the session of a browser";
   if (!row.startsWith("K") || row.length < 6) return `row ${shown(row)}`;
   if (row.startsWith(rowKinds.expiry)) {
     const { namespaceId, tail } = readExpiryKey(row);

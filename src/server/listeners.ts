@@ -9,6 +9,7 @@ import type { ListenAddress } from "./config/listen-address.ts";
 import type { ListenContext, Listener, ListenerName, StartListener } from "./server.ts";
 import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
+import { webSettings } from "./web-settings.ts";
 
 export const listeners: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
@@ -198,6 +199,7 @@ async function listen(
     openPort: context.openPort,
     leader: context.leader,
     clients: context.clients,
+    web: webSettings(context.configNow),
     corsOrigins: () => context.configNow().httpCorsOrigins,
     onFault: (fault, request) => context.log.error({ err: fault, ...request }, "A request failed"),
     onResponse: (observation) => context.metrics.httpRequest(observation),
@@ -213,6 +215,8 @@ function backend(context: ListenContext): HttpBackend {
     monitors: engine.monitors,
     limits: engine.limits,
     server: context.control,
+    node: context.config.engine.nodeId,
+    namespaces: () => engine.namespaceNames?.() ?? [],
     webhooks: engine.webhooks,
     ...(cluster === undefined ? {} : { cluster }),
     ...(brokers === undefined ? {} : { brokers }),

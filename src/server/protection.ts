@@ -11,6 +11,7 @@ import type { AccessState } from "../engine/auth/access.ts";
 import { everything } from "../engine/auth/access.ts";
 import { adminRequest } from "../engine/auth/admin-request.ts";
 import { binary } from "../engine/auth/guarded-events.ts";
+import { hasOtherPasswords } from "../engine/auth/logins.ts";
 import { isOfSeriesAlone } from "../engine/auth/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
 import { defaultUser } from "../engine/auth/users.ts";
@@ -118,7 +119,7 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
 /** The next start brings the password of the settings back. */
 function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
-    if (account !== users.default || hasSamePasswords(before, account.access.state)) return;
+    if (account !== users.default || !hasOtherPasswords(before, account.access.state)) return;
     const look = async (): Promise<void> => {
       if (await users.hasOnly(defaultUser, password)) return;
       warn(
@@ -128,10 +129,6 @@ function warnOfChangedPassword(users: Users, password: string, warn: Warn): () =
     };
     look().catch((error: unknown) => warn(toCronosError(error).message));
   });
-}
-
-function hasSamePasswords(a: AccessState, b: AccessState): boolean {
-  return a.noPassword === b.noPassword && String(a.passwords) === String(b.passwords);
 }
 
 /** Warns when nobody is left who may change users, now and after each change. */

@@ -22,6 +22,7 @@ import type { ReadyLine, ServerParts } from "./server.ts";
 import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
+import { consoleAddress } from "./web-settings.ts";
 
 const stderrDescriptor = 2;
 /** What a shell reports for a process that a signal ended. */
@@ -105,7 +106,10 @@ async function start(
   return server;
 }
 
-function tellReady(log: Logger, { dataDir }: ServerConfig, line: ReadyLine): void {
+function tellReady(log: Logger, config: ServerConfig, line: ReadyLine): void {
+  const { dataDir } = config;
+  const address = consoleAddress(config, line.http);
+  if (address !== undefined) log.info({}, `The console is at ${address}`);
   process.stdout.write(`${JSON.stringify(line)}\n`);
   // At a terminal the line above is there to be read already.
   if (!(process.stdout.isTTY && process.stderr.isTTY)) log.info({ dataDir, ...line }, "Ready");

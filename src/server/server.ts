@@ -73,6 +73,7 @@ export interface ServerEngine extends StatsSource {
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
   /** Keys, ordered maps and namespaces. */
   readonly data?: Pick<Database, "namespace" | "namespaces"> & DocumentsOfNamespaces;
+  namespaceNames?(): Iterable<string>;
   /** Where points go. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly seriesKeys?: KeyOperations;

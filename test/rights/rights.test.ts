@@ -18,6 +18,7 @@ import { requestsOf } from "./requests.ts";
 import { RightsServer } from "./rights-server.ts";
 import { seriesOperations } from "./series-operations.ts";
 import { serverOperations } from "./server-operations.ts";
+import { sessionFaults } from "./sessions.ts";
 import { faultsOf, trialsOf } from "./trials.ts";
 
 const files: readonly (readonly [file: string, table: readonly Operation[]])[] = [
@@ -58,6 +59,10 @@ test("every operation of the product has a row, and every row an operation", () 
     return `${name}: the product has none; take it out of test/rights/*-operations.ts`;
   });
   assert.deepEqual([...missing, ...unknown], []);
+});
+
+test("GET /session says of each user what the tests below find", async () => {
+  assert.deepEqual(await sessionFaults(server, rows, places), []);
 });
 
 for (const [file, table] of files) {

@@ -215,6 +215,15 @@ const server: readonly Operation[] = [
     ],
   },
   {
+    does: "log a browser in and out",
+    needs: "nothing",
+    http: [
+      "GET /session",
+      ["POST /session", { user: "administrator", password: "{password}" }],
+      "DELETE /session",
+    ],
+  },
+  {
     does: "ask whether the server is well",
     needs: "nothing",
     http: ["GET /health", "GET /health/ready", "GET /metrics"],

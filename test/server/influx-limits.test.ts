@@ -25,7 +25,8 @@ let server: ServerProcess;
 
 before(async () => {
   directory = await mkdtemp(join(tmpdir(), "cronosdb-influx-limits-"));
-  server = await ServerProcess.start(join(directory, "data"));
+  const flags = ["--http-cors-origin", "http://graphs"];
+  server = await ServerProcess.start(join(directory, "data"), flags);
   await fetch(server.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
   for (let from = 0; from < pointCount; from += perBody) {
     const lines = Array.from({ length: perBody }, (_, i) => `m v=${from + i} ${from + i}`);
@@ -83,7 +84,7 @@ test("answers are packed for who takes it, and only then", async () => {
   assert.match(String(plain.body), /,100000\]/);
 });
 
-test("HEAD, OPTIONS and origins are answered as by 1.x", async () => {
+test("HEAD, OPTIONS and allowed origins are answered as by 1.x", async () => {
   assert.equal((await raw("HEAD", "/query?db=db&q=SHOW+DATABASES")).status, 405);
   assert.equal((await raw("HEAD", "/ping")).status, 204);
   const options = await raw("OPTIONS", "/query", { origin: "http://graphs" });

@@ -6,6 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { AccessRequest, Denial } from "./access-request.ts";
 import { authorize } from "./authorize.ts";
+import { loginTokenIn, userOfToken } from "./login-header.ts";
 import { defaultUser } from "./users.ts";
 import type { Account, Users } from "./users.ts";
 
@@ -20,6 +21,8 @@ function credentialsIn(header: string): { name: string; password: string } | und
 
 /** The user name in this `authorization`. */
 export function userNameIn(header: string | undefined): string {
+  const token = loginTokenIn(header);
+  if (token !== undefined) return userOfToken(token);
   return header === undefined ? defaultUser : (credentialsIn(header)?.name ?? "");
 }
 
@@ -39,6 +42,8 @@ export function accountOf(users: Users, header: string | undefined): Account | u
     const { isOn, noPassword } = users.default.access.state;
     return isOn && noPassword ? users.default : undefined;
   }
+  const token = loginTokenIn(header);
+  if (token !== undefined) return users.logins.find(token) && users.find(userOfToken(token));
   const credentials = credentialsIn(header);
   return credentials && users.authenticate(credentials.name, credentials.password);
 }

@@ -76,6 +76,10 @@ export class SeriesAccess {
         const key = keys.find(credentials.key);
         return key === undefined ? refuse("authorization failed") : keyPrincipal(key);
       }
+      case "login": {
+        const account = users.logins.find(credentials.token) && users.find(credentials.name);
+        return (account && this.principalOf(account)) ?? refuse("authorization failed");
+      }
       case "password": {
         const { name, password } = credentials;
         if (name === "") return refuse("username required");
@@ -87,6 +91,20 @@ export class SeriesAccess {
         return userPrincipal(account);
       }
     }
+  }
+
+  /** Whether requests without credentials can do nothing. */
+  get isProtected(): boolean {
+    const { users } = this.#options;
+    const { isOn, noPassword } = users.default.access.state;
+    if (!this.#isRequired && isOn && noPassword) return false;
+    return users.some((account) => this.#isUser(account));
+  }
+
+  /** Who a user that has logged in is to time series; undefined: it needs a password for them. */
+  principalOf(account: Account): SeriesPrincipal | undefined {
+    if (this.#isOpenToAll) return userPrincipal(this.#options.users.default);
+    return this.#isRequired && account.access.state.noPassword ? undefined : userPrincipal(account);
   }
 
   /** The sender of requests on a connection of this account. Throws UNAUTHENTICATED. */
@@ -250,11 +268,11 @@ export class SeriesAccess {
 }
 
 /** Every statement but those that are known to read. */
-function changesSomething(statement: Statement): boolean {
+export function changesSomething(statement: Statement): boolean {
   if (statement.kind === "select") return statement.into !== undefined;
   return statement.kind !== "explain" && !statement.kind.startsWith("show ");
 }
 
 function nameIn(credentials: SeriesCredentials): string {
-  return credentials.kind === "password" ? credentials.name : "";
+  return "name" in credentials ? credentials.name : "";
 }

@@ -9,6 +9,8 @@ function read(header: string | undefined, parameters: Record<string, string> = {
       return "none";
     case "key":
       return `key ${found.key}`;
+    case "login":
+      return `login ${found.name}`;
     case "password":
       return `${found.name} ${found.password}`;
   }

@@ -7,11 +7,13 @@
  *   Authorization: Token key, Bearer key       an API key (series-keys.ts)
  */
 import { binary } from "./guarded-events.ts";
+import { loginTokenIn, userOfToken } from "./login-header.ts";
 
 /** Names and passwords are binary. "none": nothing was brought that can be read. */
 export type SeriesCredentials =
   | { readonly kind: "none" }
   | { readonly kind: "password"; readonly name: string; readonly password: string }
+  | { readonly kind: "login"; readonly name: string; readonly token: string }
   | { readonly kind: "key"; readonly key: string };
 
 /** Reads them from the parameters of the URL, which come first, and the header. */
@@ -24,6 +26,8 @@ export function seriesCredentials(
   if (name !== "" && password !== "") {
     return { kind: "password", name: binary(name), password: binary(password) };
   }
+  const token = loginTokenIn(header);
+  if (token !== undefined) return { kind: "login", name: userOfToken(token), token };
   const [, scheme = "", rest = ""] = /^(Basic|Token|Bearer) +(\S.*?) *$/i.exec(header ?? "") ?? [];
   switch (scheme.toLowerCase()) {
     case "basic":

@@ -12,6 +12,7 @@ import { CronosError } from "../../base/errors.ts";
 import { wallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -20,6 +21,7 @@ import type { AccessLogEntry } from "./access-log.ts";
 import type { Denial } from "./access-request.ts";
 import type { AccessState } from "./access.ts";
 import { Access, everything, newUser, withoutSelectors } from "./access.ts";
+import { hasOtherPasswords, Logins } from "./logins.ts";
 import { Passwords } from "./passwords.ts";
 import type { RuleNames } from "./rules.ts";
 import { applyRule, joinSelectors, named, passwordHash, passwordNamed } from "./rules.ts";
@@ -69,6 +71,8 @@ interface KnownAccount extends Account {
 export class Users {
   /** What was denied, whatever the protocol. */
   readonly denials = new AccessLog();
+  /** The sessions of browsers. */
+  readonly logins: Logins;
   /** Where other machines reach a server that was not allowed to run without a password. */
   publicAddress: string | undefined;
   readonly #shard: Shard;
@@ -86,13 +90,21 @@ export class Users {
   #isGiven = false;
   /** The same, until renewPasswords() has made keys of it. */
   #given: readonly NamedPassword[] = [];
+  /** Its SHA-256, for as long as it is in effect: its salted hash differs after each start. */
+  #givenHash: string | undefined;
   #secret: string | undefined;
 
   /** Reads all users. */
-  constructor(shard: Shard, random: Random) {
+  constructor(shard: Shard, random: Random, clock?: Pick<Clock, "now">) {
     this.#shard = shard;
     this.#random = random;
     this.#passwords = new Passwords(random);
+    this.logins = new Logins({
+      shard,
+      random,
+      clock: clock ?? { now: () => wallTimeMs(shard.now) },
+      passwordsOf: (name) => this.#passwordsOf(name),
+    });
     this.#set(defaultUser, everything);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
     shard.attach({ rebuild: (view) => this.#rebuild(view) });
@@ -120,6 +132,13 @@ export class Users {
     for (const name of this.#accounts.keys()) {
       if (!stored.has(name) && name !== defaultUser) this.#remove(name);
     }
+  }
+
+  #passwordsOf(name: string): string | undefined {
+    const state = this.#accounts.get(name)?.access.state;
+    if (state?.isOn !== true) return undefined;
+    const given = name === defaultUser ? this.#givenHash : undefined;
+    return given ?? (state.noPassword ? "nopass" : String(state.passwords));
   }
 
   #remove(name: string): void {
@@ -222,6 +241,9 @@ export class Users {
     const { state } = this.default.access;
     this.#isGiven = true;
     this.#given = [named(password)];
+    const isOther = this.#givenHash !== undefined && this.#givenHash !== passwordHash(password);
+    if (isOther) void this.logins.endAllOf(defaultUser);
+    this.#givenHash = passwordHash(password);
     this.#set(defaultUser, {
       ...state,
       noPassword: false,
@@ -298,7 +320,10 @@ export class Users {
       checkName(name);
       const state = await this.#withKeys(changed, before, given);
       const account = await (before ? this.#store(name, state) : this.#create(name, state));
+      const isOther = shown !== undefined && hasOtherPasswords(shown, changed);
+      if (isOther && name === defaultUser) this.#givenHash = undefined;
       this.#tell({ account, isDeleted: false, before: before ?? newUser });
+      if (isOther || (before?.isOn === true && !state.isOn)) await this.logins.endAllOf(name);
     });
   }
 
@@ -370,6 +395,7 @@ export class Users {
         for (const name of found) tx.delete(prefix + name);
       });
       for (const name of found) this.#remove(name);
+      await this.logins.endAllOf(...found);
       return found.length;
     });
   }

@@ -90,6 +90,19 @@ export function namespaceIdsFrom(view: ReadView, path: string): number[] {
   return ids;
 }
 
+/** The paths of all live namespaces, each before those below it. */
+export function* livePaths(view: ReadView, parent = { id: TOP, path: "" }): Iterable<string> {
+  if (parent.id === TOP) yield globalName;
+  const { start, end } = childrenOf(parent.id);
+  for (const [key, bytes] of view.range(start, end)) {
+    const { id, isRemoved } = decodeNamespace(bytes);
+    if (isRemoved) continue;
+    const path = parent.path + childName(key);
+    yield path;
+    yield* livePaths(view, { id, path: `${path}.` });
+  }
+}
+
 /** The paths of all live namespaces, by their ids. */
 export function namespacePaths(view: ReadView): Map<number, string> {
   const paths = new Map([[globalId, globalName]]);

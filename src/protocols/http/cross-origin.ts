@@ -9,6 +9,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
+import { siteOf } from "./console/page-site.ts";
 
 /** Seconds for which a browser may cache a preflight response; no browser caches it for longer. */
 const preflightSeconds = 7_200;
@@ -56,22 +57,21 @@ function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): voi
  * not send these headers.
  */
 export function refuseOtherSites(headers: IncomingHttpHeaders, origins: readonly string[]): void {
+  if (siteOf(headers, origins) !== "other" || isAllowed(headers.origin ?? "null", origins)) return;
+  throw otherSiteError(headers);
+}
+
+/** `deed`: what no setting allows to pages of other sites. */
+export function otherSiteError(headers: IncomingHttpHeaders, deed?: string): CronosError {
   const { origin = "null" } = headers;
-  const site = headers["sec-fetch-site"] ?? siteOf(headers);
-  if (site === "same-origin" || site === "none" || isAllowed(origin, origins)) return;
-  throw new CronosError(
-    "PERMISSION_DENIED",
-    `Pages of ${origin} may not use this server: expected an origin of --http-cors-origin`,
-    { details: { origin } },
-  );
+  const text =
+    deed === undefined
+      ? "use this server: expected an origin of --http-cors-origin"
+      : `${deed}: sessions are for pages of the server's own origin`;
+  const details = { origin };
+  return new CronosError("PERMISSION_DENIED", `Pages of ${origin} may not ${text}`, { details });
 }
 
-/** Browsers send this header only over HTTPS, or to localhost. */
-function siteOf({ origin, host }: IncomingHttpHeaders): string {
-  if (origin === undefined) return "none";
-  return URL.canParse(origin) && new URL(origin).host === host ? "same-origin" : "cross-site";
-}
-
-function isAllowed(origin: string, origins: readonly string[]): boolean {
+export function isAllowed(origin: string, origins: readonly string[]): boolean {
   return origins.includes(origin) || origins.includes("*");
 }

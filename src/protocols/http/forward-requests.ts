@@ -1,7 +1,7 @@
 /**
  * On a node that follows: requests go on to the node that leads, and its answers come back, streams
- * too. Answered here are those about the node itself (/health, /metrics, its settings), and
- * reads that may be old:
+ * too. Answered here are those about the node itself (/health, /metrics, its settings), the
+ * console with GET /session, which must work while no node leads, and reads that may be old:
  *
  *   GET /query?db=…&q=…&stale=true
  *
@@ -11,12 +11,17 @@ import { Agent, request as openRequest } from "node:http";
 import type { ClientRequest, IncomingMessage, RequestListener } from "node:http";
 import type { Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { LeaderRoute } from "../leader-route.ts";
+import { readOnlyHeader } from "./console/visits.ts";
+import { withoutPrefix } from "./console/web-settings.ts";
+import type { WebSettings } from "./console/web-settings.ts";
 import { httpError, retryAfterSeconds } from "./http-errors.ts";
 
 const answeredHere = /^\/(?:health|health\/ready|metrics|ping|openapi\.json)$/;
 const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
+const ofConsole = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** About one connection, and not about the request. */
 const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade", "expect"]);
@@ -30,27 +35,39 @@ export function withoutStale(url: string): string {
 }
 
 /** Takes over the requests of a server. */
-export function forwardRequests(server: Server, leader: LeaderRoute): void {
+export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSettings): void {
   // The first listener answers; those behind it only count.
   const [answer, ...others] = server.listeners("request") as RequestListener[];
   const agents = new WeakMap<Duplex, Agent>();
   server.removeAllListeners("request");
   server.on("request", (request, response) => {
-    if (isAnsweredHere(request, leader.hasRows)) {
-      leader.refresh();
+    const url = withoutPrefix(request.url ?? "", web?.prefix ?? "");
+    const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
+    const isPage = isSession || ofConsole.test(url);
+    if (isPage || isAnsweredHere(url, request, leader.hasRows)) {
+      leader.refresh(isPage ? "keys" : "all");
       answer?.(request, response);
       return;
     }
     const { socket } = request;
     const agent = agents.get(socket) ?? agentOf(socket, leader);
     agents.set(socket, agent);
-    forward({ request, response, agent });
+    forward({ request, response, agent, url, added: addedHeaders(request, web) });
   });
   for (const each of others) server.on("request", each);
 }
 
+/** What the other node cannot see for itself. */
+function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined): string[] {
+  return [
+    ...(socket instanceof TLSSocket ? ["x-forwarded-proto", "https"] : []),
+    ...(web?.mode() === "read-only" ? [readOnlyHeader, "1"] : []),
+  ];
+}
+
 function isAnsweredHere(
-  { url = "", method, headers }: IncomingMessage,
+  url: string,
+  { method, headers }: IncomingMessage,
   hasRows: boolean,
 ): boolean {
   const [path = "", query = ""] = url.split("?", 2);
@@ -81,16 +98,21 @@ interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly agent: Agent;
+  /** Without the prefix. */
+  readonly url: string;
+  /** Names and values of headers. */
+  readonly added: readonly string[];
 }
 
-function forward({ request, response, agent }: Exchange, isAgain = false): void {
-  const { method = "GET", url: path = "/", headers } = request;
+function forward(exchange: Exchange, isAgain = false): void {
+  const { request, response, agent, url: path, added } = exchange;
+  const { method = "GET", headers } = request;
   const hasBody = "transfer-encoding" in headers || Number(headers["content-length"] ?? 0) > 0;
   const forwarded: ClientRequest = openRequest({
     agent,
     method,
     path,
-    headers: passedOn(request.rawHeaders),
+    headers: [...passedOn(request.rawHeaders), ...added],
   });
   response.once("close", () => forwarded.destroy());
   forwarded.once("response", (answer) => {
@@ -108,8 +130,8 @@ function forward({ request, response, agent }: Exchange, isAgain = false): void 
     if (response.headersSent || response.destroyed) return void response.destroy();
     // The other node has closed an idle connection just then.
     const isUnread = forwarded.reusedSocket && !hasBody && !isAgain;
-    if (isUnread) forward({ request, response, agent }, true);
-    else fail(request, response, error);
+    if (isUnread) forward(exchange, true);
+    else fail(path, response, error);
   });
   if (hasBody) request.pipe(forwarded);
   else forwarded.end();
@@ -124,11 +146,11 @@ function passedOn(rawHeaders: readonly string[]): string[] {
   return headers;
 }
 
-function fail({ url = "" }: IncomingMessage, response: ServerResponse, thrown: Error): void {
+function fail(url: string, response: ServerResponse, thrown: Error): void {
   const text = "The node that leads is gone: the request may have been done or not";
   const error = isCronosError(thrown) ? thrown : new CronosError("UNAVAILABLE", text);
   const { status, body } = httpError(error);
-  const isInflux = !url.startsWith("/api/");
+  const isInflux = !url.startsWith("/api/") && !url.startsWith("/session");
   response.writeHead(status, {
     "content-type": "application/json; charset=utf-8",
     "retry-after": String(retryAfterSeconds),

@@ -11,13 +11,14 @@ import { Readable } from "node:stream";
 import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { invalid } from "../../base/invalid-argument.ts";
-import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
+import { figuresRequest } from "../../engine/auth/figures-request.ts";
 import { accountOf, authenticateHeader, requireAccess } from "../../engine/auth/gate.ts";
 import { verifyHeader } from "../../engine/auth/gate.ts";
 import { guardedSeriesKeys } from "../../engine/auth/guarded-series-keys.ts";
-import { binary, guardedEvents } from "../../engine/auth/guarded-events.ts";
+import { guardedEvents } from "../../engine/auth/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
+import { readOnlyAccount } from "../../engine/auth/read-only.ts";
 import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
 import { userPrincipal } from "../../engine/auth/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
@@ -30,6 +31,11 @@ import type { ListenerTls } from "../tls-port.ts";
 import { admitRequest, chargeBytes } from "./admit-request.ts";
 import { limitBodies } from "./body-room.ts";
 import { checkedRequest } from "./check-request.ts";
+import { browserOf, checkVisit, serveBrowsers } from "./console/browsers.ts";
+import { isFromConsole } from "./console/page-site.ts";
+import { visitOf } from "./console/visits.ts";
+import { withoutPrefix } from "./console/web-settings.ts";
+import type { WebSettings } from "./console/web-settings.ts";
 import { allowOrigins, refuseOtherSites } from "./cross-origin.ts";
 import { forwardRequests, withoutStale } from "./forward-requests.ts";
 import { httpError, secondsToRetry, shownRequest } from "./http-errors.ts";
@@ -44,7 +50,7 @@ import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
 import { alone, isEventStream, isInNamespace, noBrokers } from "./route.ts";
-import { limitsPath, namespaceParameter, seriesPath } from "./route.ts";
+import { limitsPath, namespaceParameter, seriesPath, sessionPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
@@ -91,6 +97,8 @@ export interface HttpOptions {
   readonly clients?: Clients;
   /** Origins of web pages that may use the server from other sites; "*": all. Default none. */
   readonly corsOrigins?: () => readonly string[];
+  /** Absent: there is no console and no prefix, and any Host is taken. */
+  readonly web?: WebSettings | undefined;
   /** Called for faults that are not the caller's. */
   onFault(fault: CronosError, request: { readonly method: string; readonly url: string }): void;
   onResponse?(observation: HttpObservation): void;
@@ -131,7 +139,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
 async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend, leader } = options;
-  if (leader !== undefined) forwardRequests(server.server, leader);
+  if (leader !== undefined) forwardRequests(server.server, leader, options.web);
   const serve = connectionHandler(server.server);
   const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });
   const sockets = new Map<ClientSocket, Promise<unknown>>();
@@ -177,7 +185,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
     frameworkErrors: (error, request, reply) => {
       return answer(unreadableUrl(error, request.url), request, reply);
     },
-    rewriteUrl: ({ url = "/" }) => withoutStale(url),
+    rewriteUrl: ({ url = "/" }) => withoutStale(withoutPrefix(url, options.web?.prefix ?? "")),
     clientErrorHandler: refuseUnreadable,
     routerOptions: { maxParamLength: paramCharsMax },
     ajv: { customOptions: { coerceTypes: false, removeAdditional: false, verbose: true } },
@@ -190,6 +198,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   readBodies(server, clock);
   answerBeforeBody(server, { clock: options.backend.clock, endless });
   if (options.corsOrigins !== undefined) allowOrigins(server, options.corsOrigins);
+  serveBrowsers(server, options);
   for (const each of options.routes) server.route(fastifyRoute(each, options, endless));
   const { influx, onFault } = options;
   if (influx !== undefined) serveInflux(server, { ...influx, onFault, endless });
@@ -201,11 +210,8 @@ export function createServer(options: HttpOptions): FastifyInstance {
   return server;
 }
 
-function fastifyRoute(
-  each: Route,
-  { backend, corsOrigins }: HttpOptions,
-  endless: Set<() => void>,
-): RouteOptions {
+function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void>): RouteOptions {
+  const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
   return {
     method: isReading ? ["GET", "HEAD"] : each.method,
@@ -228,14 +234,19 @@ function fastifyRoute(
       admitRequest(reply, { limits, place, bodyBytes: toldBytes(request) });
     },
     handler: async (request, reply) => {
-      if (!isReading) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
+      const isOwn = visitOf(request)?.site === "own";
+      if (!isReading && !isOwn) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
+      checkVisit(each, request);
       const { "last-event-id": lastEventId } = request.headers;
       const told = {
         address: senderOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
       };
-      const scoped = scopedBackend(each, request, backend);
+      const scoped =
+        each.path === sessionPath
+          ? { ...backend, browser: browserOf(request, options) }
+          : scopedBackend(each, request, backend);
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
         chargeBytes(scoped, untoldBytes(request));
       }
@@ -305,7 +316,8 @@ function senderOf({ ip, socket }: FastifyRequest): string {
 function backendFor(request: FastifyRequest, backend: HttpBackend): HttpBackend {
   const { users } = backend;
   const { authorization } = request.headers;
-  const account = users && authenticateHeader(users, authorization, senderOf(request));
+  const own = users && authenticateHeader(users, authorization, senderOf(request));
+  const account = own && visitOf(request)?.readOnly !== undefined ? readOnlyAccount(own) : own;
   const home = homeNamespace(account?.access);
   const { [namespaceParameter]: named, ...query } = request.query as Record<string, unknown>;
   const namespace = named ?? home;
@@ -330,9 +342,7 @@ function guarded(
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
   const encoded = guardedEvents(backend.encoded, whose);
-  const mayRead = (): void => {
-    requireAccess(account, { ...readOnly, namespaces: [binary(namespace)] });
-  };
+  const mayRead = (): void => requireAccess(account, figuresRequest(namespace));
   return {
     ...backend,
     events: guardedEvents(events, whose),
@@ -364,20 +374,10 @@ function guarded(
   };
 }
 
-const readOnly: AccessRequest = {
-  command: "info",
-  categories: ["read", "slow"],
-  keys: [],
-  reads: true,
-  writes: false,
-  channels: [],
-  arePatterns: false,
-  namespaces: [],
-};
-
 function send(answer: RouteAnswer, reply: FastifyReply, endless: Set<() => void>): FastifyReply {
-  const { status, body, contentType, finish } = answer;
+  const { status, body, contentType, headers, finish } = answer;
   reply.code(status);
+  if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
   if (body instanceof Readable) {
     // The second header is for nginx, which would buffer the stream.
@@ -413,7 +413,7 @@ function errorAnswers({ onFault }: HttpOptions): AnswerError {
     const hasLines = (config as BodyConfig | undefined)?.bodyForm === "text or lines";
     const { status, body, fault } = httpError(thrown, { bytesMax, hasLines });
     if (fault !== undefined) onFault(fault, shownRequest(request));
-    if (isCronosError(thrown, "UNAUTHENTICATED")) {
+    if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
       reply.header("www-authenticate", 'Basic realm="cronosdb", charset="UTF-8"');
     }
     if (isCronosError(thrown) && thrown.kind === "retry") {

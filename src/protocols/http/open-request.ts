@@ -24,7 +24,7 @@ export interface OpenRequestsOptions {
 /** Time that a query has to end after its user was deleted. */
 const ANSWER_MS = 1000;
 /** Requests for health and metrics are never paused. */
-const looking = /^\/(?:health|metrics|ping|openapi)/;
+const looking = /^\/(?:health|metrics|ping|openapi|console|session)/;
 
 /** Registers each request of the server as a client, until it is answered or aborted. */
 export function listRequests(server: FastifyInstance, options: OpenRequestsOptions): void {
@@ -97,7 +97,7 @@ class OpenRequest implements Client {
     const header = this.#request.headers.authorization;
     if (this.#isAboutEvents) return userNameIn(header);
     const credentials = seriesCredentials(this.#query, header);
-    if (credentials.kind === "password") return credentials.name;
+    if ("name" in credentials) return credentials.name;
     return credentials.kind === "none" ? userNameIn(undefined) : "";
   }
 
@@ -127,7 +127,7 @@ class OpenRequest implements Client {
     const header = this.#request.headers.authorization;
     const isKnown = this.#isAboutEvents ? accountOf(users, header) === change.account : isOn;
     if (!change.isDeleted && isKnown && !hasLost(change, this.#needs)) return;
-    if (this.#isAboutEvents && this.#path !== "/api/v1/reload") this.end();
+    if (this.#isAboutEvents && !/^\/api\/v1\/(?:reload|command)$/.test(this.#path)) this.end();
     // It may be the user's own DROP USER or new password, which is about to be answered.
     else this.#ending ??= this.#options.clock.after(ANSWER_MS, () => this.end());
   }

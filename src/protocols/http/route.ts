@@ -4,12 +4,14 @@
  *
  * Paths are written as in OpenAPI: /api/v1/topics/{topic}.
  */
+import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
 import type { KeyOperations } from "../../engine/auth/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { SeriesAccess } from "../../engine/auth/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/auth/series-principal.ts";
+import type { Login } from "../../engine/auth/logins.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
@@ -47,7 +49,10 @@ export interface HttpBackend {
   /** API keys of time series; without it there are none. */
   readonly seriesKeys?: KeyOperations;
   /** Checks the permission to manage them; without it every client has it. */
-  readonly seriesAccess?: Pick<SeriesAccess, "authenticate" | "verify" | "sees">;
+  readonly seriesAccess?: Pick<
+    SeriesAccess,
+    "authenticate" | "verify" | "sees" | "principalOf" | "isProtected"
+  >;
   readonly encoded: ConsumersApi;
   /** Backlogs, searches and jobs; absent: there are none. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
@@ -62,6 +67,12 @@ export interface HttpBackend {
   readonly limits?: Limits | undefined;
   /** Of a request about limits; absent: it may do everything. */
   readonly sender?: SeriesPrincipal;
+  /** Of a request to /session. */
+  readonly browser?: Browser;
+  /** Full names of all namespaces. */
+  namespaces?(): Iterable<string>;
+  /** What this node is called. */
+  readonly node?: string;
   readonly stats: StatsSource;
   readonly clock: Clock;
   /** Why the server should get no traffic now; undefined when it is ready. */
@@ -81,6 +92,19 @@ export interface HttpBackend {
   readonly server?: ServerControl;
   /** All metrics as Prometheus text. */
   metrics(): Promise<{ readonly contentType: string; readonly text: string }>;
+}
+
+/** The sender of a request to /session. */
+export interface Browser {
+  readonly headers: IncomingHttpHeaders;
+  /** It speaks TLS, with this server or with a proxy. */
+  readonly isSecure: boolean;
+  readonly isOfOtherSite: boolean;
+  /** What it sends with a session may change nothing. */
+  readonly isReadOnly: boolean;
+  readonly login: Login | undefined;
+  /** Those that are served. */
+  readonly routes: readonly Route[];
 }
 
 /** What is known where there is no cluster. */
@@ -115,6 +139,7 @@ export interface RouteAnswer {
   readonly body: object | string | Readable;
   /** Default: application/json. */
   readonly contentType?: string;
+  readonly headers?: Readonly<Record<string, string | string[]>>;
   /** Ends a stream that may have no end of its own; called when the server closes. */
   readonly finish?: () => void;
 }
@@ -161,6 +186,17 @@ export const namespaceParameter = "namespace";
 /** Whether the answer is a stream of Server-Sent Events. */
 export function isEventStream({ responses }: Pick<Route, "responses">): boolean {
   return responses[200]?.content["text/event-stream"] !== undefined;
+}
+
+export const sessionPath = "/session";
+
+/** Queries may come in the body of a POST; what those and commands change, the rules find out. */
+const asking =
+  /^\/session$|^\/api\/v1\/(?:command|buckets\/.*\/(?:find|count|distinct|aggregate))$/;
+
+/** Whether the route is there to change something. */
+export function isChanging({ method, path }: Pick<Route, "method" | "path">): boolean {
+  return method !== "GET" && !asking.test(path);
 }
 
 /** What the paths of time series start with. */

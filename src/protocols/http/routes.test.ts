@@ -139,6 +139,9 @@ const samples: Readonly<Record<string, Sample>> = {
   listSeriesKeys: { path: { database: "db" } },
   revokeSeriesKey: { path: { database: "db", name: "k" } },
   runRetention: { body: { topic: "orders", maxAgeMs: 0 } },
+  getSession: {},
+  createSession: { body: { user: "default", password: "" } },
+  deleteSession: {},
   getOpenApi: {},
 };
 
@@ -181,13 +184,13 @@ async function backend() {
   const transfer = async () => "n2";
   const backup = async () => Readable.from([Buffer.from("all")]);
   await engine.events.publish({ topic: "orders", id: "new", payload: "xy", meta: { a: "b" } });
-  const { monitors, webhooks } = engine;
+  const { monitors, webhooks, users } = engine;
   const answer = { status: 200, text: "", retryAfter: undefined };
   webhooks.start({ refusalOf: () => undefined, post: async () => answer });
   ends.push(() => webhooks.close());
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
-  const parts = { seriesKeys, documents, webhooks, limits: engine.limits };
+  const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits };
   const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
   return { events, encoded: events, stats: events, ...parts, ...own };
 }

@@ -19,6 +19,7 @@ import { replayRoutes } from "./routes/replay-routes.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { seriesKeyRoutes } from "./routes/series-key-routes.ts";
 import { serverRoutes } from "./routes/server-routes.ts";
+import { sessionRoutes } from "./routes/session-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
@@ -63,5 +64,6 @@ export const routes: readonly Route[] = [
   ...limitRoutes,
   ...operationRoutes,
   ...serverRoutes,
+  ...sessionRoutes,
   document,
 ];

@@ -74,8 +74,8 @@ export function accessDenial(
 /** The text of redis-server 7, with a hint about what is allowed. */
 function refusal({ reason, object, hint }: Denial): string {
   const start = "this user has no permissions to";
-  if (reason === "command") return `${start} run the '${object}' command`;
   const more = hint === undefined ? "" : `: ${Buffer.from(hint, "latin1").toString("utf8")}`;
+  if (reason === "command") return `${start} run the '${object}' command${more}`;
   if (reason === "namespace") {
     return `${start} access ${object === "*" ? "all namespaces" : "the namespace"}${more}`;
   }

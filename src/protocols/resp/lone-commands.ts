@@ -4,9 +4,11 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { ReadOnlyAccess, readOnlyHint } from "../../engine/auth/read-only.ts";
 import type { Account } from "../../engine/auth/users.ts";
+import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
-import type { ClientConnection } from "./command.ts";
+import type { ClientConnection, CommandSpec } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
 import { jsonReply } from "./json-reply.ts";
@@ -55,22 +57,32 @@ export class LoneCommands {
 
   /** Resolves when what it wrote or saw is durable. An error reply is thrown. */
   run(caller: CommandCaller, command: Words): Promise<JsonReply> {
-    this.#check(command);
+    this.#check(caller, command);
     return this.#converse(caller, [command]);
   }
 
   /** As between MULTI and EXEC: the reply is the list of theirs. */
   runTogether(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
-    for (const command of commands) this.#check(command);
+    for (const command of commands) this.#check(caller, command);
     return this.#converse(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
 
-  #check([name, ...args]: Words): void {
+  /** The names of those that a user may run here for at least some keys. */
+  allowed(account: Account, namespace: string): readonly string[] {
+    const specs = [...this.#server.table.all].filter((spec) => !isKept(spec));
+    return allowedCommands(account, namespace, specs).filter((name) => !ofConnections.test(name));
+  }
+
+  #check({ account }: CommandCaller, [name, ...args]: Words): void {
     const spec = this.#server.table.find(name);
     if (spec === undefined) return;
     const full = withSecondWord(spec, args).name.toLowerCase();
-    const isKept = spec.flags.includes("blocking") || spec.group === "transactions";
-    if (!isKept && !ofConnections.test(full)) return;
+    // To rules it is the same command as the one that shows the log.
+    const isReset = full === "acl|log" && String(args[1]).toLowerCase() === "reset";
+    if (isReset && account?.access instanceof ReadOnlyAccess) {
+      throw new CronosError("PERMISSION_DENIED", `ACL LOG RESET is refused: ${readOnlyHint}`);
+    }
+    if (!isKept(spec) && !ofConnections.test(full)) return;
     const shown = full.replace("|", " ").toUpperCase();
     const instead = spec.group === "transactions" ? "send a list of commands, or use" : "use";
     const text = `Command ${shown} needs a connection: ${instead} the Redis protocol`;
@@ -138,6 +150,11 @@ export class LoneCommands {
     client.session.enterNamespace(caller.namespace);
     return client;
   }
+}
+
+/** Whether it waits, or is about a transaction that a connection keeps. */
+function isKept({ flags, group }: CommandSpec): boolean {
+  return flags.includes("blocking") || group === "transactions";
 }
 
 function answerOf(bytes: Buffer): JsonReply {

@@ -19,6 +19,10 @@ export function parseHosts(text: string): readonly AllowedHost[] | undefined {
   return hosts.every((host) => host !== undefined) ? hosts : undefined;
 }
 
+export function formatHost({ name, port }: AllowedHost): string {
+  return port === undefined ? name : `${name}:${port}`;
+}
+
 /** The entry that allows the host and port of a URL; one that names it comes before a wildcard. */
 export function allowing(hosts: readonly AllowedHost[], url: URL): AllowedHost | undefined {
   const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));

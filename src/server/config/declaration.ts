@@ -8,9 +8,11 @@
  */
 import * as z from "zod";
 import { defaultEngineSettings, fsyncModes } from "../../engine/settings.ts";
+import { consoleModes } from "../../protocols/http/console/web-settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
+import { parsePrefix } from "./path-prefix.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 
 export interface Setting {
@@ -83,6 +85,26 @@ export const declaration = {
     default: "off",
     help: "Origins of the web pages that may use the HTTP interface from other sites",
     check: parsed(parseOrigins, "origins such as https://a.example, separated by commas, * or off"),
+    reload: "yes",
+  },
+  "http-hosts": {
+    form: "hosts",
+    default: "off",
+    help: "Names besides localhost under which HTTP answers without a password: a.lan, *.b.lan",
+    check: parsed(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
+    reload: "yes",
+  },
+  "http-prefix": {
+    form: "path",
+    default: "off",
+    help: "Path that a proxy leaves before those of HTTP, as /ops/db; they also work without it",
+    check: parsed(parsePrefix, "off, or a path such as /ops/db, not below one of the server"),
+  },
+  console: {
+    form: "mode",
+    default: "on",
+    help: "The web console at /console/: on, read-only (its pages can change nothing) or off",
+    check: oneOf(consoleModes),
     reload: "yes",
   },
   "resp-addr": {

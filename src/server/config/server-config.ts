@@ -6,6 +6,7 @@ import { CronosError } from "../../base/errors.ts";
 import { engineSettings } from "../../engine/settings.ts";
 import type { EngineSettings } from "../../engine/settings.ts";
 import { isNatsAddress, shownAddress } from "../../log/jetstream/nats-address.ts";
+import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
 import { declaration } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
@@ -29,6 +30,11 @@ export interface ServerConfig {
   readonly hasMongoFailPoints: boolean;
   /** Origins of web pages that may use the HTTP listener from other sites; "*": all. */
   readonly httpCorsOrigins: readonly string[];
+  /** Names besides those of this machine under which HTTP is served without a password. */
+  readonly httpHosts: readonly AllowedHost[];
+  /** "": none. */
+  readonly httpPrefix: string;
+  readonly console: ConsoleMode;
   /** Where points that come over UDP go, and the unit of their timestamps. */
   readonly udpDatabase: string;
   readonly udpPrecision: string;
@@ -127,7 +133,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     ...listener("mongo", values["mongo-addr"]),
     ...publicAddress(values["mongo-public-address"]),
     hasMongoFailPoints: values["mongo-fail-points"],
-    httpCorsOrigins: values["http-cors-origin"],
+    ...webConfig(values),
     udpDatabase: values["udp-database"],
     udpPrecision: values["udp-precision"],
     respDocuments: values["resp-documents"],
@@ -160,6 +166,17 @@ function listener<Name extends string>(
   address: ListenAddress | "off",
 ): { readonly [N in Name]?: ListenAddress } {
   return address === "off" ? {} : ({ [name]: address } as { [N in Name]?: ListenAddress });
+}
+
+function webConfig(
+  values: SettingValues,
+): Pick<ServerConfig, "httpCorsOrigins" | "httpHosts" | "httpPrefix" | "console"> {
+  return {
+    httpCorsOrigins: values["http-cors-origin"],
+    httpHosts: values["http-hosts"],
+    httpPrefix: values["http-prefix"] === "off" ? "" : values["http-prefix"],
+    console: values.console,
+  };
 }
 
 function publicAddress(address: string): Pick<ServerConfig, "mongoPublicAddress"> {

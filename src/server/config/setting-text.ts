@@ -1,6 +1,7 @@
 /** The values of settings as a user writes them, and as others may see them. */
 import { redacted } from "../../base/masked-url.ts";
 import { shownAddress } from "../../log/jetstream/nats-address.ts";
+import { formatHost } from "./allowed-hosts.ts";
 import { declaration } from "./declaration.ts";
 import type { Setting, SettingName, SettingValues } from "./declaration.ts";
 import { formatListenAddress } from "./listen-address.ts";
@@ -11,7 +12,9 @@ export function settingText(name: SettingName, values: SettingValues): string {
   const value = values[name];
   const { form }: Setting = declaration[name];
   if (typeof value === "object") {
-    return "port" in value ? formatListenAddress(value) : value.join(",") || "off";
+    if ("port" in value) return formatListenAddress(value);
+    const texts = value.map((each) => (typeof each === "string" ? each : formatHost(each)));
+    return texts.join(",") || "off";
   }
   if (typeof value !== "number") return String(value);
   if (form === "size") return formatSize(value);

@@ -6,7 +6,7 @@ import type { InfluxRequest } from "./influx-route.ts";
 /** Rejects with UNAUTHENTICATED and the message of 1.x. */
 export async function callerOf(
   { query, headers, client }: Pick<InfluxRequest, "query" | "headers" | "client">,
-  access: SeriesAccess,
+  access: Pick<SeriesAccess, "verify" | "authenticate">,
 ): Promise<SeriesCaller> {
   const { authorization } = headers;
   const header = typeof authorization === "string" ? authorization : undefined;

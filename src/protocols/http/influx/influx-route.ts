@@ -20,7 +20,10 @@ export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 
 /** What the routes work on. */
 export interface InfluxBackend {
-  readonly access: SeriesAccess;
+  readonly access: Pick<
+    SeriesAccess,
+    "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
+  >;
   readonly writes: Pick<SeriesWriteService, "write">;
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: RequestTracker;

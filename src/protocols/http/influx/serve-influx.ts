@@ -9,6 +9,8 @@ import type { SeriesCaller } from "../../../engine/auth/series-access.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
 import { httpError, secondsToRetry, shownRequest } from "../http-errors.ts";
+import { isFromConsole } from "../console/page-site.ts";
+import { visitOf } from "../console/visits.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { acceptedType } from "./accepted-type.ts";
 import { callerOf } from "./caller.ts";
@@ -16,6 +18,7 @@ import { errorBody } from "./encode-error.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-route.ts";
 import { goJson } from "./influx-route.ts";
+import { readOnlyAccess } from "./read-only-access.ts";
 
 const allMethods = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"] as const;
 
@@ -81,7 +84,7 @@ function addRoutes(
       if (route.counts !== undefined) {
         backend.requests.count(route.counts, senderOf(caller, request.ip));
       }
-      const answer = await route.handle({ ...asked, caller }, backend);
+      const answer = await route.handle({ ...asked, caller }, backendFor(request, backend));
       const { finish } = answer;
       if (finish !== undefined) {
         endless?.add(finish);
@@ -90,6 +93,12 @@ function addRoutes(
       return send(request, reply, answer);
     },
   });
+}
+
+function backendFor(request: FastifyRequest, backend: InfluxBackend): InfluxBackend {
+  const readOnly = visitOf(request)?.readOnly;
+  if (readOnly === undefined) return backend;
+  return { ...backend, access: readOnlyAccess(backend.access, readOnly) };
 }
 
 function routeOf(
@@ -155,7 +164,7 @@ function headerText(text: string): string {
 
 function allowOrigin(request: FastifyRequest, reply: FastifyReply): void {
   const { origin } = request.headers;
-  if (origin === undefined || origin === "") return;
+  if (origin === undefined || origin === "" || visitOf(request)?.isStranger === true) return;
   reply.header("access-control-allow-origin", origin);
   reply.header("access-control-allow-methods", "DELETE, GET, OPTIONS, POST, PUT");
   reply.header(
@@ -184,7 +193,7 @@ function answerErrors(scope: FastifyInstance, { onFault }: InfluxOptions): void 
     if (fault !== undefined) onFault(fault, shownRequest(request));
     const isLongBody = status === 413 && !isCronosError(thrown);
     const text = isLongBody ? "Request Entity Too Large" : body.error.message;
-    if (isCronosError(thrown, "UNAUTHENTICATED")) {
+    if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
       reply.header("www-authenticate", 'Basic realm="InfluxDB"');
     }
     if (isCronosError(thrown, "LIMIT_EXCEEDED")) {

@@ -1,0 +1,53 @@
+/**
+ * A user's rights without those that change anything, for a web page that may only look. What is
+ * not known to only look is denied, so a new command is not open to such a page by oversight.
+ */
+import type { AccessRequest, Denial } from "./access-request.ts";
+import { Access } from "./access.ts";
+import type { Account } from "./users.ts";
+
+export const readOnlyHint = "this page may only read";
+
+/** Commands outside of @read that change nothing but, at most, their own connection. */
+const looking = new RegExp(
+  `^(?:${[
+    "ping|echo|select|time|role|wait|asking|info|lastsave|multi|exec",
+    "event.subscribe|command(?:\\|.*)?|pubsub\\|.*|.*\\|help",
+    "acl\\|(?:whoami|users|list|getuser|cat|log|genpass|dryrun)",
+    "client\\|(?:id|info|list|getname|getredir|trackinginfo)",
+    "cluster\\|(?:keyslot|slots|shards|nodes|myid|links|info|(?:count|get)keysinslot)",
+    "config\\|get|slowlog\\|(?:get|len)|latency\\|(?:latest|history|graph|doctor|histogram)",
+    "memory\\|(?:doctor|stats)|(?:kr|volume).admin\\|(?:describe|list|find|replication).*",
+  ].join("|")})$`,
+);
+
+export class ReadOnlyAccess extends Access {
+  override readonly isUnrestricted = false;
+
+  override denial(request: AccessRequest): Denial | undefined {
+    const { command, categories, writes } = request;
+    const isReading = categories.includes("read") || looking.test(command);
+    if (isReading && !writes) return super.denial(request);
+    return { reason: "command", object: command, hint: readOnlyHint };
+  }
+}
+
+/** Cursors belong to an account, so each user has one. */
+const readers = new WeakMap<Account, Account>();
+
+/** The user as a page has it that may only read. It follows changes of the user's rules. */
+export function readOnlyAccount(account: Account): Account {
+  const known = readers.get(account);
+  if (known !== undefined) return known;
+  let access = new ReadOnlyAccess(account.access.state);
+  const reader: Account = {
+    name: account.name,
+    get access() {
+      if (access.state !== account.access.state) access = new ReadOnlyAccess(account.access.state);
+      return access;
+    },
+    refused: (denial) => account.refused(denial),
+  };
+  readers.set(account, reader);
+  return reader;
+}

@@ -1,0 +1,101 @@
+/**
+ * The pages of the console: the files of one flat folder, which need no login.
+ *
+ *   /console/, /console/PAGE   index.html, which a browser asks for again each time
+ *   /console/NAME.js           has a hash of its content in its name, so it never changes
+ *   /, /console                lead there, by relative addresses: a proxy may have added a prefix
+ *
+ * NAME.br and NAME.gz are sent in place of NAME to clients that take them. Files are read for each
+ * request, so a new build needs no restart.
+ */
+import { hash } from "node:crypto";
+import { extname, join } from "node:path";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { CronosError } from "../../../base/errors.ts";
+import type { Disk } from "../../../ports/disk.ts";
+import { acceptsEncoding } from "../accepts-encoding.ts";
+import type { WebSettings } from "./web-settings.ts";
+
+const pageHeaders = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
+    "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'self'",
+  "referrer-policy": "no-referrer",
+};
+
+const immutable = "public, max-age=31536000, immutable";
+const kinds: ReadonlyMap<string, readonly [type: string, caching: string]> = new Map([
+  [".html", ["text/html; charset=utf-8", "no-cache"]],
+  [".txt", ["text/plain; charset=utf-8", "no-cache"]],
+  [".js", ["text/javascript; charset=utf-8", immutable]],
+  [".css", ["text/css; charset=utf-8", immutable]],
+  [".svg", ["image/svg+xml", immutable]],
+]);
+
+/** The smallest first. */
+const encodings = [["br", ".br"], ["gzip", ".gz"], ["identity", ""]] as const;
+
+export function serveConsole(server: FastifyInstance, web: WebSettings, disk: Disk): void {
+  const get = (url: string, answer: (request: FastifyRequest, reply: FastifyReply) => unknown) => {
+    server.route({
+      method: ["GET", "HEAD"],
+      url,
+      handler: async (request, reply) => {
+        if (web.mode() === "off") reply.callNotFound();
+        else await answer(request, reply);
+        return reply;
+      },
+    });
+  };
+  get("/", ({ headers, originalUrl }, reply) => {
+    if (headers.accept?.includes("text/html") !== true) return reply.callNotFound();
+    // The prefix alone, without a slash behind it, is a name in the folder above.
+    const [path = ""] = originalUrl.split("?", 1);
+    const last = path.slice(path.lastIndexOf("/") + 1);
+    return reply.redirect(last === "" ? "console/" : `./${last}/console/`);
+  });
+  get("/console", ({ url }, reply) => reply.redirect(`console/${/\?.*/.exec(url)?.[0] ?? ""}`));
+  get("/console/:name", async (request, reply) => {
+    const { name } = request.params as { readonly name: string };
+    const file = /^[\w-]*$/.test(name) ? "index.html" : name;
+    if (!/^\w[\w.-]{0,200}$/.test(file) || !kinds.has(extname(file))) return reply.callNotFound();
+    return sendFile({ disk, path: join(web.folder, file) }, request, reply);
+  });
+}
+
+interface Place {
+  readonly disk: Disk;
+  readonly path: string;
+}
+
+async function sendFile(
+  { disk, path }: Place,
+  { headers, url }: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const [type, caching] = kinds.get(extname(path)) ?? [];
+  for (const [encoding, ending] of encodings) {
+    if (ending !== "" && !acceptsEncoding(headers, encoding)) continue;
+    const bytes = await contentOf({ disk, path: path + ending });
+    if (bytes === undefined) continue;
+    const etag = `"${hash("sha256", bytes, "base64url").slice(0, 22)}"`;
+    reply.headers({ ...pageHeaders, etag, "cache-control": caching, vary: "Accept-Encoding" });
+    if (headers["if-none-match"]?.includes(etag) === true) return reply.code(304).send();
+    if (ending !== "") reply.header("content-encoding", encoding);
+    return reply.header("content-type", type).header("content-length", bytes.length).send(bytes);
+  }
+  const advice = path.endsWith("index.html") ? "run npm run build" : "load the page again";
+  throw new CronosError("NOT_FOUND", `The console has no file for ${url.split("?", 1)}: ${advice}`);
+}
+
+/** Undefined: there is no such file. */
+async function contentOf({ disk, path }: Place): Promise<Buffer | undefined> {
+  if (!(await disk.exists(path))) return undefined;
+  const file = await disk.open(path, { mode: "read" });
+  try {
+    const bytes = Buffer.allocUnsafe(await file.size());
+    return bytes.subarray(0, await file.read(bytes, 0));
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Page } from "../../../../test/support/browser.ts";
+import { wholeServer } from "../../../../test/support/whole-server.ts";
+import type { ValueOf } from "../schema.ts";
+import type { Session } from "./describe-session.ts";
+
+type Described = ValueOf<typeof Session>;
+
+test("a session says who is logged in, where, and with which rights on time series", async (t) => {
+  const { http } = await wholeServer(t);
+  const admin = new Page(http);
+  const brief = async (page: Page, query = "") => {
+    const told = (await page.ask(`GET /session${query}`)).json<Described>();
+    return [told.user, told.isProtected, told.namespace, String(told.namespaces), told.series];
+  };
+  for (const name of ["team.a", "other"]) await admin.command("NAMESPACE", "CREATE", name);
+  const all = "global,other,team,team.a";
+  assert.deepEqual(await brief(admin), ["default", false, "global", all, "admin"]);
+  const rules = "on >pw resetnamespaces ns:team* home:team".split(" ");
+  await admin.command("ACL", "SETUSER", "änn", ...rules);
+  await admin.query("CREATE DATABASE db; CREATE USER bob WITH PASSWORD 'pw'");
+  await admin.query("GRANT WRITE ON db TO bob");
+  await admin.command("CONFIG", "SET", "requirepass", "secret");
+  assert.deepEqual(await brief(admin), [undefined, true, "global", "", "none"]);
+  const [ann, bob] = [new Page(http), new Page(http)];
+  await ann.logIn("änn", "pw");
+  assert.deepEqual(await brief(ann), ["änn", true, "team", "team,team.a", "none"]);
+  assert.equal((await brief(ann, "?namespace=team.a"))[2], "team.a");
+  await bob.logIn("bob", "pw");
+  assert.deepEqual(await brief(bob), ["bob", true, "global", "global", "write"]);
+  assert.equal(await bob.status("POST /write?db=db", "m v=1"), 204);
+});
+
+test("with --auth-enabled time series need a login, even if nothing else does", async (t) => {
+  const page = new Page((await wholeServer(t, { "auth-enabled": "true" })).http);
+  await page.query("CREATE USER root WITH PASSWORD 'pw' WITH ALL PRIVILEGES");
+  assert.equal((await page.logIn("default", "")).json<Described>().series, "none");
+  assert.equal((await page.query("SHOW USERS")).status, 401);
+  assert.equal((await page.logIn("root", "pw")).json<Described>().series, "admin");
+  assert.equal((await page.query("SHOW USERS")).status, 200);
+});

@@ -1,0 +1,107 @@
+/** Who a browser is logged in as, and what that user may do. */
+import { productVersion } from "../../../base/product-version.ts";
+import { accountOf } from "../../../engine/auth/gate.ts";
+import { binary } from "../../../engine/auth/guarded-events.ts";
+import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
+import { readOnlyAccount } from "../../../engine/auth/read-only.ts";
+import type { Account } from "../../../engine/auth/users.ts";
+import { shownName } from "../../../engine/auth/work-rights.ts";
+import type { HttpBackend, Route } from "../route.ts";
+import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import type { ValueOf } from "../schema.ts";
+import { allowedOperations, seriesLevels } from "./route-needs.ts";
+import type { SeriesLevel } from "./route-needs.ts";
+
+const NAMESPACES_MAX = 200;
+const NAMESPACES_LOOKED_AT_MAX = 10_000;
+
+export const Session = object(
+  {
+    user: optional(string({ description: "Absent: a login is needed" })),
+    isProtected: boolean({ description: "False: no password is needed" }),
+    readOnly: boolean({ description: "Changes are refused, as with --console read-only" }),
+    version: string(),
+    node: string(),
+    now: integer({ description: "The server's time, Unix ms" }),
+    expiresAt: optional(integer({ description: "When the session ends; absent: there is none" })),
+    namespace: string({ description: "The one that was asked for, or else the user's home" }),
+    namespaces: array(string(), { description: "Those that the user may use; at most 200" }),
+    may: array(string(), {
+      description:
+        "The operationIds that are allowed in the namespace for at least some topic or bucket; " +
+        "payloads if those are shown; startJob:cancel and so on for the actions of jobs",
+    }),
+    commands: array(string(), {
+      description: "Those that /api/v1/command allows, in small letters, as get or acl|setuser",
+    }),
+    series: oneOf(seriesLevels, { description: "The most that is allowed in some database" }),
+  },
+  { title: "Session" },
+);
+
+export interface Visitor {
+  /** Undefined: a login is needed. */
+  readonly account: Account | undefined;
+  readonly namespace?: string | undefined;
+  readonly expiresAt?: number | undefined;
+  readonly isReadOnly: boolean;
+}
+
+export async function describeSession(
+  { account: own, namespace = homeNamespace(own?.access), expiresAt, isReadOnly }: Visitor,
+  backend: HttpBackend,
+  routes: readonly Route[],
+): Promise<ValueOf<typeof Session>> {
+  const { users, clock, node = "" } = backend;
+  const account = own && isReadOnly ? readOnlyAccount(own) : own;
+  const commands = (account && (await backend.commands?.())?.allowed(account, namespace)) ?? [];
+  const series = seriesLevel(own, backend);
+  const asker = { account, namespace, series, isReadOnly, hasCommands: commands.length > 0 };
+  return {
+    ...(own && { user: shownName(own.name) }),
+    isProtected: users !== undefined && accountOf(users, undefined) === undefined,
+    readOnly: isReadOnly,
+    version: productVersion,
+    node,
+    now: clock.now(),
+    ...(expiresAt === undefined ? {} : { expiresAt }),
+    namespace,
+    namespaces: own === undefined ? [] : usableNamespaces(own, backend),
+    may: allowedOperations(asker, routes),
+    commands,
+    series: isReadOnly && series !== "none" ? readingOf(own) : series,
+  };
+}
+
+function seriesLevel(account: Account | undefined, { seriesAccess }: HttpBackend): SeriesLevel {
+  const principal = account && seriesAccess?.principalOf(account);
+  if (principal === undefined) return "none";
+  if (principal.isAdmin) return "admin";
+  const granted = grantsOf(account);
+  if (granted.includes("WRITE") || granted.includes("ALL PRIVILEGES")) return "write";
+  return granted.includes("READ") ? "read" : "none";
+}
+
+/** To a user who may only write, nothing is left. */
+function readingOf(account: Account | undefined): SeriesLevel {
+  const granted = grantsOf(account);
+  const reads = granted.includes("READ") || granted.includes("ALL PRIVILEGES");
+  const { isAdministrator = false, state } = account?.access ?? {};
+  const isAdmin = isAdministrator || state?.series?.isAdmin === true;
+  return reads || isAdmin || !granted.includes("WRITE") ? "read" : "none";
+}
+
+function grantsOf(account: Account | undefined): readonly string[] {
+  return Object.values(account?.access.state.series?.databases ?? {});
+}
+
+function usableNamespaces({ access }: Account, { namespaces }: HttpBackend): readonly string[] {
+  const home = homeNamespace(access);
+  const usable = new Set(access.mayEnter(binary(home)) ? [home] : []);
+  let looked = 0;
+  for (const name of namespaces?.() ?? []) {
+    if (usable.size === NAMESPACES_MAX || ++looked > NAMESPACES_LOOKED_AT_MAX) break;
+    if (access.mayEnter(binary(name))) usable.add(name);
+  }
+  return [...usable].sort();
+}

@@ -1,0 +1,25 @@
+/** The rights on time series of a web page that may only read. */
+import { CronosError } from "../../../base/errors.ts";
+import { changesSomething } from "../../../engine/auth/series-access.ts";
+import type { InfluxBackend } from "./influx-route.ts";
+
+/** `reason` is the message for what would change something. */
+export function readOnlyAccess(
+  access: InfluxBackend["access"],
+  reason: string,
+): InfluxBackend["access"] {
+  const refuse = (): never => {
+    throw new CronosError("PERMISSION_DENIED", reason);
+  };
+  return {
+    verify: (credentials, client) => access.verify(credentials, client),
+    authenticate: (credentials, client) => access.authenticate(credentials, client),
+    askerOf: (caller) => access.askerOf(caller),
+    onChange: (listener) => access.onChange(listener),
+    authorizeWrite: refuse,
+    authorizeQuery: (caller, statements, place) => {
+      if (statements.some(changesSomething)) refuse();
+      access.authorizeQuery(caller, statements, place);
+    },
+  };
+}

@@ -1,0 +1,114 @@
+/** One login for a browser: a cookie that counts for all paths. */
+import { CronosError } from "../../../base/errors.ts";
+import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/gate.ts";
+import { binary } from "../../../engine/auth/guarded-events.ts";
+import { LOGIN_MS } from "../../../engine/auth/logins.ts";
+import type { Users } from "../../../engine/auth/users.ts";
+import { describeSession, Session } from "../console/describe-session.ts";
+import { cookieHeader, cookieName, sessionCookies } from "../console/session-cookie.ts";
+import { otherSiteError } from "../cross-origin.ts";
+import type { Browser, HttpBackend, Route, RouteAnswer } from "../route.ts";
+import { json, route, sessionPath as path } from "../route.ts";
+import { boolean, object, optional, string } from "../schema.ts";
+
+const tag = "Session";
+const BODY_BYTES_MAX = 64 * 1024;
+const ORIGIN_CHARACTERS_MAX = 300;
+const refusedLogin = { reason: "auth", object: "AUTH" } as const;
+const query = object({
+  namespace: optional(string({ description: "Default: the user's home", maxLength: 4096 })),
+});
+
+const getSession = route({
+  method: "GET",
+  path,
+  name: "getSession",
+  tag,
+  summary: "Who is logged in, and what that user may do; it needs no login itself",
+  query,
+  responses: { 200: json("Of the cookie, or of the request's credentials", Session) },
+  async handle({ query: { namespace }, address }, backend) {
+    const { users, browser } = partsOf(backend);
+    const { authorization } = browser.headers;
+    await verifyHeader(users, authorization, address);
+    const account = accountOf(users, authorization);
+    if (account === undefined && authorization !== undefined) {
+      users.refused(userNameIn(authorization), refusedLogin, address);
+    }
+    const { isReadOnly, login } = browser;
+    const visitor = { account, namespace, isReadOnly, expiresAt: login?.expiresAt };
+    return answer(await describeSession(visitor, backend, browser.routes), []);
+  },
+});
+
+const createSession = route({
+  method: "POST",
+  path,
+  name: "createSession",
+  tag,
+  summary: "Log in for 24 hours; the response sets a cookie",
+  query,
+  body: object({ user: string(), password: string() }),
+  bodyBytesMax: BODY_BYTES_MAX,
+  responses: { 200: json("The new session", Session) },
+  async handle({ query: { namespace }, body, address }, backend) {
+    const { users, browser } = partsOf(backend);
+    const { headers, isSecure, isReadOnly } = browser;
+    if (browser.isOfOtherSite) throw otherSiteError(headers, "log in");
+    const [name, password] = [binary(body.user), binary(body.password)];
+    await users.verify(name, password, address);
+    // A password of an earlier version is stored anew at its first use, which would end the login.
+    const isRight = users.authenticate(name, password) !== undefined;
+    if (isRight) await users.renewPasswords(name, password).catch(() => undefined);
+    const account = users.authenticate(name, password);
+    if (account === undefined) {
+      users.refused(name, refusedLogin, address);
+      throw new CronosError("UNAUTHENTICATED", "Wrong user or password, or the user is off");
+    }
+    const page = URL.canParse(headers.origin ?? "") ? new URL(headers.origin ?? "") : undefined;
+    const origin = page?.origin.slice(0, ORIGIN_CHARACTERS_MAX);
+    const { token, expiresAt } = await users.logins.begin(name, origin);
+    const removed = await endSessions(users, browser);
+    const cookie = { name: cookieName(page?.host ?? headers.host ?? ""), token };
+    const cookies = [
+      ...removed.filter((each) => !each.startsWith(`${cookie.name}=`)),
+      cookieHeader(cookie, { seconds: LOGIN_MS / 1000, isSecure }),
+    ];
+    const visitor = { account, namespace, isReadOnly, expiresAt };
+    return answer(await describeSession(visitor, backend, browser.routes), cookies);
+  },
+});
+
+const deleteSession = route({
+  method: "DELETE",
+  path,
+  name: "deleteSession",
+  tag,
+  summary: "Log out",
+  responses: { 200: json("Whether there was a session", object({ deleted: boolean() })) },
+  async handle(_request, backend) {
+    const { users, browser } = partsOf(backend);
+    if (browser.isOfOtherSite) throw otherSiteError(browser.headers, "log out");
+    const cookies = await endSessions(users, browser);
+    return answer({ deleted: cookies.length > 0 }, cookies);
+  },
+});
+
+export const sessionRoutes: readonly Route[] = [getSession, createSession, deleteSession];
+
+/** Returns what removes their cookies. Those of other servers on the host are left alone. */
+async function endSessions({ logins }: Users, { headers, isSecure }: Browser): Promise<string[]> {
+  const own = sessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
+  await Promise.all(own.map(({ token }) => logins.end(token)));
+  return own.map(({ name }) => cookieHeader({ name, token: "" }, { seconds: 0, isSecure }));
+}
+
+function answer(body: object, cookies: readonly string[]): RouteAnswer {
+  const set = cookies.length === 0 ? {} : { "set-cookie": [...cookies] };
+  return { status: 200, body, headers: { "cache-control": "no-store", ...set } };
+}
+
+function partsOf({ users, browser }: HttpBackend): { users: Users; browser: Browser } {
+  if (users !== undefined && browser !== undefined) return { users, browser };
+  throw new CronosError("NOT_FOUND", "This server has no users");
+}

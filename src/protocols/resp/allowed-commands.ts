@@ -1,0 +1,42 @@
+/** The commands that a user may run for at least some keys, by the rules that decide about each. */
+import { exampleNames } from "../../engine/auth/example-names.ts";
+import type { Account } from "../../engine/auth/users.ts";
+import { denialOf } from "./access.ts";
+import type { CommandSpec } from "./command.ts";
+import { withSecondWord } from "./subcommands.ts";
+
+/** In small letters; second words as "acl|setuser". */
+export function allowedCommands(
+  account: Account,
+  namespace: string,
+  specs: Iterable<CommandSpec>,
+): readonly string[] {
+  const names = exampleNames(account.access).map((name) => Buffer.from(name, "latin1"));
+  const session = { namespaceName: namespace, namespacesBelow: () => [] };
+  return [...specs].flatMap((given) => {
+    const spec = withPlainKeys(given);
+    return secondWordsOf(spec).flatMap((second) => {
+      const { name, arity } = withSecondWord(spec, second);
+      const isAllowed = names.some((example) => {
+        const word = spec.group === "namespace" ? Buffer.from(namespace) : example;
+        const length = Math.abs(arity) - 1 - second.length;
+        const args = [...second, ...Array.from({ length }, () => word)];
+        return denialOf(account, { spec, args, session, events: {} }) === undefined;
+      });
+      return isAllowed ? [name.toLowerCase()] : [];
+    });
+  });
+}
+
+/** Each way to begin the arguments. */
+function secondWordsOf({ subcommands, arity }: CommandSpec): readonly (readonly Buffer[])[] {
+  if (subcommands === undefined) return [[]];
+  const words = [...subcommands.map(({ name }) => name), "help"].map((word) => [Buffer.from(word)]);
+  return arity === -1 ? [[], ...words] : words;
+}
+
+/** Examples are no arguments in which keys or ranges could be found: the first one is the key. */
+function withPlainKeys({ findKeys, findRange, ...spec }: CommandSpec): CommandSpec {
+  if (findKeys === undefined && findRange === undefined) return spec;
+  return { ...spec, keys: { first: 1, last: 1, step: 1 } };
+}

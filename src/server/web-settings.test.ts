@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readSettings } from "./config/read-settings.ts";
+import { serverConfig } from "./config/server-config.ts";
+import { settingText } from "./config/setting-text.ts";
+import { consoleAddress, webSettings } from "./web-settings.ts";
+
+const valuesOf = (flags: Record<string, string>) => readSettings({ flags, environment: {} }).values;
+const configOf = (flags: Record<string, string>) => serverConfig(valuesOf(flags));
+
+test("a server that was opened to the network has any name, unless its names are given", () => {
+  const open = { "http-addr": "10.0.0.7:80", insecure: "true" };
+  const namesOf = (flags: Record<string, string>): readonly string[] => {
+    const { isOwnHost } = webSettings(() => configOf(flags));
+    return ["10.0.0.7", "a.lan", "b.lan"].filter((name) => isOwnHost(new URL(`http://${name}`)));
+  };
+  assert.deepEqual(namesOf({ insecure: "true" }), []);
+  assert.deepEqual(namesOf(open), ["10.0.0.7", "a.lan", "b.lan"]);
+  assert.deepEqual(namesOf({ ...open, "http-hosts": "a.lan" }), ["10.0.0.7", "a.lan"]);
+});
+
+test("hosts are shown as they are written, so that a reload sees their change", () => {
+  const hosts = "a.lan,*.b.lan:81";
+  assert.equal(settingText("http-hosts", valuesOf({ "http-hosts": hosts })), hosts);
+});
+
+test("the console is in dist/console, and at an address that a browser can open", () => {
+  const config = configOf({ "http-prefix": "/ops/db/" });
+  assert.match(webSettings(() => config).folder, /dist.console$/);
+  assert.equal(consoleAddress(config, "0.0.0.0:81"), "http://localhost:81/ops/db/console/");
+  assert.equal(consoleAddress(config, null), undefined);
+  assert.equal(consoleAddress(configOf({ console: "off" }), "127.0.0.1:81"), undefined);
+});
+
+test("a prefix is a plain path that none of the server's begins with", () => {
+  for (const prefix of ["ops", "/a//b", "/a/../b", "/a?b", "/db", "/api/x"]) {
+    assert.throws(() => valuesOf({ "http-prefix": prefix }), /http-prefix/, prefix);
+  }
+});

@@ -1,0 +1,33 @@
+/** What the HTTP listener needs of the settings for browsers. */
+import { join } from "node:path";
+import type { WebSettings } from "../protocols/http/console/web-settings.ts";
+import { allowing } from "./config/allowed-hosts.ts";
+import { formatListenAddress, isLoopback, parseListenAddress } from "./config/listen-address.ts";
+import type { ServerConfig } from "./config/server-config.ts";
+
+export function webSettings(configNow: () => ServerConfig): WebSettings {
+  return {
+    prefix: configNow().httpPrefix,
+    // This code is in dist/lib, or in a folder below dist/src.
+    folder: join(import.meta.dirname.replace(/^(.*[/\\]dist)[/\\].*$/, "$1"), "console"),
+    mode: () => configNow().console,
+    isOwnHost: (url) => isOwnHost(url, configNow()),
+  };
+}
+
+function isOwnHost(url: URL, { http, httpHosts }: ServerConfig): boolean {
+  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  if (isLoopback(host) || host === http?.host.toLowerCase()) return true;
+  // Nobody knows the names of a server that other machines reach, unless they are given.
+  if (httpHosts.length === 0) return http !== undefined && !isLoopback(http.host);
+  return allowing(httpHosts, url) !== undefined;
+}
+
+/** Where a browser on this machine finds the console; undefined: it is off. */
+export function consoleAddress(config: ServerConfig, listening: string | null): string | undefined {
+  const address = parseListenAddress(listening ?? "off");
+  if (config.console === "off" || typeof address !== "object") return undefined;
+  const host = address.host === "0.0.0.0" || address.host === "::" ? "localhost" : address.host;
+  const scheme = config.tls === undefined ? "http" : "https";
+  return `${scheme}://${formatListenAddress({ ...address, host })}${config.httpPrefix}/console/`;
+}

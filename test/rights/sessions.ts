@@ -1,0 +1,59 @@
+/** Holds `may` and `commands` of GET /session against the table, which has the real answers. */
+import { routes } from "../../src/protocols/http/routes.ts";
+import type { Operation } from "./operation.ts";
+import type { Place } from "./places.ts";
+import { requestsOf } from "./requests.ts";
+import type { Request } from "./requests.ts";
+import type { RightsServer } from "./rights-server.ts";
+import { expected, users } from "./users.ts";
+
+/** Their rows are about what does not exist, which takes less than a job or a binding does. */
+const takeMore = /^(?:(?:pause|resume|stop)Job|deleteBinding)$/;
+/** With other arguments than those of their rows, they take less. */
+const takeLess = /^(?:runCommand|command (?:bitfield|s?publish|namespace\|\w+))$/;
+
+const operationIds = new Map(routes.map(({ method, path, name }) => [`${method} ${path}`, name]));
+
+interface Told {
+  readonly may: readonly string[];
+  readonly commands: readonly string[];
+}
+
+export async function sessionFaults(
+  server: RightsServer,
+  rows: readonly Operation[],
+  places: readonly Place[],
+): Promise<readonly string[]> {
+  const faults: string[] = [];
+  const ask = async (user: (typeof users)[number], place: Place): Promise<Told> => {
+    const [request] = requestsOf({ http: ["GET /session?namespace={namespace}"] });
+    const { text } = await server.ask(request as Request, user, place);
+    return JSON.parse(text.slice("200 ".length)) as Told;
+  };
+  const named = rows.map((row) => ({ ...row, names: requestsOf(row).flatMap(nameOf) }));
+  for (const place of new Map(places.map((each) => [each.namespace, each])).values()) {
+    const here = places.filter(({ namespace }) => namespace === place.namespace);
+    // The others need a connection.
+    const lone = new Set((await ask(users[0] as (typeof users)[number], place)).commands);
+    for (const user of users.filter(({ credentials }) => credentials.kind !== "key")) {
+      const { may, commands } = await ask(user, place);
+      const told = new Set([...may, ...commands.map((name) => `command ${name}`)]);
+      const allowed = new Set(named.flatMap(({ needs, names }) => {
+        return here.some((each) => expected(user, needs, each) === "allowed") ? names : [];
+      }));
+      for (const name of new Set(named.flatMap(({ names }) => names))) {
+        if (name.startsWith("command ") && !lone.has(name.slice("command ".length))) continue;
+        if (told.has(name) === allowed.has(name)) continue;
+        if ((told.has(name) ? takeLess : takeMore).test(name)) continue;
+        faults.push(`${user.label} in ${place.namespace}: ${name} is told ${told.has(name)}`);
+      }
+    }
+  }
+  return faults;
+}
+
+function nameOf({ kind, name }: Request): readonly string[] {
+  if (kind === "RESP command") return [`command ${name.toLowerCase().replace(" ", "|")}`];
+  const id = kind === "HTTP route" ? operationIds.get(name) : undefined;
+  return id === undefined ? [] : [id];
+}
