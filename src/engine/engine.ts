@@ -213,6 +213,12 @@ export class Engine implements Database, StatsSource {
       eventsOf: (namespace) => this.eventsOf(namespace),
       namespaceName: (id) => this.#namespaces.pathOf(id),
       namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
+      keysOf: (id) => {
+        const name = this.#namespaces.pathOf(id);
+        if (name === undefined) return undefined;
+        const space = this.#keys.spaceOf({ id, name });
+        return { space, now: this.#parts.clock.now(), watcher: this.#keys };
+      },
     };
   }
 
@@ -277,7 +283,7 @@ export class Engine implements Database, StatsSource {
         this.limits.checkRoom(request.database);
         return this.seriesWrites.write(request);
       },
-      access: { users: this.seriesUsers, keys: this.seriesKeys },
+      access: { users: this.seriesUsers, keys: this.seriesKeys, changes: this.users.changes },
       limits: queryLimits(this.#parts.settings),
       memory,
       stats: () => statisticsOf(this.seriesModels, this.queries.registry),

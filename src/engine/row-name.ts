@@ -41,6 +41,7 @@ export function rowName(
   if (row.startsWith("L")) return `limits of ${shown(row.slice(1))}`;
   if (row.startsWith("T")) return "outcome of a transaction";
   if (row.startsWith("O\x01")) return "the session of a browser";
+  if (row.startsWith("O\x02")) return "the note of an operator's change";
   if (!row.startsWith("K") || row.length < 6) return `row ${shown(row)}`;
   if (row.startsWith(rowKinds.expiry)) {
     const { namespaceId, tail } = readExpiryKey(row);
@@ -68,6 +69,7 @@ const eventsRows = new Map([
   [9, "a schedule"],
   [12, "ids of events"],
   [13, "order of events"],
+  [24, "past runs of a schedule"],
 ]);
 
 function eventsRowName(

@@ -215,6 +215,7 @@ function backend(context: ListenContext): HttpBackend {
     monitors: engine.monitors,
     limits: engine.limits,
     server: context.control,
+    queries: engine.queries?.registry,
     node: context.config.engine.nodeId,
     namespaces: () => engine.namespaceNames?.() ?? [],
     webhooks: engine.webhooks,

@@ -9,7 +9,7 @@ import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
-export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "settings"> {
+export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logSync" | "settings"> {
   readonly config: ServerConfig;
   readonly clock: Clock;
   /** Those that are on, by name. */
@@ -22,7 +22,7 @@ interface StatusOfListener {
 }
 
 export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
-  const { config, clock, eventLoopDelay, settings } = parts;
+  const { config, clock, eventLoopDelay, logSync, settings } = parts;
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
   const connections = listeners.flatMap(([name, listener]) => {
@@ -39,6 +39,7 @@ export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
     ...(await diskOf(config.dataDir)),
     memory: memory(),
     eventLoopDelay,
+    logSync,
     connections: Object.fromEntries(connections) as ServerStatus["connections"],
     settings,
   };

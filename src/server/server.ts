@@ -43,6 +43,7 @@ import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
+import { RecentDurations } from "./metrics/recent-durations.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
 import { protect, protectFollower } from "./protection.ts";
 import type { Protection } from "./protection.ts";
@@ -211,6 +212,7 @@ export class Server {
   readonly #backups: ServerBackups;
   readonly #protection: Protection;
   readonly #delay: EventLoopDelay;
+  readonly #logSyncs: RecentDurations;
   #config: ServerConfig;
   #ignoreReloads: (() => void) | undefined;
 
@@ -221,6 +223,8 @@ export class Server {
     this.#metrics = opened.metrics;
     this.#protection = opened.protection;
     this.#delay = new EventLoopDelay(parts.clock);
+    this.#logSyncs = new RecentDurations(parts.clock);
+    this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = parts.node?.backups ?? new ServerBackups(config.dataDir, parts);
     this.#metrics.observeBackups(() => this.#backups.counts);
   }
@@ -355,7 +359,8 @@ export class Server {
       status: () => {
         const [config, listeners] = [this.#config, this.#listeners];
         const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
-        return serverStatus({ ...told, config, clock, listeners });
+        const logSync = this.#logSyncs.percentiles;
+        return serverStatus({ ...told, logSync, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -78,6 +78,8 @@ const reading: readonly Operation[] = [
       "GET /api/v1/events?topic={topic}",
       "GET /api/v1/timeline?topic={topic}",
       "GET /api/v1/rates?topic={topic}",
+      "GET /api/v1/schedules/runs?topic={topic}",
+      "GET /api/v1/changes?topic={topic}",
     ],
     grpc: [
       ["EventService.GetEvent", { topic: "{topic}", message_id: "later" }],
@@ -145,6 +147,9 @@ const topics: readonly Operation[] = [
       "GET /api/v1/groups",
       "GET /api/v1/groups/{group}",
       "GET /api/v1/schedules",
+      "GET /api/v1/schedules?limit=10",
+      "GET /api/v1/schedules/runs",
+      "GET /api/v1/changes",
       "GET /api/v1/scheduler",
       "GET /api/v1/events",
       "GET /api/v1/timeline",

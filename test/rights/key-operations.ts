@@ -164,7 +164,13 @@ const anyKeys: readonly Operation[] = [
     does: "list the keys of a namespace",
     needs: "@read",
     resp: ["SCAN 0", "RANDOMKEY", "DBSIZE"],
+    http: ["GET /api/v1/keys"],
     data: ["keys.scan"],
+  },
+  {
+    does: "delete the keys with a prefix",
+    needs: "@write, reads and writes the key",
+    http: [["POST /api/v1/jobs", { action: "delete-keys", filter: { prefix: "{prefix}none" } }]],
   },
   {
     does: "list all keys of a namespace at once",

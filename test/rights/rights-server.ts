@@ -176,7 +176,7 @@ export class RightsServer {
 
 /** Our own routes take the namespace as a parameter. */
 function inNamespace(line: string, namespace: string): string {
-  const isOurs = / \/api\/v1\/(?!series|prom)/.test(line);
+  const isOurs = / \/api\/v1\/(?!series|queries|prom)/.test(line);
   if (!isOurs || namespace === "global") return line;
   return `${line}${line.includes("?") ? "&" : "?"}namespace=${namespace}`;
 }

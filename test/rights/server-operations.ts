@@ -128,6 +128,7 @@ const server: readonly Operation[] = [
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
   { does: "see the settings", needs: "@admin", http: ["GET /api/v1/server"] },
   { does: "reload the settings", needs: "@admin", http: ["POST /api/v1/reload"] },
+  { does: "see running queries", needs: "an account", http: ["GET /api/v1/queries"] },
   { does: "see the limits that apply", needs: "an account", http: ["GET /api/v1/limits"] },
   {
     does: "set and remove limits",

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
+import { Page } from "../support/browser.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -57,6 +58,12 @@ test("another process goes on when the one that leads is killed or paused", asyn
     await toFirst.expect("+OK\r\n+OK\r\n");
   }
   await writePoints(first);
+  const [follower] = cluster.followers(first) as [NodeProcess];
+  const page = new Page(follower.url(""));
+  const { expiresAt } = (await page.logIn("default", "")).json();
+  const session = (await page.ask("GET /session")).json();
+  assert.deepEqual([session["node"], session["expiresAt"]], [follower.name, expiresAt]);
+  assert.equal(await page.status("POST /api/v1/topics/t/pause"), 200);
   // While all nodes are there: the log is kept for one that has nothing on disk yet.
   await trimLog(first, toFirst);
   await first.stop("SIGKILL");
@@ -68,6 +75,9 @@ test("another process goes on when the one that leads is killed or paused", asyn
   toSecond.ask("GET k", "DBSIZE", "SET k old");
   await toSecond.expect("$3\r\n300\r\n:302\r\n+OK\r\n");
   assert.equal(await countPoints(second), points);
+  const moved = page.beside({}, second.url(""));
+  assert.equal((await moved.ask("GET /session")).json()["expiresAt"], expiresAt);
+  assert.match((await moved.ask("GET /api/v1/changes")).text, /"paused the topic"/);
   await first.start();
 
   second.signal("SIGSTOP");

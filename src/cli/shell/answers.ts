@@ -106,7 +106,7 @@ export interface SearchAnswer<Item> {
 export interface JobAnswer {
   readonly id: number;
   readonly action: JobAction;
-  readonly filter: { readonly topic: string } & Readonly<Record<string, unknown>>;
+  readonly filter: { readonly topic?: string } & Readonly<Record<string, unknown>>;
   readonly at?: number;
   readonly state: JobState;
   readonly user: string;

@@ -136,6 +136,12 @@ export class Access {
     return this.#setsFor(command).some((set) => set.mayUse({ key, reads: true, writes: false }));
   }
 
+  /** The same for a command that need not be allowed. */
+  mayShowBy(key: Key, command: RequestedCommand): boolean {
+    const use = { key, reads: true, writes: false };
+    return this.#sets.some((set) => set.mayRun(command) && set.mayUse(use));
+  }
+
   /** Whether a namespace may be worked in, by its full name. */
   mayEnter(namespace: string): boolean {
     return this.state.namespaces.some((pattern) => globMatches(pattern, namespace));

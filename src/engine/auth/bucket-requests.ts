@@ -6,6 +6,7 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccessRequest } from "./access-request.ts";
 import { binary } from "./guarded-events.ts";
+import { observing } from "./payload-rights.ts";
 
 /** What is done with the documents of a bucket. */
 export type BucketUse = "read" | "write" | "read and write";
@@ -23,7 +24,7 @@ export function bucketRequest({ namespace, bucket, command, use }: UsedBucket): 
   const writes = use !== "read";
   return {
     command: `bucket.${command}`,
-    categories: [writes ? "write" : "read", "document", "slow"],
+    categories: [writes ? "write" : "read", "document", "slow", ...observing(`bucket.${command}`)],
     keys: bucket === undefined ? [] : [binary(bucket)],
     reads: use !== "write",
     writes,

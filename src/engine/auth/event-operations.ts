@@ -3,7 +3,7 @@
  * command that does the same. What RESP has no command for has a name of its own, which rules may
  * use like a command's ("+schedule"), and these categories:
  *
- *   looking                              @read @event
+ *   looking                              @read @event @observe
  *   schedules, groups, dead letters      @write @event
  *   topics, purging, retention           @write @event @admin @dangerous
  *
@@ -68,12 +68,13 @@ const encoded = (isBatch: boolean): TopicsOf => {
 type Kind = "read" | "write" | "pubsub";
 
 function rule(command: string, kind: Kind, topics: TopicsOf): OperationRule {
+  if (kind === "read") return look(`event.${command}`, topics);
   const kinds = kind === "pubsub" ? [] : [kind];
   return { command: `event.${command}`, categories: [...kinds, "event", "slow"], topics };
 }
 
 function look(command: string, topics: TopicsOf): OperationRule {
-  return { command, categories: ["read", "event", "slow"], topics };
+  return { command, categories: ["read", "event", "slow", "observe"], topics };
 }
 
 /** Ordinary work on what a topic has. It was in @admin before, whose users keep the right to it. */

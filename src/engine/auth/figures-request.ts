@@ -1,11 +1,13 @@
-/** The right to see the figures of a namespace and the nodes of a cluster. */
+/** The rights to see figures. */
 import type { AccessRequest } from "./access-request.ts";
+import { adminRequest } from "./admin-request.ts";
 import { binary } from "./guarded-events.ts";
 
+/** Those of a namespace, and the nodes of a cluster. */
 export function figuresRequest(namespace: string): AccessRequest {
   return {
     command: "info",
-    categories: ["read", "slow"],
+    categories: ["read", "slow", "observe"],
     keys: [],
     reads: true,
     writes: false,
@@ -13,4 +15,10 @@ export function figuresRequest(namespace: string): AccessRequest {
     arePatterns: false,
     namespaces: [binary(namespace)],
   };
+}
+
+/** Those of the server and its machine, with its settings. */
+export function serverRequest(): AccessRequest {
+  const request = adminRequest("config|get");
+  return { ...request, categories: [...request.categories, "observe"] };
 }

@@ -4,11 +4,12 @@
  * may read; what would change all topics needs all of them.
  */
 import type { DeliveryTopic, EncodedEventsApi } from "../events/encoded-events.ts";
-import type { EventsApi, Schedule } from "../events/events-api.ts";
+import type { EventsApi } from "../events/events-api.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
 import { authorize } from "./authorize.ts";
 import { ruleOf } from "./event-operations.ts";
-import { requireAccess } from "./gate.ts";
+import { refuseAccess, requireAccess } from "./gate.ts";
+import { shownAnswer, showsPayloads } from "./payload-rights.ts";
 import type { Account } from "./users.ts";
 
 /** Operations that do not answer with a promise. */
@@ -16,7 +17,7 @@ const immediate: ReadonlySet<string> = new Set(["subscribe", "work", "replay", "
 /** Operations about one delivery. */
 const answering: ReadonlySet<string> = new Set(["settleEncoded", "extendEncoded"]);
 /** What the figures of a namespace are to rules. */
-const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow"] };
+const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };
 
 export interface EventsUser {
   readonly account: Account;
@@ -56,7 +57,7 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
-        return name === "pauseSchedule" ? legible(answer as Promise<Schedule>, user) : answer;
+        return shownAnswer(user.account.access, String(name), answer);
       };
     },
   });
@@ -79,6 +80,10 @@ export function requireEvents(user: EventsUser, call: EventsCall): void {
   const delivery = isAnswer ? call.topicOfDelivery?.(id) : undefined;
   const request = requestFor(name, args, user.namespace);
   requireAccess(account, delivery === undefined ? request : answerRequest(request, [delivery]));
+  // Its events are passed on as they are stored.
+  const topic = name === "replayEncoded" ? ruleOf(name, args).topics(args)[0] : undefined;
+  if (topic === undefined || showsPayloads(account.access, name, topic)) return;
+  refuseAccess(account, { reason: "command", object: request.command }, "it needs +@payloads");
 }
 
 /**
@@ -108,13 +113,6 @@ export function answerRequest(
     uses: deliveries.map(({ topic }) => ({ key: binary(topic), reads: false, writes: false })),
     namespaces: [...request.namespaces, ...deliveries.map(({ namespace }) => binary(namespace))],
   };
-}
-
-/** The schedule; without its payload if the account may only write to the topic. */
-async function legible(answer: Promise<Schedule>, { account }: EventsUser): Promise<Schedule> {
-  const schedule = await answer;
-  if (account.access.mayShow(binary(schedule.topic), ruleOf("pauseSchedule", []))) return schedule;
-  return { ...schedule, payload: new Uint8Array(0) };
 }
 
 /** What a consumer must be allowed for as long as it is one. */

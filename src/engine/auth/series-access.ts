@@ -206,11 +206,13 @@ export class SeriesAccess {
   }
 
   /** What answers to the caller depend on. */
-  askerOf(caller: SeriesCaller): QueryAsker {
+  askerOf(caller: SeriesCaller, client?: string): QueryAsker {
     const account = caller === "nobody" ? undefined : caller.account;
     return {
       id: caller === "nobody" ? caller : caller.id,
       user: account === undefined || this.#isAnybody(account) ? undefined : account.name,
+      label: caller === "nobody" ? caller : caller.label,
+      client,
       get isAdmin() {
         return caller !== "nobody" && caller.isAdmin;
       },

@@ -21,6 +21,7 @@ import type { AccessLogEntry } from "./access-log.ts";
 import type { Denial } from "./access-request.ts";
 import type { AccessState } from "./access.ts";
 import { Access, everything, newUser, withoutSelectors } from "./access.ts";
+import { ChangeLog } from "./change-log.ts";
 import { hasOtherPasswords, Logins } from "./logins.ts";
 import { Passwords } from "./passwords.ts";
 import type { RuleNames } from "./rules.ts";
@@ -71,6 +72,8 @@ interface KnownAccount extends Account {
 export class Users {
   /** What was denied, whatever the protocol. */
   readonly denials = new AccessLog();
+  /** What they have changed as operators. */
+  readonly changes: ChangeLog;
   /** The sessions of browsers. */
   readonly logins: Logins;
   /** Where other machines reach a server that was not allowed to run without a password. */
@@ -99,12 +102,10 @@ export class Users {
     this.#shard = shard;
     this.#random = random;
     this.#passwords = new Passwords(random);
-    this.logins = new Logins({
-      shard,
-      random,
-      clock: clock ?? { now: () => wallTimeMs(shard.now) },
-      passwordsOf: (name) => this.#passwordsOf(name),
-    });
+    const time = clock ?? { now: () => wallTimeMs(shard.now) };
+    const passwordsOf = (name: string): string | undefined => this.#passwordsOf(name);
+    this.logins = new Logins({ shard, random, clock: time, passwordsOf });
+    this.changes = new ChangeLog(shard, time);
     this.#set(defaultUser, everything);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
     shard.attach({ rebuild: (view) => this.#rebuild(view) });

@@ -16,6 +16,8 @@ import { jsonPayload } from "./json-payload.ts";
 import { anything, array, boolean, either, integer, object, oneOf } from "./schema.ts";
 import { optional, record, string } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
+import { hiddenPayload } from "../../engine/auth/payload-rights.ts";
+import { runOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;
 export const topicCharsMax = 255;
@@ -51,7 +53,7 @@ const payloadFields = {
   payloadBase64,
 };
 const storedPayloadFields = {
-  payload: optional(string({ description: "Payload as text, if it is UTF-8" })),
+  payload: optional(string({ description: "Payload as text, if it is UTF-8 and may be seen" })),
   payloadBase64,
 };
 const priorityField = {
@@ -168,6 +170,7 @@ export const StoredScheduleBody = object(
     paused: boolean(),
     nextAt: optional(integer({ description: "The next run; absent after the last one" })),
     runs: integer({ description: "Runs published so far" }),
+    lastRun: optional(object({ at: integer(), outcome: oneOf(runOutcomes) })),
   },
   { title: "StoredSchedule" },
 );
@@ -246,6 +249,7 @@ export function base64Bytes(base64: string, field: string): Buffer {
 }
 
 function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {
+  if (payload === hiddenPayload) return {};
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   if (isUtf8(bytes)) return { payload: bytes.toString() };
   return { payloadBase64: bytes.toString("base64") };

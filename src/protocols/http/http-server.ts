@@ -31,6 +31,7 @@ import type { ListenerTls } from "../tls-port.ts";
 import { admitRequest, chargeBytes } from "./admit-request.ts";
 import { limitBodies } from "./body-room.ts";
 import { checkedRequest } from "./check-request.ts";
+import { compressAnswers } from "./compress-answers.ts";
 import { browserOf, checkVisit, serveBrowsers } from "./console/browsers.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import { visitOf } from "./console/visits.ts";
@@ -41,6 +42,7 @@ import { forwardRequests, withoutStale } from "./forward-requests.ts";
 import { httpError, secondsToRetry, shownRequest } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
+import { notingHandler } from "./note-changes.ts";
 import { OpenConnections } from "./open-connections.ts";
 import { listRequests } from "./open-request.ts";
 import { OpenStreams } from "./open-streams.ts";
@@ -50,7 +52,7 @@ import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
 import { alone, isEventStream, isInNamespace, noBrokers } from "./route.ts";
-import { limitsPath, namespaceParameter, seriesPath, sessionPath } from "./route.ts";
+import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
@@ -196,6 +198,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   listRequests(server, { users, clock, clients: options.clients ?? new Clients(clock, users) });
   limitBodies(server);
   readBodies(server, clock);
+  compressAnswers(server);
   answerBeforeBody(server, { clock: options.backend.clock, endless });
   if (options.corsOrigins !== undefined) allowOrigins(server, options.corsOrigins);
   serveBrowsers(server, options);
@@ -213,6 +216,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
 function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void>): RouteOptions {
   const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
+  const handle = notingHandler(each);
   return {
     method: isReading ? ["GET", "HEAD"] : each.method,
     url: fastifyPath(each.path),
@@ -222,7 +226,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
       const client = senderOf(request);
-      if (each.path.startsWith(seriesPath)) {
+      if (isOfSeries(each)) {
         await seriesAccess?.verify(seriesCredentials(new Map(), authorization), client);
       } else if (users !== undefined && each.path.startsWith("/api/")) {
         await verifyHeader(users, authorization, client);
@@ -250,7 +254,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
         chargeBytes(scoped, untoldBytes(request));
       }
-      const answer = await each.handle({ ...checkedRequest(request, each), ...told }, scoped);
+      const answer = await handle({ ...checkedRequest(request, each), ...told }, scoped, request);
       return send(answer, reply, endless);
     },
   };
@@ -269,7 +273,7 @@ function placeOf(
   { users, seriesAccess }: HttpBackend,
 ): RequestPlace | undefined {
   const { authorization } = request.headers;
-  if (path.startsWith(seriesPath)) {
+  if (isOfSeries({ path })) {
     const credentials = seriesCredentials(new Map(), authorization);
     const sender = seriesAccess?.authenticate(credentials, senderOf(request));
     return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
@@ -299,13 +303,17 @@ function scopedBackend(each: Route, request: FastifyRequest, backend: HttpBacken
   if (isInNamespace(each)) return backendFor(request, backend);
   if (path.startsWith(limitsPath)) return withSender(each, request, backend);
   const { seriesKeys, seriesAccess } = backend;
-  if (!path.startsWith(seriesPath) || seriesKeys === undefined) return backend;
+  if (!isOfSeries(each) || seriesKeys === undefined) return backend;
   if (seriesAccess === undefined) return backend;
   const sender = {
     header: request.headers.authorization,
     client: senderOf(request),
   };
-  return { ...backend, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
+  const asker = () => {
+    const credentials = seriesCredentials(new Map(), sender.header);
+    return seriesAccess.askerOf(seriesAccess.authenticate(credentials, sender.client));
+  };
+  return { ...backend, asker, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
 }
 
 function senderOf({ ip, socket }: FastifyRequest): string {

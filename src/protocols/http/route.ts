@@ -17,6 +17,8 @@ import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
+import type { QueryAsker } from "../../engine/series/results/query-asker.ts";
+import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
 import type { StatsSource } from "../../engine/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
@@ -51,8 +53,12 @@ export interface HttpBackend {
   /** Checks the permission to manage them; without it every client has it. */
   readonly seriesAccess?: Pick<
     SeriesAccess,
-    "authenticate" | "verify" | "sees" | "principalOf" | "isProtected"
+    "authenticate" | "verify" | "sees" | "principalOf" | "isProtected" | "askerOf"
   >;
+  /** The running queries of time series; absent: there are none. */
+  readonly queries?: Pick<QueryRegistry, "list" | "visibleTo" | "age"> | undefined;
+  /** Who asks for them; throws UNAUTHENTICATED. Absent: it may see all. */
+  asker?(): QueryAsker;
   readonly encoded: ConsumersApi;
   /** Backlogs, searches and jobs; absent: there are none. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
@@ -199,14 +205,18 @@ export function isChanging({ method, path }: Pick<Route, "method" | "path">): bo
   return method !== "GET" && !asking.test(path);
 }
 
-/** What the paths of time series start with. */
-export const seriesPath = "/api/v1/series/";
+export const queriesPath = "/api/v1/queries";
+
+/** Whether the route has the users and rights of time series. */
+export function isOfSeries({ path }: Pick<Route, "path">): boolean {
+  return path.startsWith("/api/v1/series/") || path === queriesPath;
+}
 
 export const limitsPath = "/api/v1/limits";
 
 /** Whether the route works in a namespace. */
 export function isInNamespace({ path }: Pick<Route, "path">): boolean {
-  return path.startsWith("/api/") && !path.startsWith(seriesPath) && !path.startsWith(limitsPath);
+  return path.startsWith("/api/") && !isOfSeries({ path }) && !path.startsWith(limitsPath);
 }
 
 const noFields = object({});

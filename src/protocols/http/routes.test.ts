@@ -139,6 +139,10 @@ const samples: Readonly<Record<string, Sample>> = {
   listSeriesKeys: { path: { database: "db" } },
   revokeSeriesKey: { path: { database: "db", name: "k" } },
   runRetention: { body: { topic: "orders", maxAgeMs: 0 } },
+  listKeys: { query: "?prefix=a&separator=:" },
+  listScheduleRuns: {},
+  listChanges: {},
+  listQueries: {},
   getSession: {},
   createSession: { body: { user: "default", password: "" } },
   deleteSession: {},
@@ -155,6 +159,7 @@ const control: ServerControl = {
     dataDir: "data",
     memory: { residentBytes: 3, heapBytes: 2, totalBytes: 4 },
     eventLoopDelay: { meanMs: 0.5, maxMs: 1 },
+    logSync: { p50Ms: 0.5, p99Ms: 2 },
     connections: { http: 1 },
     settings: {},
   }),
@@ -191,8 +196,9 @@ async function backend() {
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
   const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits };
+  const queries = engine.queries.registry;
   const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
-  return { events, encoded: events, stats: events, ...parts, ...own };
+  return { events, encoded: events, stats: events, queries, ...parts, ...own };
 }
 
 async function serve(): Promise<FastifyInstance> {

@@ -5,6 +5,8 @@
 import type { Route } from "./route.ts";
 import { route } from "./route.ts";
 import { openApiDocument } from "./openapi.ts";
+import { activityRoutes } from "./routes/activity-routes.ts";
+import { keyRoutes } from "./routes/key-routes.ts";
 import { deadLetterRoutes } from "./routes/dead-letter-routes.ts";
 import { bindingRoutes } from "./routes/binding-routes.ts";
 import { bucketRoutes } from "./routes/bucket-routes.ts";
@@ -54,7 +56,9 @@ export const routes: readonly Route[] = [
   ...monitorRoutes,
   ...webhookRoutes,
   ...jobRoutes,
+  ...activityRoutes,
   ...commandRoutes,
+  ...keyRoutes,
   ...bucketRoutes,
   ...documentRoutes,
   ...documentQueryRoutes,

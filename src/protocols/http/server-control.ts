@@ -33,6 +33,10 @@ export const ServerStatus = object(
       { meanMs: number(), maxMs: number() },
       { description: "How long work had to wait for its turn, in the last minute" },
     ),
+    logSync: object(
+      { p50Ms: number(), p99Ms: number() },
+      { description: "How long it took to make writes durable, in the last minute; 0: none were" },
+    ),
     connections: record(integer(), { description: "Open connections of each listener" }),
     settings: record(string(), {
       description: "Those that differ from their defaults, without passwords",

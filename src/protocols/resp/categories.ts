@@ -2,6 +2,7 @@
  * The access categories of a command (@read, @write, @fast …): those that Redis gives it; those of
  * our own commands follow from their flags and their group.
  */
+import { lookingCategories, observing } from "../../engine/auth/payload-rights.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import { categoriesByName, redisCategories } from "./redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";
@@ -31,7 +32,7 @@ export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly strin
     categories.push("admin", "dangerous");
   }
   if (has("blocking")) categories.push("blocking");
-  categories.push(has("fast") ? "fast" : "slow");
+  categories.push(has("fast") ? "fast" : "slow", ...observing(spec.name));
   return categories;
 }
 
@@ -51,7 +52,8 @@ export function isRuleCategory(name: string, table: CommandLookup): boolean {
 
 /** Names of all categories. */
 export function allCategories(table: CommandLookup): ReadonlySet<string> {
-  return new Set([...redisCategories, ...withSecondWords(table).flatMap(categoriesOf)]);
+  const own = withSecondWords(table).flatMap(categoriesOf);
+  return new Set([...redisCategories, ...lookingCategories, ...own]);
 }
 
 /** The commands, each followed by its second words as `command|word`. */

@@ -120,6 +120,7 @@ export class ServerMetrics implements EngineMetrics {
     "cronosdb_mongo_command_duration_seconds",
     "From a command of MongoDB's protocol to its answer, without the wait for changes",
   );
+  #onLogSync: ((durationMs: number) => void) | undefined;
   readonly #limitMetrics: LimitMetrics;
   #limits: () => readonly LimitFigures[] = () => [];
   #mongoClients: () => number = () => 0;
@@ -176,6 +177,12 @@ export class ServerMetrics implements EngineMetrics {
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
     this.#timings[timing].observe(durationMs, times);
+    if (timing === "logSync") this.#onLogSync?.(durationMs);
+  }
+
+  /** Tells the duration of each sync of the log, too. */
+  onLogSync(listener: (durationMs: number) => void): void {
+    this.#onLogSync = listener;
   }
 
   httpRequest({ method, path, status, durationMs }: HttpObservation): void {

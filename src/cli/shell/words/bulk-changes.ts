@@ -2,7 +2,6 @@
  * `retry`, `purge`, `cancel` and `move`: the server counts, the user agrees to that number, and a
  * job of the server does the work. It goes on when the shell ends.
  */
-import type { JobAction } from "../../../engine/events/monitor/job.ts";
 import type { JobAnswer } from "../answers.ts";
 import type { Arguments, WordAction } from "../arguments.ts";
 import { printOutcome, textIf } from "../columns.ts";
@@ -23,6 +22,8 @@ const wording = {
   cancel: { noun: "event", will: "will be cancelled", did: "Cancelled" },
   move: { noun: "event", will: "will be moved", did: "Moved" },
 } as const;
+
+type JobAction = keyof typeof wording;
 
 interface JobRequest {
   readonly action: JobAction;

@@ -35,7 +35,7 @@ export async function job(run: Run, given: Arguments): Promise<void> {
     return printList(run, { pages: [[answer]], columns, empty: "" });
   }
   const answer = await run.post<JobAnswer>(apiPath`jobs/${id}/${action}`);
-  const changed = counted(answer.matched, "event");
+  const changed = counted(answer.matched, answer.action === "delete-keys" ? "key" : "event");
   await printOutcome(run, answer, `Job ${id} is ${answer.state}, and has changed ${changed}`);
 }
 

@@ -1,5 +1,7 @@
-/** One step of a job: finds the next events, and says how to change them. */
+/** One step of a job: finds the next events or keys, and says how to change them. */
 import { CronosError } from "../../../base/errors.ts";
+import { keyToBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
 import type { Place } from "../../../models/events/dedup/find-event.ts";
 import { changeDeadLetter } from "../../../models/events/groups/dead-letters.ts";
 import { scheduleTime } from "../../../models/events/messages/schedule-time.ts";
@@ -9,7 +11,12 @@ import type { FoundLetter } from "../../../models/events/monitor/dead-scan.ts";
 import { scanSlice } from "../../../models/events/monitor/event-scan.ts";
 import type { Found } from "../../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
+import { deleteKey } from "../../../models/keys/generic.ts";
+import { scanKeySlice } from "../../../models/keys/key-levels.ts";
+import type { ListedKey, Taking } from "../../../models/keys/key-levels.ts";
+import type { KeyContext } from "../../../models/keys/keys.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { binary } from "../../auth/guarded-events.ts";
 import type { MonitorParts } from "./budget.ts";
 import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
 import { isOfDeadLetters, unfinishedStates } from "./job.ts";
@@ -21,6 +28,12 @@ const STEP_BYTES = 256 * 1024;
 /** Of a job with a pace. */
 const STEPS_PER_SECOND = 10;
 const SAMPLE_IDS = 10;
+const SAMPLE_KEY_BYTES = 500;
+
+export interface StepParts extends MonitorParts {
+  /** Undefined: the namespace was removed. */
+  readonly keysOf: (namespaceId: number) => KeyContext | undefined;
+}
 
 export interface JobStep {
   /** The job after the step. */
@@ -30,15 +43,10 @@ export interface JobStep {
   change(tx: Transaction): void;
 }
 
-/** Throws NOT_FOUND if the topic or the group is gone. */
-export function nextStep(parts: MonitorParts, job: JobRow): JobStep {
-  const topic = parts.model.catalog.byId(job.topicId);
-  if (topic === undefined) {
-    throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
-  }
+/** Throws NOT_FOUND if the namespace, the topic or the group is gone. */
+export function nextStep(parts: StepParts, job: JobRow): JobStep {
   const taken = new Taken(job);
-  const step = isOfDeadLetters(job) ? lettersStep : eventsStep;
-  const { scanned, isOver, cursor, change } = step(parts, topic, { job, taken });
+  const { scanned, isOver, cursor, change } = stepOf(parts, { job, taken });
   const matched = job.matched + taken.count;
   const isDone = isOver || matched >= (job.limit ?? Infinity);
   const row: JobRow = {
@@ -78,6 +86,14 @@ class Taken {
     this.count++;
     return true;
   }
+
+  addKey(key: Key): boolean {
+    if (this.count >= this.#countMax) return false;
+    const shown = (): string => String(keyToBytes(key.slice(0, SAMPLE_KEY_BYTES)));
+    if (this.sample.length < SAMPLE_IDS) this.sample.push(shown());
+    this.count++;
+    return true;
+  }
 }
 
 interface Stepping {
@@ -88,7 +104,33 @@ interface Stepping {
 interface Stepped extends Pick<JobStep, "change"> {
   readonly scanned: number;
   readonly isOver: boolean;
-  readonly cursor: Pick<JobRow, "events" | "letters">;
+  readonly cursor: Pick<JobRow, "events" | "letters" | "keys">;
+}
+
+function stepOf(parts: StepParts, stepping: Stepping): Stepped {
+  const { job } = stepping;
+  if (job.topicId === undefined) return keysStep(parts, stepping);
+  const topic = parts.model.catalog.byId(job.topicId);
+  if (topic === undefined) {
+    throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
+  }
+  return (isOfDeadLetters(job) ? lettersStep : eventsStep)(parts, topic, stepping);
+}
+
+function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepped {
+  const keys = keysOf(job.namespaceId);
+  if (keys === undefined) throw new CronosError("NOT_FOUND", "The job's namespace was removed");
+  const found: Key[] = [];
+  const take = ({ key }: ListedKey): Taking => {
+    return taken.addKey(key) && found.push(key) > 0 ? "taken" : "stop";
+  };
+  const scan = { ...keys, prefix: binary(job.filter.prefix ?? "") };
+  const { scanned, next } = scanKeySlice(shard.tip, scan, { from: job.keys ?? "", take });
+  const change = (tx: Transaction): void => {
+    tx.useReserve();
+    for (const key of found) deleteKey(tx, keys, key);
+  };
+  return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
 }
 
 function eventsStep(

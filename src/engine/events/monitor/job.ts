@@ -1,5 +1,5 @@
 /**
- * A job: work on many events that the database does by itself, at a pace.
+ * A job: work on many events or keys that the database does by itself, at a pace.
  *
  *   running ⇄ paused
  *      └──▶ done | stopped | failed
@@ -8,12 +8,14 @@
  * restart, or on another node, and changes no event twice.
  */
 import { invalid } from "../../../base/invalid-argument.ts";
+import type { Key } from "../../../base/key.ts";
+import { checkWellFormed } from "../../../base/well-formed.ts";
 import type { DeadCursor } from "../../../models/events/monitor/dead-scan.ts";
 import type { ScanCursor } from "../../../models/events/monitor/event-scan.ts";
 import type { EventsApi, EventState } from "../events-api.ts";
 import type { EventFilter } from "./filter.ts";
 
-export const jobActions = ["cancel", "move", "retry", "purge"] as const;
+export const jobActions = ["cancel", "move", "retry", "purge", "delete-keys"] as const;
 export type JobAction = (typeof jobActions)[number];
 
 export const jobStates = ["running", "paused", "done", "stopped", "failed"] as const;
@@ -21,8 +23,8 @@ export type JobState = (typeof jobStates)[number];
 
 export const unfinishedStates: readonly EventState[] = ["pending", "ready", "retrying", "running"];
 
-/** The operation whose rights each action needs. */
-export const operationOf: Readonly<Record<JobAction, keyof EventsApi>> = {
+/** The operation whose rights each action on events needs. */
+export const operationOf: Readonly<Record<Exclude<JobAction, "delete-keys">, keyof EventsApi>> = {
   cancel: "cancel",
   move: "reschedule",
   retry: "redriveDeadLetters",
@@ -31,7 +33,8 @@ export const operationOf: Readonly<Record<JobAction, keyof EventsApi>> = {
 
 export interface JobRequest {
   readonly action: JobAction;
-  readonly filter: EventFilter & { readonly topic: string };
+  /** It has a topic; that of `delete-keys` has a prefix and nothing else. */
+  readonly filter: EventFilter;
   /** Only counts. */
   readonly dryRun?: boolean | undefined;
   /** Of `move`: the new time. Of the others: when the job begins. */
@@ -60,7 +63,9 @@ export interface Job extends JobRequest {
 
 export interface JobRow extends Job {
   readonly namespaceId: number;
-  readonly topicId: number;
+  /** Absent: it is about keys. */
+  readonly topicId?: number | undefined;
+  readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
   readonly letters?: DeadCursor | undefined;
 }
@@ -76,6 +81,8 @@ export function isOfDeadLetters({ action }: JobRequest): boolean {
 /** Throws INVALID_ARGUMENT for a filter that does not suit the action. */
 export function checkJob(request: JobRequest): void {
   const { action, filter, at } = request;
+  if (action === "delete-keys") return checkKeysFilter(filter);
+  if (filter.topic === undefined) throw invalid("filter.topic", undefined, "the name of a topic");
   const allowed = isOfDeadLetters(request) ? ["dead"] : unfinishedStates;
   const wrong = filter.states?.find((state) => !allowed.includes(state));
   if (wrong !== undefined) {
@@ -86,4 +93,11 @@ export function checkJob(request: JobRequest): void {
     throw invalid(`filter.${ofLetters}`, filter[ofLetters], "it only for retry and purge");
   }
   if (action === "move" && at === undefined) throw invalid("at", at, "the new time, for move");
+}
+
+function checkKeysFilter({ prefix, ...others }: EventFilter): void {
+  if (!prefix) throw invalid("filter.prefix", prefix, "what the keys begin with, for delete-keys");
+  checkWellFormed("Key prefix", prefix);
+  const [name, value] = Object.entries(others).find(([, each]) => each !== undefined) ?? [];
+  if (name !== undefined) throw invalid(`filter.${name}`, value, "only a prefix, for delete-keys");
 }

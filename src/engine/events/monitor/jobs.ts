@@ -2,15 +2,14 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { keyU32 } from "../../../base/key.ts";
 import { jobPrefix, jsonValue, prefixEnd, readJson } from "../../../models/events/topics/rows.ts";
-import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EngineMetrics } from "../../metrics.ts";
-import type { MonitorParts } from "./budget.ts";
 import { isOver } from "./job.ts";
 import type { JobRequest, JobRow, JobState } from "./job.ts";
 import { nextStep } from "./job-step.ts";
+import type { StepParts } from "./job-step.ts";
 
 /** Of real ones, and of dry runs. */
 const OPEN_JOBS_MAX = 32;
@@ -18,7 +17,7 @@ const ENDED_JOBS_MAX = 100;
 /** Wait while the database takes no writes. */
 const RETRY_MS = 1000;
 
-export interface JobsParts extends MonitorParts {
+export interface JobsParts extends StepParts {
   readonly metrics: EngineMetrics;
 }
 
@@ -69,7 +68,11 @@ export class Jobs {
   }
 
   /** Resolves with its id when it is stored. */
-  async add(topic: Topic, request: JobRequest, user: string): Promise<number> {
+  async add(
+    place: Pick<JobRow, "namespaceId" | "topicId">,
+    request: JobRequest,
+    user: string,
+  ): Promise<number> {
     const { shard } = this.#parts;
     const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
     if (alike.filter((job) => !isOver(job)).length >= OPEN_JOBS_MAX) {
@@ -77,9 +80,8 @@ export class Jobs {
       throw new CronosError("OVERLOADED", text);
     }
     const id = ++this.#lastId;
-    const { namespaceId, id: topicId } = topic;
     const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
-    const row = { ...request, ...begun, id, user, createdAt: shard.now, namespaceId, topicId };
+    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...place };
     const old = alike.filter(isOver).slice(0, -ENDED_JOBS_MAX);
     await this.#save(row, (tx) => {
       for (const each of old) tx.delete(jobPrefix + keyU32(each.id));

@@ -13,8 +13,14 @@ import { whereabouts } from "../../../models/events/monitor/event-life.ts";
 import type { EventWhereabouts } from "../../../models/events/monitor/event-life.ts";
 import { deadTally } from "../../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../../models/events/monitor/time-bins.ts";
+import { scheduleKey } from "../../../models/events/topics/rows.ts";
+import type { Topic } from "../../../models/events/topics/topic.ts";
+import { deleteKeysRequest, listKeysRequest } from "../../auth/key-requests.ts";
+import { asShown, showsPayloads } from "../../auth/payload-rights.ts";
+import type { WithPayload } from "../../auth/payload-rights.ts";
+import type { Users } from "../../auth/users.ts";
 import { rescheduleTo } from "../event-queries.ts";
-import type { DeadLetter } from "../events-api.ts";
+import type { DeadLetter, Schedule } from "../events-api.ts";
 import { Budget } from "./budget.ts";
 import type { MonitorParts, TallyReader } from "./budget.ts";
 import { checkTimes, groupsOf } from "./filter.ts";
@@ -22,9 +28,16 @@ import type { EventFilter } from "./filter.ts";
 import { checkJob, operationOf } from "./job.ts";
 import type { Job, JobRequest, JobRow } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
+import { listChanges } from "./list-changes.ts";
+import type { ChangesPage, ChangesQuery } from "./list-changes.ts";
+import { listKeys } from "./list-keys.ts";
+import type { KeysPage, KeysQuery } from "./list-keys.ts";
 import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
 import { readRates } from "./read-rates.ts";
 import type { Rates, RatesQuery } from "./read-rates.ts";
+import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
+import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
+import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
 import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
 import type { DeadError, DeadQuery } from "./search-dead-letters.ts";
 import { searchEvents } from "./search-events.ts";
@@ -47,6 +60,7 @@ export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "ser
   readonly timelines: TimelineReader;
   readonly jobs: Jobs;
   readonly rates: RateHistory;
+  readonly users: Users;
 }
 
 export interface TimelineQuery extends TimeAxis {
@@ -104,7 +118,8 @@ export class Monitor {
   async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const topics = this.#topicsOf("replay", query);
     groupsOf(this.#parts.model, topics, query);
-    return this.#durable(await searchEvents(this.#parts, topics, query));
+    const filter = this.#allowedFilter("replay", topics, query);
+    return this.#shownPage("replay", await searchEvents(this.#parts, topics, filter));
   }
 
   /** Undefined: nothing is known of the id. */
@@ -125,7 +140,8 @@ export class Monitor {
     const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
     const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
     if (found === undefined && notes.length === 0) return undefined;
-    return this.#durable({ whereabouts: found, history: notes.sort((a, b) => a.time - b.time) });
+    const shown = found && { ...found, event: asShown(this.#viewer.access, "get", found.event) };
+    return this.#durable({ whereabouts: shown, history: notes.sort((a, b) => a.time - b.time) });
   }
 
   /** Tells what fires and settles from now on; the result ends that. */
@@ -135,8 +151,10 @@ export class Monitor {
   }
 
   async deadLetters(query: DeadQuery): Promise<SearchPage<Listed<DeadLetter>>> {
-    const groups = groupsOf(this.#parts.model, this.#topicsOf("listDeadLetters", query), query);
-    return this.#durable(await searchDeadLetters(this.#parts, groups, query));
+    const topics = this.#topicsOf("listDeadLetters", query);
+    const groups = groupsOf(this.#parts.model, topics, query);
+    const filter = this.#allowedFilter("listDeadLetters", topics, query);
+    return this.#shownPage("listDeadLetters", await searchDeadLetters(this.#parts, groups, filter));
   }
 
   async deadErrors(
@@ -156,45 +174,121 @@ export class Monitor {
     return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
   }
 
+  async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
+    const page = await listSchedules(this.#parts, this.#scheduleTopics(query), query);
+    const { access } = this.#viewer;
+    const schedules = page.schedules.map((each) => asShown(access, "listSchedules", each));
+    return this.#durable({ ...page, schedules });
+  }
+
+  /** Of schedules that the viewer was given. */
+  withLastRuns(schedules: readonly Schedule[]): Promise<readonly ListedSchedule[]> {
+    return this.#each(schedules, (schedule) => {
+      const topic = this.#viewer.find(schedule.topic);
+      if (topic === undefined) return schedule;
+      return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topic.id, schedule.name));
+    });
+  }
+
+  async runs(query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
+    const topics = this.#scheduleTopics(query);
+    checkTimes(query, this.#parts.clock.now());
+    return this.#durable(await listRuns(this.#parts, topics, query));
+  }
+
+  async keys(query: KeysQuery): Promise<KeysPage> {
+    return this.#durable(await listKeys(this.#parts, this.#viewer, query));
+  }
+
+  async changes(query: ChangesQuery): Promise<ChangesPage> {
+    return this.#durable(await listChanges(this.#parts.users.changes, this.#viewer, query));
+  }
+
   async startJob(request: JobRequest): Promise<Job> {
     const { jobs, model, clock } = this.#parts;
     const { action, filter, at } = request;
-    this.#viewer.require(operationOf[action], filter.topic);
-    // What a filter matches tells what the events hold.
-    const topics = this.#topicsOf("replay", filter);
-    groupsOf(model, topics, filter);
     checkJob(request);
+    this.#requireAction(request);
+    // What a filter matches tells what the events hold.
+    const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
+    groupsOf(model, topics, filter);
     contentMatcher(filter);
     if (at !== undefined) rescheduleTo(at, clock.now());
     await this.#parts.shard.room();
-    const id = await jobs.add(this.#viewer.topic(filter.topic), request, this.#viewer.userName);
+    const { namespaceId, userName } = this.#viewer;
+    const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;
+    const allowed = { ...request, filter: this.#allowedFilter("replay", topics, filter) };
+    const id = await jobs.add({ namespaceId, topicId }, allowed, userName);
     await jobs.rested(id, JOB_ANSWER_MS);
     return this.job(id);
   }
 
   /** Newest first, without dry runs. */
   jobs(): Promise<readonly Job[]> {
-    this.#viewer.require("replay");
+    this.#requireJobs();
     const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
     return this.#durable(shown.toReversed());
   }
 
   async job(id: number): Promise<Job> {
-    this.#viewer.require("replay");
+    this.#requireJobs();
     const job = this.#parts.jobs.find(id);
     if (job !== undefined && this.#shows(job)) return this.#durable(job);
     throw new CronosError("NOT_FOUND", `Job ${id} does not exist`, { details: { job: id } });
   }
 
   async setJobState(id: number, state: "running" | "paused" | "stopped"): Promise<Job> {
-    const { action, filter } = await this.job(id);
-    this.#viewer.require(operationOf[action], filter.topic);
+    this.#requireAction(await this.job(id));
     await this.#parts.jobs.setState(id, state);
     return this.job(id);
   }
 
-  #shows({ namespaceId, filter }: JobRow): boolean {
-    return namespaceId === this.#viewer.namespaceId && this.#viewer.sees("replay", filter.topic);
+  #requireAction({ action, filter: { topic, prefix = "" } }: JobRequest): void {
+    const viewer = this.#viewer;
+    if (action !== "delete-keys") return viewer.require(operationOf[action], topic);
+    viewer.requireAccess(deleteKeysRequest(prefix, viewer.namespace));
+    viewer.requireAccess(listKeysRequest(viewer.namespace));
+  }
+
+  /** Jobs are for those who may look at events, or at keys. */
+  #requireJobs(): void {
+    const viewer = this.#viewer;
+    if (!viewer.allows(listKeysRequest(viewer.namespace))) viewer.require("replay");
+  }
+
+  #shows({ namespaceId, filter: { topic, prefix = "" } }: JobRow): boolean {
+    const viewer = this.#viewer;
+    if (namespaceId !== viewer.namespaceId) return false;
+    if (topic !== undefined) return viewer.may("replay", topic);
+    const { ranges = [] } = deleteKeysRequest(prefix, viewer.namespace);
+    return viewer.allows({ ...listKeysRequest(viewer.namespace), ranges });
+  }
+
+  /** A search for text must not tell what is in payloads that are not shown. */
+  #allowedFilter<Filter extends EventFilter>(
+    operation: string,
+    topics: readonly Topic[],
+    filter: Filter,
+  ): Filter {
+    const { access } = this.#viewer;
+    if (access === undefined || filter.text === undefined) return filter;
+    const seesAll = topics.every(({ name }) => showsPayloads(access, operation, name));
+    return seesAll ? filter : { ...filter, skipsPayloads: true };
+  }
+
+  #shownPage<Item extends WithPayload>(
+    operation: string,
+    page: SearchPage<Item>,
+  ): Promise<SearchPage<Item>> {
+    const items = page.items.map((item) => asShown(this.#viewer.access, operation, item));
+    return this.#durable({ ...page, items });
+  }
+
+  /** A topic that does not exist has no schedules. */
+  #scheduleTopics({ topic }: SchedulesQuery): readonly Topic[] {
+    this.#viewer.require("listSchedules", topic);
+    const isMissing = topic !== undefined && this.#viewer.find(topic) === undefined;
+    return isMissing ? [] : this.#viewer.topics("listSchedules", topic);
   }
 
   #topicsOf(

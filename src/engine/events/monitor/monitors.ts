@@ -1,5 +1,5 @@
 /** The part of a database that operators look through: see monitor.ts. */
-import type { Account } from "../../auth/users.ts";
+import type { Account, Users } from "../../auth/users.ts";
 import { TallyReader } from "./budget.ts";
 import { Jobs } from "./jobs.ts";
 import type { JobsParts } from "./jobs.ts";
@@ -11,6 +11,7 @@ import { TimelineReader } from "./timelines.ts";
 import { Viewer } from "./viewer.ts";
 
 export interface MonitorsParts extends JobsParts, RateHistoryParts {
+  readonly users: Users;
   /** Throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }

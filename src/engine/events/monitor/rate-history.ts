@@ -7,7 +7,8 @@
  *                                           waiting, retrying, out, dead; age (seconds)
  *
  * A point has the time at which its interval began. One whose fields are all 0 is left out, so a
- * server without events writes nothing.
+ * server without events writes nothing. Beyond POINTS_MAX, the rest of each namespace is summed up
+ * in points without topic and group.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import type { Group } from "../../../models/events/groups/group.ts";
@@ -24,7 +25,7 @@ import { sharedGroups } from "./viewer.ts";
 
 const KEPT = "7d";
 /** Of one interval: the oldest topics, with their groups. */
-const POINTS_MAX = 2000;
+export const POINTS_MAX = 2000;
 
 export interface RateHistoryParts extends MonitorParts {
   readonly series: (database: string) => SeriesApi;
@@ -34,6 +35,13 @@ export interface RateHistoryParts extends MonitorParts {
 }
 
 type Totals = Readonly<Record<string, number>>;
+
+interface Figures {
+  readonly measurement: string;
+  readonly tags: Readonly<Record<string, string>> & { readonly namespace: string };
+  readonly fields: Totals;
+  readonly time: number;
+}
 
 export class RateHistory {
   /** 0: nothing is recorded. */
@@ -90,10 +98,14 @@ export class RateHistory {
     this.#lastTime = time;
     const budget = new Budget(this.#parts, Infinity);
     const points: Point[] = [];
+    const rests = new Map<string, Figures>();
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
-      if (points.length < POINTS_MAX) points.push(...this.#pointsOf(topic, time));
+      const own = this.#pointsOf(topic, time);
+      if (points.length < POINTS_MAX) points.push(...own);
+      else for (const point of own) addToRest(rests, point);
       await budget.goOn();
     }
+    points.push(...rests.values());
     if (points.length === 0) return;
     const database = this.#parts.series(serverDatabase);
     await database.write(points).catch(async (error: unknown) => {
@@ -103,7 +115,7 @@ export class RateHistory {
     });
   }
 
-  #pointsOf(topic: Topic, time: number): Point[] {
+  #pointsOf(topic: Topic, time: number): Figures[] {
     const { model, clock, namespaceName } = this.#parts;
     const tags = { namespace: namespaceName(topic.namespaceId) ?? "", topic: tagText(topic.name) };
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
@@ -128,6 +140,17 @@ export class RateHistory {
       entries.map(([name, sum]) => [name, Math.max(0, sum - (before[name] ?? 0))]),
     );
   }
+}
+
+function addToRest(rests: Map<string, Figures>, point: Figures): void {
+  const { namespace } = point.tags;
+  const key = `${point.measurement} ${namespace}`;
+  const before = rests.get(key)?.fields ?? {};
+  const sums = Object.entries(point.fields).map(([name, value]) => {
+    const sum = before[name] ?? 0;
+    return [name, name === "age" ? Math.max(sum, value) : sum + value] as const;
+  });
+  rests.set(key, { ...point, tags: { namespace }, fields: Object.fromEntries(sums) });
 }
 
 function totalsOf({ partitions }: Topic): Totals {

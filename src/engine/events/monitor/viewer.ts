@@ -6,7 +6,10 @@ import type { Group } from "../../../models/events/groups/group.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
+import type { AccessRequest } from "../../auth/access-request.ts";
+import type { Access } from "../../auth/access.ts";
 import { ruleOf } from "../../auth/event-operations.ts";
+import { requireAccess } from "../../auth/gate.ts";
 import { binary, requestFor, requireEvents } from "../../auth/guarded-events.ts";
 import type { Account } from "../../auth/users.ts";
 import type { EventsApi } from "../events-api.ts";
@@ -21,7 +24,12 @@ export interface ViewerParts {
 }
 
 /** Operations whose first argument is a topic; that of the others has one. */
-const byName: ReadonlySet<string> = new Set(["get", "listGroups", "listPartitions"]);
+const byName: ReadonlySet<string> = new Set([
+  "get",
+  "listGroups",
+  "listPartitions",
+  "listSchedules",
+]);
 
 function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[] {
   if (name === "createGroup") return ["", topic];
@@ -45,6 +53,20 @@ export class Viewer {
 
   get userName(): string {
     return Buffer.from(this.#parts.account?.name ?? "", "latin1").toString("utf8");
+  }
+
+  /** Undefined: may do everything. */
+  get access(): Access | undefined {
+    return this.#parts.account?.access;
+  }
+
+  allows(request: AccessRequest): boolean {
+    return this.access?.denial(request) === undefined;
+  }
+
+  /** Throws PERMISSION_DENIED. */
+  requireAccess(request: AccessRequest): void {
+    if (this.#parts.account !== undefined) requireAccess(this.#parts.account, request);
   }
 
   /** Throws PERMISSION_DENIED unless the operation is allowed, on the topic if one is named. */

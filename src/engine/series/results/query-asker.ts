@@ -7,6 +7,9 @@ export interface QueryAsker {
    * undefined: none.
    */
   readonly user: string | undefined;
+  /** The user or API key as people know it, and its address. Absent: this process. */
+  readonly label?: string;
+  readonly client?: string | undefined;
   readonly isAdmin: boolean;
   /** Whether it may know that there is a database. */
   sees(database: string): boolean;

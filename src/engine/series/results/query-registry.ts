@@ -16,6 +16,9 @@ export interface QueryInfo {
   readonly database: string;
   /** QueryAsker.id. */
   readonly sender?: string;
+  /** QueryAsker.label and its client. */
+  readonly user?: string | undefined;
+  readonly client?: string | undefined;
   /** What it is about; undefined: something for administrators. */
   readonly databases?: readonly string[] | undefined;
 }

@@ -28,7 +28,7 @@ import { explainLines } from "../show/explain.ts";
 import { writeInto, writtenTable } from "../results/into.ts";
 import type { WriteLines } from "../results/into.ts";
 import type { ManagedAccess } from "./user-statements.ts";
-import { isManaging, manageAccess } from "./user-statements.ts";
+import { isManaging, manageAccess, noteManaged } from "./user-statements.ts";
 import { ReadCounters } from "../results/read-counters.ts";
 import { localAsker } from "../results/query-asker.ts";
 import type { QueryAsker } from "../results/query-asker.ts";
@@ -142,6 +142,8 @@ export class QueryService {
       text: shownText(request.text, statements),
       database,
       sender: asker.id,
+      user: asker.label,
+      client: asker.client,
       databases: databasesOf(statements, database),
     };
     const started = this.registry.start(info, signal);
@@ -237,6 +239,7 @@ export class QueryService {
     const { shard, models, access, runContinuous } = this.#options;
     if (isManaging(statement)) {
       const answer = await manageAccess(statement, { ...access, database: request.database });
+      await noteManaged(statement, access, request.asker);
       if (answer !== undefined) yield answer;
       return;
     }

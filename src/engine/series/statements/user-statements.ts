@@ -1,8 +1,12 @@
 /** Statements about users, grants and API keys. */
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
+import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
+import type { ChangeLog } from "../../auth/change-log.ts";
+import { binary } from "../../auth/guarded-events.ts";
 import type { SeriesKeys } from "../../auth/series-keys.ts";
 import type { SeriesUsers } from "../../auth/series-users.ts";
+import type { QueryAsker } from "../results/query-asker.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { table } from "../results/query-result.ts";
 
@@ -33,6 +37,32 @@ export function isManaging(statement: Statement): statement is Managing {
 export interface ManagedAccess {
   readonly users: SeriesUsers;
   readonly keys: SeriesKeys;
+  /** Absent: changes are not noted. */
+  readonly changes?: ChangeLog;
+}
+
+const operations: Partial<Readonly<Record<Managing["kind"], string>>> = {
+  "create user": "created the user",
+  "drop user": "deleted the user",
+  "set password": "changed the password",
+  grant: "granted a right",
+  "grant admin": "granted a right",
+  revoke: "revoked a right",
+  "revoke admin": "revoked a right",
+  "create api key": "created an API key",
+  "drop api key": "dropped the API key",
+};
+
+/** Notes who has run a statement that changes something. Printed statements have no passwords. */
+export async function noteManaged(
+  statement: Managing,
+  { changes }: ManagedAccess,
+  asker: QueryAsker | undefined,
+): Promise<void> {
+  const operation = operations[statement.kind];
+  if (operation === undefined || asker?.label === undefined) return;
+  const detail = printStatement(statement);
+  await changes?.note({ name: binary(asker.label) }, { operation, detail });
 }
 
 /**

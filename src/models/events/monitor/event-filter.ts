@@ -11,6 +11,8 @@ export interface ContentFilter {
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** In the id, the payload or the value of a tag, in any letter case. */
   readonly text?: string | undefined;
+  /** The text is not looked for in payloads. */
+  readonly skipsPayloads?: boolean | undefined;
 }
 
 /** Undefined: every event matches. */
@@ -20,13 +22,13 @@ export function contentMatcher(filter: ContentFilter): EventMatcher | undefined 
     ...(id === undefined ? [] : [idMatcher(new Set([id]))]),
     ...(prefix ? [prefixMatcher(prefix)] : []),
     ...(Object.keys(meta).length === 0 ? [] : [metaMatcher(meta)]),
-    ...(text ? [textMatcher(text)] : []),
+    ...(text ? [textMatcher(text, filter.skipsPayloads === true)] : []),
   ];
   if (matchers.length <= 1) return matchers[0];
   return (bytes, start, end) => matchers.every((matches) => matches(bytes, start, end));
 }
 
-function textMatcher(text: string): EventMatcher {
+function textMatcher(text: string, skipsPayloads: boolean): EventMatcher {
   checkWellFormed("Search text", text);
   const wanted = text.toLowerCase();
   const isIn = (all: string): boolean => all.toLowerCase().includes(wanted);
@@ -35,6 +37,7 @@ function textMatcher(text: string): EventMatcher {
     if (!isIn(bytes.toString("utf8", start, end))) return false;
     const source = { bytes: bytes.subarray(start, end), partition: 0, offset: 0, createdAt: 0 };
     const { id, payload, meta } = decodeEvent(source);
-    return [id, Buffer.from(payload).toString(), ...Object.values(meta)].some(isIn);
+    if ([id, ...Object.values(meta)].some(isIn)) return true;
+    return !skipsPayloads && isIn(Buffer.from(payload).toString());
   };
 }

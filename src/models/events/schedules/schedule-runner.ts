@@ -114,6 +114,11 @@ export class ScheduleRunner {
     return this.#entries.size;
   }
 
+  /** The keys of their rows, in no order. */
+  get keys(): Iterable<Key> {
+    return this.#entries.keys();
+  }
+
   /** How many there are of these topics. */
   countIn(topicIds: readonly number[]): number {
     const prefixes = new Set(topicIds.map((id) => schedulesPrefix(id)));
@@ -272,6 +277,7 @@ export class ScheduleRunner {
     const taken = publishDueOccurrences(tx, entry.key, {
       // The clock may have been set back since.
       now: Math.min(entry.wokenAt, clock.now()),
+      publishedAt: clock.now(),
       publish: (events) => publish(tx, events, topicId),
       isUnfinished: (id) => isUnfinished(tx, topicId, id),
     });

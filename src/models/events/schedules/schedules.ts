@@ -17,6 +17,9 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { isSameRule, nextInstant } from "./cron.ts";
 import { jsonValue, prefixEnd, readJson, scheduleKey, schedulesPrefix } from "../topics/rows.ts";
+import { MISSED_AFTER_MS, UNSET_CLOCK_MS } from "./due-occurrences.ts";
+import { forgetRuns, noteRuns } from "./past-runs.ts";
+import type { RunNote } from "./past-runs.ts";
 import { progressAt, progressBy } from "./schedule-progress.ts";
 import { extraOccurrenceEvent, occurrenceEvent, scheduleDefinition } from "./schedule.ts";
 import type {
@@ -58,6 +61,9 @@ export function putSchedule(
     const progress = progressAt(before, { now, latest: tx.now });
     return writeSchedule(tx, key, { ...definition, progress });
   }
+  if (before !== undefined && !isSameRule(before, definition)) {
+    noteRuns(tx, key, [{ kind: "other rule", at: now, value: 0 }]);
+  }
   const paused = before?.paused ?? false;
   const nextAt = paused ? undefined : nextInstant(definition, now);
   const progress = { runs: before?.progress.runs ?? 0, nextAt, ranFrom: nextAt };
@@ -84,6 +90,7 @@ export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleName)
   if (tx.get(key) === undefined) return false;
   tx.delete(key);
   tx.delete(key + progressSuffix);
+  forgetRuns(tx, key);
   return true;
 }
 
@@ -125,6 +132,8 @@ type PublishOccurrences = (events: readonly OccurrenceEvent[]) => OccurrencesOut
 
 interface TakeOptions {
   readonly now: number;
+  /** Later than `now` if the schedule had to wait for its turn. */
+  readonly publishedAt?: number;
   readonly publish: PublishOccurrences;
   /** Whether a consumer still works on the event with this id, or could. */
   isUnfinished(id: string): boolean;
@@ -143,7 +152,7 @@ export interface PublishedOccurrences {
 export function publishDueOccurrences(
   tx: Transaction,
   key: Key,
-  { now, publish, isUnfinished }: TakeOptions,
+  { now, publishedAt = now, publish, isUnfinished }: TakeOptions,
 ): PublishedOccurrences | undefined {
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
@@ -160,8 +169,20 @@ export function publishDueOccurrences(
   if (progress !== schedule.progress) {
     const last = skipsOverlap && run !== undefined ? { lastRun: run.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs: progress.runs + runs });
+    const notes = occurrences.map((at, index): RunNote => {
+      const value = publishedAt - at;
+      const kind = value < MISSED_AFTER_MS ? "ran" : "late";
+      return { kind: index < events.length ? kind : "skipped", at, value };
+    });
+    noteRuns(tx, key, [...missedBefore(occurrences[0] ?? now + 1, schedule.progress), ...notes]);
   }
   return { published: runs, nextAt: progress.nextAt };
+}
+
+/** The instants from the next one on that were left out; none if the clock was wrong. */
+function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): RunNote[] {
+  const isMissed = at < end && end - at < UNSET_CLOCK_MS && ahead === undefined;
+  return isMissed ? [{ kind: "missed", at, value: end - at }] : [];
 }
 
 /** An event published by runSchedule(), and its place. */
@@ -189,6 +210,7 @@ export function publishExtraOccurrence(
     if (published === 0) continue;
     const last = schedule.overlap === "skip" ? { lastRun: event.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs });
+    noteRuns(tx, key, [{ kind: "extra", at: now, value: number }]);
     return { id: event.id, at: now, partition: partition[0] ?? 0, offset: offset[0] ?? 0 };
   }
 }

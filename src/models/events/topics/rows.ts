@@ -28,6 +28,7 @@
  *   21 note            topic id, generation u48, id text, time u48, u16     JSON (note-rows.ts)
  *   22 job             job id u32                                           JSON (job.ts)
  *   23 webhook         topic id, group text                                 JSON (webhook.ts)
+ *   24 past runs       topic id, name text, number u32                      notes (past-runs.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -83,6 +84,7 @@ const deadTimePrefix = kind(20);
 const notePrefix = kind(21);
 export const jobPrefix: Key = kind(22);
 export const webhookPrefix: Key = kind(23);
+const pastRunsKind = kind(24);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -103,6 +105,7 @@ export const perTopicPrefixes: readonly Key[] = [
   deadTimePrefix,
   notePrefix,
   webhookPrefix,
+  pastRunsKind,
 ];
 
 /** Where a partition's rows of one kind start: prefix + topic id + partition. */
@@ -260,6 +263,15 @@ export function schedulesPrefix(topicId?: number): Key {
 
 export function scheduleKey(topicId: number, name: string): Key {
   return schedulesPrefix(topicId) + keyText(name);
+}
+
+export function scheduleKeyName(key: Key): string {
+  return readKeyText(key, 6).text;
+}
+
+/** Of the schedule with this key. */
+export function pastRunsPrefix(schedule: Key): Key {
+  return pastRunsKind + schedule.slice(schedulePrefix.length);
 }
 
 export function dedupSegmentKey(segmentId: number): Key {

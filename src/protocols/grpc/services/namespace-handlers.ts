@@ -12,6 +12,7 @@ import type { AdminApi } from "../../../engine/admin-api.ts";
 import { authenticateHeader, requireAccess } from "../../../engine/auth/gate.ts";
 import { guardedEvents } from "../../../engine/auth/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
+import { notedEvents } from "../../../engine/auth/noted-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
 import { statusOf } from "../messages/grpc-status.ts";
@@ -21,6 +22,10 @@ export const namespaceMetadata = "cronos-namespace";
 
 /** Namespaces whose handlers are kept. */
 const KEPT_MAX = 1000;
+
+/** The rpcs whose changes are noted. CommitOffset moves a group, too, but programs call it. */
+const ofOperators =
+  /^(?:Configure|Pause|Delete|Limit|Seek|Cancel|Reschedule|Redrive|Purge|Run|CreateSchedule)/;
 
 /** The namespace of a call. */
 export function calledNamespace(metadata: Metadata, caller: Account | undefined): string {
@@ -49,17 +54,20 @@ export function inCalledNamespace(
   const open = make(engine);
   const kept = new Map<string, UntypedServiceImplementation>();
   const owners = new Map<string, Account | undefined>();
-  const handlersOf = (call: Caller): UntypedServiceImplementation => {
+  const handlersOf = (call: Caller, isNoted: boolean): UntypedServiceImplementation => {
     const account = callerOf(engine, call);
-    const isFree = account === undefined || account.access.isUnrestricted;
+    const isFree = account === undefined || (account.access.isUnrestricted && !isNoted);
     const namespace = calledNamespace(call.metadata, account);
     if (isFree && (namespace === globalNamespace.name || engine.eventsOf === undefined)) {
       return open;
     }
-    const key = `${namespace} ${isFree ? "" : account.name}`;
+    const key = `${isNoted} ${namespace} ${isFree ? "" : account.name}`;
     let handlers = kept.get(key);
     if (handlers === undefined || (!isFree && owners.get(key) !== account)) {
-      handlers = make(partsFor(engine, namespace, isFree ? undefined : account));
+      const parts = partsFor(engine, namespace, isFree ? undefined : account);
+      const changes = isNoted ? engine.users?.changes : undefined;
+      const noting = account && changes && { changes, doer: account, namespace };
+      handlers = make(noting ? { ...parts, events: notedEvents(parts.events, noting) } : parts);
       if (kept.size >= KEPT_MAX) kept.clear();
       kept.set(key, handlers);
       owners.set(key, isFree ? undefined : account);
@@ -68,10 +76,11 @@ export function inCalledNamespace(
   };
   const dispatching: UntypedServiceImplementation = {};
   for (const name of Object.keys(open)) {
+    const isNoted = ofOperators.test(name);
     dispatching[name] = (call: AnyCall, ...rest: readonly unknown[]) => {
       let handlers: UntypedServiceImplementation;
       try {
-        handlers = handlersOf(call);
+        handlers = handlersOf(call, isNoted);
       } catch (thrown) {
         const [callback] = rest;
         if (typeof callback === "function") callback(statusOf(thrown));

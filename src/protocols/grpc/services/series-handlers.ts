@@ -99,7 +99,7 @@ async function* queryParts(
     signal,
     isReadOnly: false,
     chunkRows: PIECE_ROWS,
-    asker: access.askerOf(caller),
+    asker: access.askerOf(caller, call.getPeer()),
   });
   for await (const event of events) yield eventMessage(event);
   return undefined;

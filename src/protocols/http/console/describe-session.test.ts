@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Page } from "../../../../test/support/browser.ts";
 import { wholeServer } from "../../../../test/support/whole-server.ts";
+import { routes } from "../routes.ts";
 import type { ValueOf } from "../schema.ts";
 import type { Session } from "./describe-session.ts";
 
@@ -39,4 +40,30 @@ test("with --auth-enabled time series need a login, even if nothing else does", 
   assert.equal((await page.query("SHOW USERS")).status, 401);
   assert.equal((await page.logIn("root", "pw")).json<Described>().series, "admin");
   assert.equal((await page.query("SHOW USERS")).status, 200);
+});
+
+test("@observe looks at everything but payloads and values, and changes nothing", async (t) => {
+  const { http } = await wholeServer(t, { requirepass: "pw" });
+  const admin = new Page(http);
+  await admin.logIn("default", "pw");
+  await admin.ask("POST /api/v1/topics/t/events", { id: "a", payload: "secret" });
+  await admin.command("ACL", "SETUSER", "eye", "on", "nopass", "~*", "+@observe");
+  const eye = new Page(http);
+  const { may, commands } = (await eye.logIn("eye", "")).json<Described>();
+  const looks = /^(?:list|get|search|preview|replay|watchTopic|runCommand)|Session$/;
+  assert.deepEqual(may.filter((name) => !looks.test(name)), []);
+  const reading = routes.filter(({ name }) => /^(?:list|get|search)/.test(name));
+  const refused = reading.map(({ name }) => name).filter((name) => !may.includes(name));
+  assert.equal(String(refused), "getDocument,listSeriesKeys,getBackup");
+  assert.match(String(commands), /^(?:(?:event|bucket)\.[\w|]+,?)+$/);
+  for (const { name, path } of reading) {
+    const url = path.replace("{topic}", "t").replaceAll(/\{\w+\}/g, "a");
+    const { status, text } = await eye.ask(`GET ${url}`);
+    assert.equal(status !== 403, may.includes(name), name);
+    if (name !== "getOpenApi") assert.doesNotMatch(text, /secret|"payload"/, name);
+  }
+  assert.match((await eye.command("EVENT.GET", "t", "a")).text, /"payload":""/);
+  await admin.command("ACL", "SETUSER", "eye", "+@payloads");
+  assert.match((await eye.command("EVENT.GET", "t", "a")).text, /"payload":"secret"/);
+  assert.ok((await eye.ask("GET /session")).json<Described>().may.includes("payloads"));
 });

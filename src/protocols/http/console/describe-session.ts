@@ -56,7 +56,9 @@ export async function describeSession(
   const account = own && isReadOnly ? readOnlyAccount(own) : own;
   const commands = (account && (await backend.commands?.())?.allowed(account, namespace)) ?? [];
   const series = seriesLevel(own, backend);
-  const asker = { account, namespace, series, isReadOnly, hasCommands: commands.length > 0 };
+  const isKnownToSeries = (own && backend.seriesAccess?.principalOf(own)) !== undefined;
+  const hasCommands = commands.length > 0;
+  const asker = { account, namespace, series, isReadOnly, isKnownToSeries, hasCommands };
   return {
     ...(own && { user: shownName(own.name) }),
     isProtected: users !== undefined && accountOf(users, undefined) === undefined,

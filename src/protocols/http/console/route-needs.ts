@@ -9,9 +9,11 @@ import { bindingRequests } from "../../../engine/auth/binding-rights.ts";
 import { bucketRequest } from "../../../engine/auth/bucket-requests.ts";
 import type { BucketUse } from "../../../engine/auth/bucket-requests.ts";
 import { exampleNames } from "../../../engine/auth/example-names.ts";
-import { figuresRequest } from "../../../engine/auth/figures-request.ts";
+import { figuresRequest, serverRequest } from "../../../engine/auth/figures-request.ts";
 import { answerRequest, binary, consumerRequests } from "../../../engine/auth/guarded-events.ts";
 import { requestFor } from "../../../engine/auth/guarded-events.ts";
+import { deleteKeysRequest, listKeysRequest } from "../../../engine/auth/key-requests.ts";
+import { showsPayloads } from "../../../engine/auth/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import { operationOf } from "../../../engine/events/monitor/job.ts";
@@ -26,6 +28,8 @@ export interface Asker {
   readonly account: Account | undefined;
   readonly namespace: string;
   readonly series: SeriesLevel;
+  /** Time series take it for a user, with or without grants. */
+  readonly isKnownToSeries: boolean;
   readonly hasCommands: boolean;
   readonly isReadOnly: boolean;
 }
@@ -79,9 +83,24 @@ function binding(isUpdate: boolean): Need {
   };
 }
 
-const jobs = Object.entries(operationOf).map(([action, operation]) => {
-  return [`startJob:${action}`, all(onTopic(operation), onTopic("replay"))] as const;
-});
+const listing: Need = ({ allows, namespace }) => allows(listKeysRequest(namespace));
+const deleting: Need = ({ allows, name, namespace }) => allows(deleteKeysRequest(name, namespace));
+
+const jobs = [
+  ...Object.entries(operationOf).map(([action, operation]) => {
+    return [`startJob:${action}`, all(onTopic(operation), onTopic("replay"))] as const;
+  }),
+  ["startJob:delete-keys", all(listing, deleting)] as const,
+];
+
+/** In at least one kind of answer. */
+const payloads = any(
+  ...(["replay", "get", "listPending", "listDeadLetters", "listSchedules"] as const).map((each) => {
+    return all(onTopic(each), ({ account, name }) => {
+      return account !== undefined && showsPayloads(account.access, each, name);
+    });
+  }),
+);
 
 /** Names with blanks between them. */
 const table: readonly (readonly [names: string, need: Need])[] = [
@@ -93,15 +112,19 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["cancelEvent cancelEvents", onTopic("cancelEvents")],
   ["rescheduleEvent rescheduleEvents", onTopic("rescheduleEvents")],
   ["listPendingEvents", onTopic("listPending")],
-  ["replayEvents watchTopic payloads", onTopic("replay")],
-  ["searchEvents listJobs getJob", list("replay")],
+  ["replayEvents watchTopic", onTopic("replay")],
+  ["payloads", payloads],
+  ["searchEvents", list("replay")],
+  ["listJobs getJob", any(list("replay"), listing)],
+  ["listKeys", listing],
+  ["listQueries", ({ isKnownToSeries }) => isKnownToSeries],
   ["subscribe", onTopic("subscribe")],
   ["acknowledgeDelivery acknowledgeDeliveries", answering("settleEncoded")],
   ["rejectDelivery", answering("settleEncoded", { ok: false })],
   ["postponeDelivery", answering("settleEncoded", { ok: false, isPostponed: true })],
   ["extendDelivery", answering("extendEncoded")],
   ["putSchedule", onTopic("schedule")],
-  ["listSchedules", list("listSchedules")],
+  ["listSchedules listScheduleRuns", list("listSchedules")],
   ["previewSchedule", list("previewSchedule")],
   ["pauseSchedule resumeSchedule", onTopic("pauseSchedule")],
   ["runSchedule", onTopic("runSchedule")],
@@ -116,7 +139,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["deleteTopic", onTopic("deleteTopic")],
   ["listPartitions", onTopic("listPartitions")],
   ["getTimeline getRates", list("listPartitions")],
-  ["listGroups listWebhooks", list("listGroups")],
+  ["listGroups listWebhooks listChanges", list("listGroups")],
   ["getGroup getTopicGroup", list("getGroup")],
   ["createGroup deleteWebhook", onTopic("createGroup")],
   ["deleteGroup", onTopic("deleteGroup")],
@@ -155,7 +178,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["getStats getCluster getClusterBrokers", figures],
   ["transferLeadership", admin("failover")],
   ["getBackup", admin("bgsave")],
-  ["getServer", admin("config|get")],
+  ["getServer", ({ allows }) => allows(serverRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],
   ["listLimits", ({ allows }) => allows()],
 ];

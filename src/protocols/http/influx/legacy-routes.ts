@@ -128,7 +128,8 @@ async function run(
   const database = params["db"] ?? "";
   access.authorizeQuery(caller, statements, { database, client });
   const asked = { database, policy: "", isReadOnly: false, chunkRows: PIECE_ROWS, signal };
-  const events = queries.run({ ...asked, statements, text: "", asker: access.askerOf(caller) });
+  const asker = access.askerOf(caller, client);
+  const events = queries.run({ ...asked, statements, text: "", asker });
   const first = await events.next();
   if (first.done !== true && first.value.kind === "end" && first.value.error !== undefined) {
     return first.value.error;

@@ -83,7 +83,7 @@ async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswe
     chunkRows:
       parameters.get("chunked") === "true" ? chunkRows(parameters.get("chunk_size")) : PIECE_ROWS,
     isGathered: !isAsync && isGathered(asked),
-    asker: backend.access.askerOf(request.caller),
+    asker: backend.access.askerOf(request.caller, request.client),
     ...(isAsync ? {} : { signal: request.signal }),
   });
   if (isAsync) {

@@ -14,7 +14,7 @@ export function readOnlyAccess(
   return {
     verify: (credentials, client) => access.verify(credentials, client),
     authenticate: (credentials, client) => access.authenticate(credentials, client),
-    askerOf: (caller) => access.askerOf(caller),
+    askerOf: (caller, client) => access.askerOf(caller, client),
     onChange: (listener) => access.onChange(listener),
     authorizeWrite: refuse,
     authorizeQuery: (caller, statements, place) => {

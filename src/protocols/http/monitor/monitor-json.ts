@@ -142,7 +142,7 @@ export function lifeJson(
 /** A text that is cut inside a character ends before it, and so stays text. */
 export function listedJson<Event extends StoredEvent>(item: Listed<Event>): object {
   const { payload, ...rest } = item;
-  const isCut = payload.length < item.payloadBytes;
+  const isCut = payload.length > 0 && payload.length < item.payloadBytes;
   const whole = isCut ? payload.subarray(0, wholeCharactersEnd(payload)) : payload;
   return { ...storedEventJson({ ...item, payload: whole }), ...rest };
 }

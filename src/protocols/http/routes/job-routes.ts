@@ -1,4 +1,4 @@
-/** Jobs: cancelling, moving, retrying and purging many events, by the server and at a pace. */
+/** Jobs: cancelling, moving, retrying and purging many events, and deleting keys, at a pace. */
 import { jobActions, jobStates } from "../../../engine/events/monitor/job.ts";
 import type { Job } from "../../../engine/events/monitor/job.ts";
 import { dueFields, dueTime, topicName } from "../event-json.ts";
@@ -20,19 +20,21 @@ const params = object({ id: string({ description: "Number of the job", maxLength
 
 const Filter = object(
   {
-    topic: topicName,
+    topic: optional(topicName),
     group: optional(groupName),
     state: stateField,
     ...timeFields("due, or of dead letters died,"),
     ...contentFields,
     ...errorFields,
   },
-  { title: "JobFilter", description: "As in the searches of events and of dead letters" },
+  { title: "JobFilter", description: "As in the searches, with a topic; of keys only a prefix" },
 );
 
 const requestFields = {
   action: oneOf(jobActions, {
-    description: "cancel and move are about unfinished events, retry and purge about dead letters",
+    description:
+      "cancel and move are about unfinished events, retry and purge about dead letters, " +
+      "delete-keys about the keys with a prefix",
   }),
   filter: Filter,
   dryRun: optional(boolean({ description: "Only counts them" })),
@@ -51,7 +53,7 @@ const JobBody = object(
     endedAt: optional(integer()),
     scanned: integer({ description: "Events that it has looked at" }),
     matched: integer({ description: "Events that it has changed, or in a dry run would" }),
-    sample: array(string(), { description: "Ids of the first ten" }),
+    sample: array(string(), { description: "Ids or keys of the first ten" }),
     error: optional(string({ description: "Why it has failed" })),
   },
   { title: "Job" },
@@ -131,7 +133,7 @@ function numberOf(id: string): number {
 
 function jobJson(job: Job): object {
   const { id, action, dryRun, at, perSecond, limit, state, user, createdAt, endedAt } = job;
-  const { states, ...rest } = job.filter;
+  const { states, skipsPayloads: _, ...rest } = job.filter;
   const filter = { ...rest, state: states?.join(",") };
   const { scanned, matched, sample, error } = job;
   const asked = { action, filter, dryRun, at, perSecond, limit };

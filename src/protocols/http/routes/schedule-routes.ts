@@ -1,15 +1,22 @@
 /** Recurring schedules: events published by a cron line. */
-import type { ScheduleInput } from "../../../engine/events/events-api.ts";
+import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
+import { RUN_SCHEDULES_MAX } from "../../../engine/events/monitor/schedule-lists.ts";
 import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
+import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import { cronLine, payloadOf, ScheduleBody, scheduleJson } from "../event-json.ts";
 import { StoredScheduleBody, time, toMs, topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
+import { filterOf, timeFields } from "../monitor/filter-fields.ts";
+import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
+import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
 import { json, ok, route } from "../route.ts";
-import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
+import { after, limit, next } from "./event-routes.ts";
 import { publishBytesMax, receiptFields } from "./publish-routes.ts";
+
+const DAY_MS = 86_400_000;
 
 const scheduleName = string({
   description: "Name of the schedule, unique in its topic",
@@ -17,7 +24,14 @@ const scheduleName = string({
   maxLength: NAME_CHARACTERS_MAX,
 });
 const params = object({ topic: topicName, name: scheduleName });
-const Schedules = object({ schedules: array(StoredScheduleBody) });
+const search = optional(
+  string({ description: "Text in the name or the topic, in any letter case", maxLength: 1000 }),
+);
+const Schedules = object({
+  schedules: array(StoredScheduleBody),
+  next: optional(next),
+  total: optional(integer({ description: "Of all pages; with search, limit or after" })),
+});
 const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunReceipt" });
 
 const putSchedule = route({
@@ -30,8 +44,8 @@ const putSchedule = route({
   body: ScheduleBody,
   bodyBytesMax: publishBytesMax,
   responses: { 200: json("The schedule with its next run", StoredScheduleBody) },
-  async handle({ params: { topic, name }, body }, { events }) {
-    return ok(scheduleJson(await events.schedule(scheduleInput(topic, name, body))));
+  async handle({ params: { topic, name }, body }, backend) {
+    return one(await backend.events.schedule(scheduleInput(topic, name, body)), backend);
   },
 });
 
@@ -40,11 +54,76 @@ const listSchedules = route({
   path: "/api/v1/schedules",
   name: "listSchedules",
   tag: "Schedules",
-  summary: "All recurring schedules, or those of a topic",
-  query: object({ topic: optional(topicName) }),
+  summary: "All recurring schedules, or those of a topic; in pages with search, limit or after",
+  query: object({
+    topic: optional(topicName),
+    search,
+    limit: optional(limit),
+    after: optional(after),
+  }),
   responses: { 200: json("The schedules", Schedules) },
-  async handle({ query }, { events }) {
-    return ok({ schedules: (await events.listSchedules(query.topic)).map(scheduleJson) });
+  async handle({ query }, backend) {
+    if (Object.keys(query).every((name) => name === "topic")) {
+      const all = await backend.events.listSchedules(query.topic);
+      return ok({ schedules: await shown(all, backend) });
+    }
+    const page = await monitorOf(backend).schedules(query);
+    return ok({ ...page, schedules: page.schedules.map(scheduleJson) });
+  },
+});
+
+const Run = object(
+  {
+    at: integer(),
+    outcome: oneOf(runOutcomes, {
+      description:
+        "late: published a second or more after its time; missed: the server was not running; " +
+        "skipped: the run before it was not finished",
+    }),
+    id: optional(string({ description: "Of its event" })),
+    publishedAt: optional(integer()),
+  },
+  { title: "ScheduleRun" },
+);
+
+const ScheduleRuns = object(
+  {
+    topic: string(),
+    name: string(),
+    runs: array(Run, { description: "Oldest first; the 100 past and 100 planned nearest to now" }),
+    isCut: boolean({ description: "There are more between from and to, or may have been" }),
+  },
+  { title: "ScheduleRuns" },
+);
+
+const listScheduleRuns = route({
+  method: "GET",
+  path: "/api/v1/schedules/runs",
+  name: "listScheduleRuns",
+  tag: "Schedules",
+  summary: "The runs of schedules: on time, late, missed, skipped and planned",
+  query: object({
+    ...timeFields("default a day before and after now;"),
+    topic: optional(topicName),
+    name: optional(scheduleName),
+    search,
+    limit: optional(integer({ description: `Most schedules; at most ${RUN_SCHEDULES_MAX} come` })),
+    after: optional(after),
+  }),
+  responses: {
+    200: json(
+      "A page, in the order of topic and name",
+      object({ schedules: array(ScheduleRuns), next: optional(next), total: integer() }),
+    ),
+  },
+  async handle({ query }, backend) {
+    const now = backend.clock.now();
+    const { from, to, ...rest } = filterOf(query, "query");
+    return ok(await monitorOf(backend).runs({
+      ...rest,
+      from: from ?? Math.max(0, Math.min(now, to ?? now) - DAY_MS),
+      to: to ?? Math.max(now, from ?? now) + DAY_MS,
+    }));
   },
 });
 
@@ -87,8 +166,8 @@ const pauseSchedule = route({
   summary: "Pause a schedule",
   params,
   responses: { 200: json("The schedule", StoredScheduleBody) },
-  async handle({ params: { topic, name } }, { events }) {
-    return ok(scheduleJson(await events.pauseSchedule(topic, name, true)));
+  async handle({ params: { topic, name } }, backend) {
+    return one(await backend.events.pauseSchedule(topic, name, true), backend);
   },
 });
 
@@ -100,8 +179,8 @@ const resumeSchedule = route({
   summary: "Resume a paused schedule",
   params,
   responses: { 200: json("The schedule", StoredScheduleBody) },
-  async handle({ params: { topic, name } }, { events }) {
-    return ok(scheduleJson(await events.pauseSchedule(topic, name, false)));
+  async handle({ params: { topic, name } }, backend) {
+    return one(await backend.events.pauseSchedule(topic, name, false), backend);
   },
 });
 
@@ -135,12 +214,23 @@ const deleteSchedule = route({
 export const scheduleRoutes: readonly Route[] = [
   putSchedule,
   listSchedules,
+  listScheduleRuns,
   previewSchedule,
   pauseSchedule,
   resumeSchedule,
   runSchedule,
   deleteSchedule,
 ];
+
+/** As JSON, with their last runs. */
+async function shown(schedules: readonly Schedule[], backend: HttpBackend): Promise<object[]> {
+  return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleJson);
+}
+
+async function one(schedule: Schedule, backend: HttpBackend): Promise<RouteAnswer> {
+  const [body = {}] = await shown([schedule], backend);
+  return ok(body);
+}
 
 function scheduleInput(
   topic: string,

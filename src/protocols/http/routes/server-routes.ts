@@ -1,6 +1,8 @@
 /** For administrators: the process that answers, and its settings. */
 import { CronosError } from "../../../base/errors.ts";
+import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/gate.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
@@ -16,7 +18,7 @@ const status = route({
   summary: "This node: version, addresses, disk, memory, connections and settings",
   responses: { 200: json("The node that was asked", ServerStatus) },
   async handle(_request, backend) {
-    return ok(await controlFor("config|get", backend).status());
+    return ok(await controlFor(serverRequest(), backend).status());
   },
 });
 
@@ -29,14 +31,14 @@ const reload = route({
   summary: "Read the configuration file and the TLS files of this node again",
   responses: { 200: json("What has changed, and what has not", Reloaded) },
   async handle(_request, backend) {
-    return ok(controlFor("config|set", backend).reload());
+    return ok(controlFor(adminRequest("config|set"), backend).reload());
   },
 });
 
 export const serverRoutes: readonly Route[] = [status, reload];
 
-function controlFor(command: string, { caller, server }: HttpBackend): ServerControl {
-  if (caller?.account !== undefined) requireAccess(caller.account, adminRequest(command));
+function controlFor(need: AccessRequest, { caller, server }: HttpBackend): ServerControl {
+  if (caller?.account !== undefined) requireAccess(caller.account, need);
   if (server !== undefined) return server;
   throw new CronosError("NOT_FOUND", "The database is not in a server of its own");
 }

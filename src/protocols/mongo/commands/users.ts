@@ -60,6 +60,7 @@ async function createUser(call: Call): Promise<BsonDocument> {
     throw mqlError(51003, `User "${name}@${args.database}" already exists`);
   };
   await client.server.engine.users.update(binary(name), make, [password]);
+  await note(call, "created the user", name);
   return new Map();
 }
 
@@ -72,18 +73,20 @@ async function updateUser(call: Call): Promise<BsonDocument> {
   };
   const given = password === undefined ? [] : [password];
   await call.client.server.engine.users.update(binary(name), change, given);
+  await note(call, "changed the user", name);
   return new Map();
 }
 
 async function dropUser(call: Call): Promise<BsonDocument> {
   const name = nameIn(call);
   const count = await call.client.server.engine.users.delete([binary(name)]);
-  if (count > 0) return new Map();
+  if (count > 0) return note(call, "deleted the user", name).then(() => new Map());
   throw mqlError("UserNotFound", `User '${name}@${call.args.database}' not found`);
 }
 
 /** Users belong to the server: those go that have rights in this database alone. */
-async function dropAllUsersFromDatabase({ args, client }: Call): Promise<BsonDocument> {
+async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
+  const { args, client } = call;
   const { users } = client.server.engine;
   const isOfDatabase = ({ name, access }: Account): boolean => {
     const roles = rolesOf(access.state);
@@ -91,7 +94,13 @@ async function dropAllUsersFromDatabase({ args, client }: Call): Promise<BsonDoc
     return name !== users.default.name && roles.length > 0 && !isElsewhere;
   };
   const names = users.all.filter(isOfDatabase).map(({ name }) => name);
-  return documentOf({ n: names.length === 0 ? 0 : await users.delete(names) });
+  const n = names.length === 0 ? 0 : await users.delete(names);
+  if (n > 0) await note(call, "deleted users", `${n} of ${args.database}`);
+  return documentOf({ n });
+}
+
+function note({ client }: Call, operation: string, detail: string): Promise<void> {
+  return client.server.engine.users.changes.note(client.account, { operation, detail });
 }
 
 /** Names that are asked for; undefined: all. */

@@ -58,10 +58,13 @@ const subcommands: readonly SubcommandSpec[] = [
     name: "setuser",
     arity: -3,
     summary: "Applies rules to a user, and creates it if it does not exist",
-    handler: async ({ server }, [name, ...rules], reply) => {
+    handler: async ({ server, account }, [name, ...rules], reply) => {
       const { users } = server.engine;
       const names = ruleNames(server.allCommands);
       await users.change(keyFromBytes(name as Buffer), rules.map(keyFromBytes), names);
+      const shown = rules.map((rule) => String(rule).replace(/^([<>#!])[^]*/, "$1…"));
+      const detail = [String(name), ...shown].join(" ");
+      await users.changes.note(account, { operation: "set the user", detail });
       reply.ok();
     },
   },
@@ -69,8 +72,11 @@ const subcommands: readonly SubcommandSpec[] = [
     name: "deluser",
     arity: -3,
     summary: "Deletes users and ends their connections",
-    handler: async ({ server }, args, reply) => {
-      reply.integer(await server.engine.users.delete(args.map(keyFromBytes)));
+    handler: async ({ server: { engine: { users } }, account }, args, reply) => {
+      const count = await users.delete(args.map(keyFromBytes));
+      const deed = { operation: "deleted the user", detail: args.join(" ") };
+      if (count > 0) await users.changes.note(account, deed);
+      reply.integer(count);
     },
   },
   { name: "cat", arity: -2, summary: "Lists categories, or the commands of one", handler: cat },
@@ -119,6 +125,8 @@ function ruleNames(table: CommandLookup): RuleNames {
       return spec !== undefined && takesFirstArgument(spec);
     },
     isWithin: (name, category) => {
+      // It says nothing about payloads, which a rule for the command does.
+      if (category === "observe") return false;
       const all = categoriesNamed(name, table);
       return all.length > 0 && all.every((each) => each.includes(category));
     },

@@ -226,8 +226,10 @@ function set(
   const password = at < 0 ? undefined : newPassword(client, keyAt(args, 2 * at + 1));
   const restore = apply(server, changes);
   if (password === undefined) return reply.ok();
-  return server.engine.users.setDefaultPassword(password).then(
-    () => reply.ok(),
+  const { users } = server.engine;
+  const deed = { operation: "changed the password", detail: users.default.name };
+  return users.setDefaultPassword(password).then(
+    () => users.changes.note(client.account, deed).then(() => reply.ok()),
     (error: unknown) => {
       restore();
       const isInvalid = isCronosError(error) && error.code === "INVALID_ARGUMENT";

@@ -13,7 +13,11 @@
  * known, and the event will not be stored. Inside MULTI they run at EXEC. Topics are those of the
  * session's namespace.
  */
+import { guardedEvents } from "../../../engine/auth/guarded-events.ts";
+import { eventsDeed } from "../../../engine/auth/noted-events.ts";
+import type { ChangeOfEvents } from "../../../engine/auth/noted-events.ts";
 import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { checkExpected, ExpectedIds } from "../expected-ids.ts";
 import type { Expectation } from "../expected-ids.ts";
@@ -113,13 +117,28 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
   ExpectedIds.of(transaction).changed({ ...selector, topic });
 }
 
+/** Returns what notes a change of many events once it is durable, and returns their number. */
+function noting(client: RespClient): (tx: Transaction, change: ChangeOfEvents) => number {
+  const { account, server, session } = client;
+  const { name: namespace } = session.namespace;
+  return (tx, change) => {
+    const deed = eventsDeed(change, account);
+    const { changes } = server.engine.users;
+    if (deed !== false) tx.onDurable(() => void changes.note(account, { ...deed, namespace }));
+    return change.count;
+  };
+}
+
 function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const words = new Words(args);
   const selector = selectorOf(words.text(), words);
   const { engine } = client.server;
   const namespaceId = client.session.namespace.id;
   expectChange(client, selector);
-  const count = client.session.blindly((tx) => engine.eventsIn(tx, namespaceId).cancel(selector));
+  const note = noting(client);
+  const count = client.session.blindly((tx) => {
+    return note(tx, { selector, count: engine.eventsIn(tx, namespaceId).cancel(selector) });
+  });
   if (count === undefined) reply.queued();
   else reply.integer(count);
 }
@@ -132,8 +151,10 @@ function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   const { engine } = client.server;
   const namespaceId = client.session.namespace.id;
   expectChange(client, selector);
+  const note = noting(client);
   const count = client.session.blindly((tx) => {
-    return engine.eventsIn(tx, namespaceId).reschedule(selector, at);
+    const moved = engine.eventsIn(tx, namespaceId).reschedule(selector, at);
+    return note(tx, { selector, count: moved, at });
   });
   if (count === undefined) reply.queued();
   else reply.integer(count);
@@ -222,8 +243,11 @@ async function settledEvents(client: RespClient): Promise<EventsApi> {
   return events;
 }
 
-function eventsOf({ server, session }: RespClient): EventsApi {
-  return server.engine.eventsOf(session.namespace.name);
+/** Without the payloads that the user may not see. */
+function eventsOf({ server, session, account }: RespClient): EventsApi {
+  const { name: namespace } = session.namespace;
+  const events = server.engine.eventsOf(namespace);
+  return account.access.isUnrestricted ? events : guardedEvents(events, { account, namespace });
 }
 
 /** AT ms or IN ms. */

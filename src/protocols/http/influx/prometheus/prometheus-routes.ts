@@ -102,5 +102,6 @@ function answer(
   access.authorizeQuery(caller, statements, { database, client });
   const policy = query.get("rp") ?? "";
   const asked = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
-  return responseOf(queries.run({ ...asked, statements, text, asker: access.askerOf(caller) }));
+  const asker = access.askerOf(caller, client);
+  return responseOf(queries.run({ ...asked, statements, text, asker }));
 }

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { CronosError } from "../../base/errors.ts";
+import { ChangeLog, CHANGES_MAX, REPEATS_MAX } from "./change-log.ts";
+
+const all = (log: ChangeLog) => log.list(() => true, { limit: Infinity });
+const deed = { operation: "paused the topic" };
+
+test("the newest changes are kept, in memory as in the rows", async () => {
+  const { shard, clock } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
+  const log = new ChangeLog(shard, clock);
+  assert.deepEqual(await all(log), []);
+  const doer = { name: "ann", isAtConsole: true };
+  await Promise.all(Array.from({ length: CHANGES_MAX + 150 }, () => log.note(doer, deed)));
+  const kept = await all(log);
+  assert.deepEqual([kept[0]?.number, kept.length], [CHANGES_MAX + 150, CHANGES_MAX - 49]);
+  assert.equal(JSON.stringify(await all(new ChangeLog(shard, clock))), JSON.stringify(kept));
+});
+
+test("a program that repeats an operation does not push out the rest", async () => {
+  const { shard, clock } = await openTestShard();
+  const log = new ChangeLog(shard, clock);
+  for (let count = 0; count < 2 * REPEATS_MAX; count++) await log.note({ name: "app" }, deed);
+  await log.note({ name: "ann" }, deed);
+  await log.note({ name: "app" }, { operation: "deleted the topic" });
+  await clock.advance(60_000);
+  await log.note({ name: "app" }, deed);
+  assert.equal((await all(log)).length, REPEATS_MAX + 3);
+});
+
+test("a note that cannot be written fails nothing, and is not listed", async () => {
+  const { shard, clock, log: disk } = await openTestShard();
+  const log = new ChangeLog(shard, clock);
+  assert.deepEqual(await all(log), []);
+  disk.failNext(new CronosError("IO", "Broken"));
+  await log.note({ name: "ann" }, deed);
+  assert.deepEqual(await all(log), []);
+});

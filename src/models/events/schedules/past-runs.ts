@@ -1,0 +1,113 @@
+/**
+ * What became of the latest occurrences of a schedule: at least 112 notes, in rows of 16. A run
+ * rewrites the newest row, about 100 bytes, and every 16th deletes the oldest.
+ *
+ *   row key   topic id, name text, number of the row u32
+ *   note      0  1  kind: the index in `kinds`
+ *             1  6  the instant
+ *             7  6  ran, late: ms until it was published. missed: ms until the first instant that
+ *                   was not missed. extra: the number in its id
+ *
+ * Missed instants are one note, however many they are: a start after a long stop computes none of
+ * them. A reader does, by the schedule's rule, unless a later note says that it has changed.
+ */
+import { keyU32, keyU48Max, readKeyU32 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { pastRunsPrefix, prefixEnd } from "../topics/rows.ts";
+import { lastInstant } from "./cron.ts";
+import type { CronRule } from "./cron.ts";
+
+const kinds = ["ran", "late", "missed", "skipped", "extra", "other rule"] as const;
+const NOTE_BYTES = 13;
+const ROW_BYTES = 16 * NOTE_BYTES;
+const ROWS_MAX = 8;
+
+export interface RunNote {
+  readonly kind: (typeof kinds)[number];
+  readonly at: number;
+  readonly value: number;
+}
+
+export const runOutcomes = ["ran", "late", "missed", "skipped", "planned"] as const;
+
+export interface Run {
+  readonly at: number;
+  readonly outcome: (typeof runOutcomes)[number];
+  /** Of its event. */
+  readonly id?: string;
+  readonly publishedAt?: number;
+}
+
+/** `key` is that of the schedule; the notes are oldest first. */
+export function noteRuns(tx: Transaction, key: Key, notes: readonly RunNote[]): void {
+  if (notes.length === 0) return;
+  const prefix = pastRunsPrefix(key);
+  const [newest] = tx.range(prefix, prefixEnd(prefix), { reverse: true, limit: 1 });
+  if (newest === undefined && notes[0]?.kind === "other rule") return;
+  const first = newest === undefined ? 0 : readKeyU32(newest[0], prefix.length);
+  const before = newest?.[1] ?? new Uint8Array(0);
+  const bytes = Buffer.alloc(before.length + notes.length * NOTE_BYTES);
+  bytes.set(before);
+  for (const [index, { kind, at, value }] of notes.entries()) {
+    const start = before.length + index * NOTE_BYTES;
+    bytes[start] = kinds.indexOf(kind);
+    bytes.writeUIntLE(at, start + 1, 6);
+    bytes.writeUIntLE(Math.min(Math.max(0, value), keyU48Max), start + 7, 6);
+  }
+  for (let row = before.length === ROW_BYTES ? 1 : 0; row * ROW_BYTES < bytes.length; row++) {
+    const number = first + row;
+    tx.put(prefix + keyU32(number), bytes.subarray(row * ROW_BYTES, (row + 1) * ROW_BYTES));
+    if (row > 0 && number >= ROWS_MAX) tx.delete(prefix + keyU32(number - ROWS_MAX));
+  }
+}
+
+export function forgetRuns(tx: Transaction, key: Key): void {
+  const prefix = pastRunsPrefix(key);
+  for (const [row] of Array.from(tx.range(prefix, prefixEnd(prefix)))) tx.delete(row);
+}
+
+export interface RunningSchedule extends CronRule {
+  readonly name: string;
+  readonly key: Key;
+}
+
+/** The runs before a time, the latest first. Returns whether older ones have been forgotten. */
+export function* pastRuns(
+  view: ReadView,
+  schedule: RunningSchedule,
+  before: number,
+): Generator<Run, boolean> {
+  const prefix = pastRunsPrefix(schedule.key);
+  let isSameRule = true;
+  let oldest = 0;
+  for (const [row, value] of Array.from(view.range(prefix, prefixEnd(prefix), { reverse: true }))) {
+    oldest = readKeyU32(row, prefix.length);
+    const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+    for (let start = bytes.length - NOTE_BYTES; start >= 0; start -= NOTE_BYTES) {
+      const kind = kinds[bytes[start] as number];
+      const [at, number] = [bytes.readUIntLE(start + 1, 6), bytes.readUIntLE(start + 7, 6)];
+      if (kind === "other rule") isSameRule = false;
+      else if (kind === undefined || at >= before) continue;
+      else if (kind !== "missed") yield runOf(schedule.name, { kind, at, value: number });
+      else yield* missedRuns(schedule, at, isSameRule ? Math.min(at + number, before) : at);
+    }
+  }
+  return oldest > 0;
+}
+
+function* missedRuns(rule: CronRule, first: number, end: number): Generator<Run> {
+  let at = end > first ? lastInstant(rule, end - 1) : undefined;
+  for (; at !== undefined && at > first; at = lastInstant(rule, at - 1)) {
+    yield { at, outcome: "missed" };
+  }
+  yield { at: first, outcome: "missed" };
+}
+
+function runOf(name: string, { kind, at, value }: RunNote): Run {
+  const id = `${name}@${at}`;
+  if (kind === "extra") return { at, outcome: "ran", id: `${id}-${value}`, publishedAt: at };
+  if (kind !== "ran" && kind !== "late") return { at, outcome: "skipped" };
+  return { at, outcome: kind, id, publishedAt: at + value };
+}

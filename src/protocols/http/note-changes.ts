@@ -1,0 +1,96 @@
+/** Notes who has changed what, for the changes that operators make over HTTP. */
+import type { FastifyRequest } from "fastify";
+import type { Deed, Doer } from "../../engine/auth/change-log.ts";
+import { fieldsText, notedEvents } from "../../engine/auth/noted-events.ts";
+import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
+import { defaultUser } from "../../engine/auth/users.ts";
+import type { Job } from "../../engine/events/monitor/job.ts";
+import { isFromConsole } from "./console/page-site.ts";
+import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
+
+type Names = Readonly<Record<string, string | undefined>>;
+
+/** Of a route that has succeeded: the parameters of its path, its body, and its answer. */
+type Words = (params: Names, body: unknown, answer: object) => Deed | false;
+
+const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.deleted === true;
+
+function jobDeed(verb: string, states: readonly Job["state"][] | undefined): Words {
+  return (_params, _body, answer) => {
+    const { id, action, dryRun, state, filter: { topic, group, ...filter } } = answer as Job;
+    if (dryRun === true || states?.includes(state) === false) return false;
+    const ids = filter.id === undefined ? undefined : [filter.id];
+    const detail = fieldsText({ job: id, action, ...filter });
+    return { operation: `${verb} job`, topic, group, ids, detail };
+  };
+}
+
+/** By the name of the route. Operations on events have their words in noted-events.ts. */
+const deeds: Readonly<Record<string, Words>> = {
+  startJob: jobDeed("started a", undefined),
+  pauseJob: jobDeed("paused the", ["paused"]),
+  resumeJob: jobDeed("resumed the", ["running"]),
+  stopJob: jobDeed("stopped the", ["stopped"]),
+  putWebhook: ({ topic, group }, _body, answer) => {
+    // The path of many a receiver is its secret.
+    const { origin } = new URL((answer as { readonly url: string }).url);
+    return { operation: "set the webhook", topic, group, detail: origin };
+  },
+  deleteWebhook: ({ topic, group }, _body, answer) => {
+    return ifDeleted(answer) && { operation: "deleted the webhook", topic, group };
+  },
+  putBinding: ({ name }) => ({ operation: "set the binding", detail: name }),
+  deleteBinding: ({ name }, _body, answer) => {
+    return ifDeleted(answer) && { operation: "deleted the binding", detail: name };
+  },
+  putLimits: ({ kind, name }, body) => {
+    const detail = fieldsText({ [`${kind}`]: name, ...(body as object) });
+    return { operation: "set limits", detail };
+  },
+  deleteLimits: ({ kind, name }, _body, answer) => {
+    return ifDeleted(answer) && { operation: "removed limits", detail: `${kind} ${name}` };
+  },
+  createSeriesKey: ({ database }, body) => {
+    return { operation: "created an API key", detail: `${(body as Names)["name"]} on ${database}` };
+  },
+  revokeSeriesKey: ({ database, name }) => {
+    return { operation: "dropped the API key", detail: `${name} on ${database}` };
+  },
+};
+
+/** What programs send all the time. */
+const ordinary = /^(?:publish|runCommand$)|Deliver(?:y|ies)$|Documents?$/;
+
+type Handle = (
+  asked: RouteRequest<unknown, unknown, unknown>,
+  backend: HttpBackend,
+  request: FastifyRequest,
+) => Promise<RouteAnswer>;
+
+/** The route's handler, which answers when its change is noted, too. */
+export function notingHandler(route: Route): Handle {
+  const { method, name } = route;
+  if (method === "GET" || ordinary.test(name)) {
+    return (asked, backend) => route.handle(asked, backend);
+  }
+  return async (asked, backend, request) => {
+    const { users, caller } = backend;
+    if (users === undefined) return route.handle(asked, backend);
+    const { changes } = users;
+    const doer = doerOf(request, backend);
+    const namespace = caller?.namespace;
+    const events = namespace && notedEvents(backend.events, { changes, doer, namespace });
+    const answer = await route.handle(asked, { ...backend, events: events || backend.events });
+    const deed = deeds[name]?.(asked.params as Names, asked.body, answer.body as object) ?? false;
+    if (deed !== false) await changes.note(doer, { ...deed, namespace });
+    return answer;
+  };
+}
+
+function doerOf({ headers }: FastifyRequest, { caller, sender, seriesAccess }: HttpBackend): Doer {
+  const credentials = seriesCredentials(new Map(), headers.authorization);
+  // Without a password, time series take any name for the default user.
+  const isNamed = "name" in credentials && seriesAccess?.isProtected === true;
+  const name = (caller ?? sender)?.account?.name ?? (isNamed ? credentials.name : defaultUser);
+  return { name, isAtConsole: isFromConsole(headers) };
+}

@@ -1,0 +1,87 @@
+/** What users do: the changes that operators have made, and the queries that run now. */
+import { CronosError } from "../../../base/errors.ts";
+import { eventId, topicName } from "../event-json.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
+import type { Route } from "../route.ts";
+import { json, ok, queriesPath, route } from "../route.ts";
+import { array, integer, object, optional, string } from "../schema.ts";
+import { after, limit, next } from "./event-routes.ts";
+import { groupName } from "./group-routes.ts";
+
+const QUERIES_MAX = 1000;
+const TEXT_CHARACTERS_MAX = 4000;
+
+const Change = object(
+  {
+    time: integer(),
+    user: string(),
+    operation: string({ description: "A few plain words, such as: paused the group" }),
+    topic: optional(string()),
+    group: optional(string()),
+    id: optional(string({ description: "Of the event, if one was named" })),
+    detail: optional(string()),
+  },
+  { title: "OperatorChange" },
+);
+
+const listChanges = route({
+  method: "GET",
+  path: "/api/v1/changes",
+  name: "listChanges",
+  tag: "Monitor",
+  summary: "Who has paused, moved, deleted or configured what; newest first",
+  query: object({
+    topic: optional(topicName),
+    group: optional(groupName),
+    id: optional(eventId),
+    limit: optional(limit),
+    after: optional(after),
+  }),
+  responses: { 200: json("A page", object({ changes: array(Change), next: optional(next) })) },
+  async handle({ query }, backend) {
+    const page = await monitorOf(backend).changes(query);
+    const changes = page.changes.map(({ time, user, operation, topic, group, ids, detail }) => {
+      const id = query.id ?? (ids?.length === 1 ? ids[0] : undefined);
+      return { time, user, operation, topic, group, id, detail };
+    });
+    return ok({ ...page, changes });
+  },
+});
+
+const Query = object(
+  {
+    id: integer({ description: "For KILL QUERY" }),
+    text: string({ description: "Without passwords; at most 4000 characters" }),
+    database: string(),
+    startedAt: integer(),
+    user: string({ description: "Or api key and its name; empty for the server's own" }),
+    client: string({ description: "Its address" }),
+  },
+  { title: "RunningQuery" },
+);
+
+const listQueries = route({
+  method: "GET",
+  path: queriesPath,
+  name: "listQueries",
+  tag: "Time series",
+  summary: "The queries of time series that run now, with user and client; oldest first",
+  responses: {
+    200: json("One's own, and those on databases one may read", object({ queries: array(Query) })),
+  },
+  async handle(_request, { queries: registry, asker, clock }) {
+    if (registry === undefined) {
+      throw new CronosError("NOT_FOUND", "This server has no time series");
+    }
+    const visible = asker === undefined ? registry.list() : registry.visibleTo(asker());
+    const queries = visible.slice(0, QUERIES_MAX).map((query) => {
+      const { id, text, database, user = "", client = "" } = query;
+      const startedAt = Math.round(clock.now() - registry.age(query));
+      const shown = text.slice(0, TEXT_CHARACTERS_MAX).toWellFormed();
+      return { id, text: shown, database, startedAt, user, client };
+    });
+    return ok({ queries });
+  },
+});
+
+export const activityRoutes: readonly Route[] = [listChanges, listQueries];

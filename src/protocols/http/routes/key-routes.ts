@@ -1,0 +1,67 @@
+/** Keys by prefix. Their values are read and changed with commands. */
+import { isUtf8 } from "node:buffer";
+import { keyToBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
+import type { Route } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { array, integer, object, oneOf, optional, string } from "../schema.ts";
+import { after, limit, next } from "./event-routes.ts";
+
+const ListedKey = object(
+  {
+    key: optional(string({ description: "If it is UTF-8" })),
+    keyBase64: optional(string({ description: "If it is not" })),
+    type: oneOf(["string", "hash"]),
+    size: integer({ description: "Bytes of a string, fields of a hash" }),
+    expiresAt: optional(integer()),
+  },
+  { title: "ListedKey" },
+);
+
+const listKeys = route({
+  method: "GET",
+  path: "/api/v1/keys",
+  name: "listKeys",
+  tag: "Commands",
+  summary: "Keys with a prefix and the levels below it, in byte order; looks for at most 200 ms",
+  query: object({
+    prefix: optional(string()),
+    separator: optional(string({ description: "What ends a level; default: there are none" })),
+    limit: optional(limit),
+    after: optional(after),
+  }),
+  responses: {
+    200: json(
+      "A page of what the user may read",
+      object({
+        levels: array(string(), { description: "Prefixes up to and with the next separator" }),
+        items: array(ListedKey, { description: "The keys that are in no level" }),
+        next: optional(next),
+        before: optional(string({ description: "If nothing has the prefix: the key before it" })),
+        behind: optional(string({ description: "And the one behind it" })),
+      }),
+    ),
+  },
+  async handle({ query }, backend) {
+    const { levels, items, before, behind, ...rest } = await monitorOf(backend).keys(query);
+    return ok({
+      levels: levels.map(textOf),
+      items: items.map(({ key, ...facts }) => ({ ...keyFields(key), ...facts })),
+      ...rest,
+      before: before && textOf(before),
+      behind: behind && textOf(behind),
+    });
+  },
+});
+
+export const keyRoutes: readonly Route[] = [listKeys];
+
+function keyFields(key: Key): object {
+  const bytes = keyToBytes(key);
+  return isUtf8(bytes) ? { key: String(bytes) } : { keyBase64: bytes.toString("base64") };
+}
+
+function textOf(key: Key): string {
+  return String(keyToBytes(key));
+}
