@@ -24,10 +24,11 @@ const skippedNames = new Set([".git", "node_modules", "dist"]);
 const skippedPaths = new Set([".tmp", "data", "LICENSE"]);
 
 /** Files checked for banned words only, besides all TypeScript. */
-const textSuffixes = [".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
+const textSuffixes = [".css", ".html", ".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
 
-const fileNames = /^_?[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:fuzz|bench))?(?:\.test)?\.ts$/;
-const vagueNames = /^(?:utils?|helpers?|common|misc)\.ts$/;
+const fileNames = /^_?[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:fuzz|bench))?(?:\.test)?\.tsx?$/;
+const vagueNames = /^(?:utils?|helpers?|common|misc)\.tsx?$/;
+const sourceNames = /\.tsx?$/;
 
 interface BannedWord {
   readonly pattern: RegExp;
@@ -117,7 +118,7 @@ export function checkStyle(
 ): string[] {
   const faults = [...texts].flatMap(([path, text]) => [
     ...wordFaults(path, text, bannedAnywhere),
-    ...(path.endsWith(".ts") ? sourceFaults(path, text) : []),
+    ...(sourceNames.test(path) ? sourceFaults(path, text) : []),
   ]);
   return [...faults, ...testFaults(texts, allowed)];
 }
@@ -186,7 +187,9 @@ function projectTexts(folder: string): (readonly [string, string])[] {
     const path = posix.join(folder, entry.name);
     if (skippedNames.has(entry.name) || skippedPaths.has(path)) return [];
     if (entry.isDirectory()) return projectTexts(path);
-    const isText = path.endsWith(".ts") || textSuffixes.some((suffix) => path.endsWith(suffix));
+    // Only so that links to it are found.
+    if (path.endsWith(".png")) return [[path, ""] as const];
+    const isText = sourceNames.test(path) || textSuffixes.some((suffix) => path.endsWith(suffix));
     if (!entry.isFile() || !(isText || !entry.name.includes("."))) return [];
     return [[path, readFileSync(join(projectRoot, path), "utf8")] as const];
   });

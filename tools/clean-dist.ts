@@ -8,8 +8,8 @@ import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
 
 const outputSuffixes = [".d.ts", ".js.map", ".js"] as const;
 
-/** What bundle.ts writes and cleans. */
-const bundled = /^dist\/(?:lib|types)\//;
+/** What bundle.ts and bundle-console.ts write and clean. */
+const bundled = /^dist\/(?:(?:lib|types)\/|console\/[^/]+$)/;
 
 /** The source of a compiled file: dist/src/a.d.ts -> src/a.ts; undefined for any other file. */
 export function sourceOf(output: string): string | undefined {

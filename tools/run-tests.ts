@@ -30,7 +30,7 @@ export function selectTests(
   filters: readonly string[],
 ): string[] {
   const folders = {
-    all: ["dist/src/", "dist/test/", "dist/tools/", "dist/bench/"],
+    all: ["dist/src/", "dist/console/", "dist/test/", "dist/tools/", "dist/bench/"],
     unit: ["dist/src/"],
     fuzz: ["dist/src/", "dist/test/"],
     torture: ["dist/test/crash/", "dist/test/simulation/", "dist/test/torture/"],

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** The program `cronosdb`. Node caches the compiled code for the next start, where it can. */
 import module from "node:module";
+import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 
 if ("enableCompileCache" in module && typeof module.enableCompileCache === "function") {
@@ -13,4 +14,4 @@ if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-bud
 const require = module.createRequire(import.meta.url);
 const { version } = require("../../../package.json") as { version: string };
 const { runProgram } = await import("./program.ts");
-await runProgram(version);
+await runProgram(version, join(import.meta.dirname, "../../console"));

@@ -17,13 +17,13 @@ import { shellCommand, wordCommands } from "./shell-command.ts";
 import type { CommandHost } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
-export async function runProgram(version: string): Promise<void> {
+export async function runProgram(version: string, consoleFolder: string): Promise<void> {
   // A reader that closes the pipe early, such as `head`, is not an error.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;
   });
   const exit = (status: number): void => void (process.exitCode = status);
-  const program = programOf(version, { machine: process, exit });
+  const program = programOf(version, { machine: process, exit }, consoleFolder);
   const args = process.argv.slice(2);
   try {
     await program.parseAsync(args.length === 0 ? ["serve"] : args, { from: "user" });
@@ -34,13 +34,13 @@ export async function runProgram(version: string): Promise<void> {
   }
 }
 
-export function programOf(version: string, host: CommandHost): Command {
+export function programOf(version: string, host: CommandHost, consoleFolder?: string): Command {
   const program = new Command("cronosdb")
     .description("A time-driven database: events that fire on time. Alone, it starts a server.")
     .version(version)
     .exitOverride()
     .commandsGroup("Start:")
-    .addCommand(serveCommand())
+    .addCommand(serveCommand(consoleFolder))
     .addCommand(shellCommand(host))
     .addCommand(completionCommand(host))
     .helpCommand(true)

@@ -1,14 +1,16 @@
 /** `cronosdb serve`: its flags are the rows of the declaration of settings. */
-import { Command, Option } from "commander";
-import { declaration, environmentName, settingNames } from "../server/config/declaration.ts";
-import type { Setting, SettingName, SettingValues } from "../server/config/declaration.ts";
+import { Command } from "commander";
+import { settingNames } from "../server/config/declaration.ts";
+import type { SettingName, SettingValues } from "../server/config/declaration.ts";
 import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
 import { readSettings, readSettingsAgain } from "../server/config/read-settings.ts";
 import { runServer, tellStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
+import { flagOption } from "./flag-option.ts";
 import { welcomeText } from "./welcome.ts";
+import type { Start } from "./welcome.ts";
 
-export function serveCommand(): Command {
+export function serveCommand(consoleFolder: string | undefined): Command {
   const command = new Command("serve")
     .description("Run a server until SIGTERM or SIGINT")
     .option("--config <file>", "JSON file with any of these settings (CRONOS_CONFIG)")
@@ -25,36 +27,34 @@ export function serveCommand(): Command {
     const flags = Object.fromEntries(
       Object.entries(given).map(([key, value]) => [optionNames.get(key) ?? key, value]),
     );
-    process.exit(await serve(flags, typeof file === "string" ? file : undefined));
+    process.exit(await serve(flags, typeof file === "string" ? file : undefined, consoleFolder));
   });
 }
 
-async function serve(flags: Record<string, unknown>, file: string | undefined): Promise<number> {
+async function serve(
+  flags: Record<string, unknown>,
+  file: string | undefined,
+  consoleFolder: string | undefined,
+): Promise<number> {
   try {
     const sources = { flags, environment: process.env, ...(file === undefined ? {} : { file }) };
     const { values, warnings: unused } = readSettings(sources);
     const read = (): SettingValues => readSettingsAgain(sources).values;
     const warnings = [...unused, ...plainTextWarnings(values)];
     const { serverParts } = await import("../server/server-parts.ts");
-    const onReady = (ready: ReadyLine): void => welcome(ready, values["data-dir"]);
-    return await runServer({ values, read, warnings, parts: serverParts(), onReady });
+    const onReady = (ready: ReadyLine, consoleUrl: string | undefined): void => {
+      welcome(ready, { dataDir: values["data-dir"], consoleUrl });
+    };
+    const parts = { ...serverParts(), consoleFolder };
+    return await runServer({ values, read, warnings, parts, onReady });
   } catch (error) {
     return tellStartError(error);
   }
 }
 
 /** For somebody who has typed only the program's name. */
-function welcome(ready: ReadyLine, dataDir: string): void {
+function welcome(ready: ReadyLine, start: Omit<Start, "program">): void {
   if (process.argv.length > 2) return;
   const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
-  process.stderr.write(welcomeText(ready, { dataDir, program }));
-}
-
-function flagOption(name: SettingName): Option {
-  const { form, help, default: initial, unnamed }: Setting = declaration[name];
-  const isSwitch = form === "";
-  const value = unnamed === undefined ? `<${form}>` : `[${form}]`;
-  const flag = isSwitch ? `--${name} [boolean]` : `--${name} ${value}`;
-  const text = isSwitch ? help : `${help} [${initial}]`;
-  return new Option(flag, `${text} (${environmentName(name)})`);
+  process.stderr.write(welcomeText(ready, { ...start, program }));
 }

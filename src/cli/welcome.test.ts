@@ -14,5 +14,7 @@ test("welcomeText() names the data, the open ports and the next step", () => {
     welcomeText({ ...off, http: "0.0.0.0:81" }, start),
     /shell http:\/\/127\.0\.0\.1:81\n/,
   );
+  const consoleUrl = "http://127.0.0.1:81/console/";
+  assert.match(welcomeText({ ...off, http: null }, { ...start, consoleUrl }), /browser: +http:/);
   assert.doesNotMatch(welcomeText({ ...off, http: null }, start), /shell/);
 });

@@ -13,11 +13,12 @@ const ports = [
 
 export interface Start {
   readonly dataDir: string;
+  readonly consoleUrl?: string | undefined;
   /** How the user has called the program: "cronosdb" or "npx cronosdb". */
   readonly program: string;
 }
 
-export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): string {
+export function welcomeText(ready: ReadyLine, { dataDir, consoleUrl, program }: Start): string {
   const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
   const shell = `${program} shell${url === "http://127.0.0.1:8080" ? "" : ` ${url}`}`;
   const rows = [
@@ -28,6 +29,7 @@ export function welcomeText(ready: ReadyLine, { dataDir, program }: Start): stri
     "",
     "CronosDB is running. Ctrl-C stops it; the data stays.",
     ...rows.map(([label = "", value]) => `  ${label.padEnd(19)}${value}`),
+    ...(consoleUrl === undefined ? [] : [`Open it in a browser:         ${consoleUrl}`]),
     ...(ready.http === null ? [] : [`Try it, in another terminal:  ${shell}`]),
     `All commands and settings:    ${program} --help`,
     "\n",

@@ -93,7 +93,8 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
   return Object.assign(engine, { clock });
 }
 
-async function openWith(clock: Clock, path: string, options: OpenOptions): Promise<Engine> {
+/** The same with any clock. */
+export async function openWith(clock: Clock, path: string, options: OpenOptions): Promise<Engine> {
   if (path === ":memory:") return openMemory(clock, options);
   const { metrics, warn } = reporting(options);
   const damage = new DamageReports({ clock, metrics, warn });

@@ -199,7 +199,7 @@ async function listen(
     openPort: context.openPort,
     leader: context.leader,
     clients: context.clients,
-    web: webSettings(context.configNow),
+    web: webSettings(context.configNow, context.consoleFolder),
     corsOrigins: () => context.configNow().httpCorsOrigins,
     onFault: (fault, request) => context.log.error({ err: fault, ...request }, "A request failed"),
     onResponse: (observation) => context.metrics.httpRequest(observation),

@@ -37,7 +37,7 @@ export interface RunOptions {
   readonly warnings: readonly string[];
   readonly parts: Omit<ServerParts, "log">;
   /** Called behind the ready line. */
-  readonly onReady?: (line: ReadyLine) => void;
+  readonly onReady?: (line: ReadyLine, consoleUrl: string | undefined) => void;
 }
 
 /**
@@ -65,7 +65,7 @@ export async function runServer(options: RunOptions): Promise<number> {
   let server: Pick<Server, "stop"> | EndSignal;
   const onReady = (line: ReadyLine): void => {
     tellReady(log, config, line);
-    options.onReady?.(line);
+    options.onReady?.(line, consoleAddress(config, line.http));
   };
   try {
     tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });

@@ -124,6 +124,7 @@ export interface ListenContext {
   readonly config: ServerConfig;
   /** With what has been reloaded since. */
   readonly configNow: () => ServerConfig;
+  readonly consoleFolder?: string | undefined;
   readonly control: ServerControl;
   readonly engine: ServerEngine;
   readonly metrics: ServerMetrics;
@@ -166,6 +167,8 @@ export interface ServerParts {
   /** The listeners' TLS settings, and the expiry of the certificate (Unix ms). */
   readonly tls?: (ListenerTls & { readonly validTo: number }) | undefined;
   openEngine(config: ServerConfig, reports: EngineReports): Promise<ServerEngine>;
+  /** The built files of the console. Absent: there are no pages. */
+  readonly consoleFolder?: string | undefined;
   /** Absent: they cannot be reloaded. */
   readonly settings?: RunningSettings | undefined;
   /** What serves a node of a cluster for a time: see node-ports.ts. */
@@ -294,6 +297,7 @@ export class Server {
     const context: ListenContext = {
       config,
       configNow: () => this.#config,
+      consoleFolder: this.#parts.consoleFolder,
       control: this.#control(),
       engine: this.#engine,
       metrics: this.#metrics,

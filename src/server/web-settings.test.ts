@@ -24,9 +24,8 @@ test("hosts are shown as they are written, so that a reload sees their change", 
   assert.equal(settingText("http-hosts", valuesOf({ "http-hosts": hosts })), hosts);
 });
 
-test("the console is in dist/console, and at an address that a browser can open", () => {
+test("the console is at an address that a browser can open", () => {
   const config = configOf({ "http-prefix": "/ops/db/" });
-  assert.match(webSettings(() => config).folder, /dist.console$/);
   assert.equal(consoleAddress(config, "0.0.0.0:81"), "http://localhost:81/ops/db/console/");
   assert.equal(consoleAddress(config, null), undefined);
   assert.equal(consoleAddress(configOf({ console: "off" }), "127.0.0.1:81"), undefined);

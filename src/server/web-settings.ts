@@ -1,15 +1,13 @@
 /** What the HTTP listener needs of the settings for browsers. */
-import { join } from "node:path";
 import type { WebSettings } from "../protocols/http/console/web-settings.ts";
 import { allowing } from "./config/allowed-hosts.ts";
 import { formatListenAddress, isLoopback, parseListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
-export function webSettings(configNow: () => ServerConfig): WebSettings {
+export function webSettings(configNow: () => ServerConfig, folder?: string): WebSettings {
   return {
     prefix: configNow().httpPrefix,
-    // This code is in dist/lib, or in a folder below dist/src.
-    folder: join(import.meta.dirname.replace(/^(.*[/\\]dist)[/\\].*$/, "$1"), "console"),
+    folder,
     mode: () => configNow().console,
     isOwnHost: (url) => isOwnHost(url, configNow()),
   };

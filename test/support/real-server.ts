@@ -13,6 +13,7 @@ export { ownPort as freePort } from "../../src/cli/cluster/own-port.ts";
 
 export type ServerName =
   | "beanstalkd"
+  | "chromium"
   | "nats-server"
   | "redis-server"
   | "redis-benchmark"

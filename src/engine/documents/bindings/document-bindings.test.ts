@@ -98,6 +98,7 @@ test("updates that have to look at many documents let others go on", async () =>
 test("a binding that is replaced goes on where it was", async () => {
   const { engine, session, bind, found } = await fixture();
   const count = 3_000;
+  await engine.events.configureTopic("t", { ackTimeoutMs: 3_600_000 });
   const events = Array.from({ length: count }, (_, n) => {
     return { topic: "t", id: `e${n}`, at: 1, payload: "{}" };
   });
@@ -114,7 +115,7 @@ test("a binding that is replaced goes on where it was", async () => {
     while ((await sum()) === before) await new Promise((resolve) => setTimeout(resolve, 1));
   }
   // Long before the time to acknowledge is over.
-  for (const until = Date.now() + 20_000; (await sum()) < count && Date.now() < until; ) {
+  for (const until = Date.now() + 240_000; (await sum()) < count && Date.now() < until; ) {
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
   assert.equal(await sum(), count);

@@ -59,6 +59,7 @@ export function serveConsole(server: FastifyInstance, web: WebSettings, disk: Di
     const { name } = request.params as { readonly name: string };
     const file = /^[\w-]*$/.test(name) ? "index.html" : name;
     if (!/^\w[\w.-]{0,200}$/.test(file) || !kinds.has(extname(file))) return reply.callNotFound();
+    if (web.folder === undefined) return reply.callNotFound();
     return sendFile({ disk, path: join(web.folder, file) }, request, reply);
   });
 }

@@ -6,8 +6,8 @@ export type ConsoleMode = (typeof consoleModes)[number];
 export interface WebSettings {
   /** "" or "/ops/db": every path is served behind it, too. */
   readonly prefix: string;
-  /** The folder with the files of the console. */
-  readonly folder: string;
+  /** The folder with the files of the console; undefined: there are no pages. */
+  readonly folder: string | undefined;
   mode(): ConsoleMode;
   /** Whether a server without a password answers under the host and port of this URL. */
   isOwnHost(url: URL): boolean;

@@ -1,0 +1,93 @@
+/**
+ * The web console on a server with many events. --events 1000000 --seconds 30
+ *
+ * "First content" is from the request for the page, with an empty cache, until its data is on the
+ * screen, while the shop of test/console/shop.ts works. The cost of polling is the server's
+ * processor time with the page open, less that without a page.
+ */
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import type { Browser } from "playwright-core";
+import { shopPages } from "../test/console/shop-pages.ts";
+import { startShop } from "../test/console/shop.ts";
+import type { Shop } from "../test/console/shop.ts";
+import { startBrowser, Visitor } from "../test/console/visitor.ts";
+import { formatFigure, median } from "./support/figures.ts";
+import { formatMachine, machine } from "./support/machine.ts";
+import { markdownTable } from "./support/results.ts";
+
+const polling = ["", "topic?topic=emails", "groups", "dead-letters", "nodes"];
+/** So many at a time, so that their cost stands out from the server's other work. */
+const CONSOLES = 3;
+
+/** Ms. The page itself tells: the browser's driver would add its own delay. */
+async function firstContent(browser: Browser, shop: Shop, path: string): Promise<number> {
+  const visitor = await Visitor.of(browser, shop.server.url("/console/"));
+  await visitor.page.addInitScript(`new MutationObserver(() => {
+    const isThere = document.querySelector("main :is(tbody tr, dd, .empty, .state, canvas)");
+    if (isThere) window.shownAt ??= performance.now();
+  }).observe(document, { childList: true, subtree: true })`);
+  await visitor.open(path);
+  await visitor.until("window.shownAt");
+  const ms = await visitor.page.evaluate("window.shownAt");
+  await visitor.page.context().close();
+  return Number(ms);
+}
+
+/** Percent of a core. */
+async function load({ server }: Shop, seconds: number): Promise<number> {
+  const ticks = (): number => {
+    const fields =
+      readFileSync(`/proc/${server.pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+    return Number(fields[11]) + Number(fields[12]);
+  };
+  const before = ticks();
+  await sleep(seconds * 1000);
+  return (ticks() - before) / seconds;
+}
+
+async function pollingCost(
+  browser: Browser,
+  shop: Shop,
+  [path, seconds]: readonly [string, number],
+): Promise<number> {
+  const without = await load(shop, seconds);
+  const base = shop.server.url("/console/");
+  const visitors = await Promise.all(
+    Array.from({ length: CONSOLES }, () => Visitor.of(browser, base)),
+  );
+  for (const visitor of visitors) await visitor.open(path);
+  const cost = ((await load(shop, seconds)) - without) / CONSOLES;
+  for (const { page } of visitors) await page.context().close();
+  return cost;
+}
+
+if (process.argv[1] === import.meta.filename) {
+  const options = {
+    events: { type: "string", default: "1000000" },
+    seconds: { type: "string", default: "30" },
+  } as const;
+  const { values } = parseArgs({ options });
+  console.log(`${formatMachine(machine())}; ${values.events} events\n`);
+  const [shop, browser] = [await startShop(Number(values.events)), await startBrowser()];
+  try {
+    const rows = [["page", "first content, ms", "polling, % of a core"]];
+    for (const { path } of shopPages(shop.deadId)) {
+      const times: number[] = [];
+      for (let turn = 0; turn < 3; turn++) times.push(await firstContent(browser, shop, path));
+      const cost = polling.includes(path)
+        ? await pollingCost(browser, shop, [path, Number(values.seconds)])
+        : undefined;
+      rows.push([
+        path.slice(0, 40) || "overview",
+        formatFigure(median(times)),
+        cost?.toFixed(1) ?? "",
+      ]);
+    }
+    console.log(markdownTable(rows));
+  } finally {
+    await browser.close();
+    await shop.stop();
+  }
+}

@@ -1,0 +1,71 @@
+/** The operations of the OpenAPI document, by their names and with their types. */
+import { param } from "../state/address.ts";
+import { routes } from "./operations.ts";
+import type { Operations } from "./operations.ts";
+import { ApiError, request, serverUrl } from "./request.ts";
+
+export type OperationName = keyof Operations;
+export type Answer<Name extends OperationName> = Operations[Name]["answer"];
+/** The parameters of path and query, and `body`. */
+export type Given<Name extends OperationName> = Operations[Name]["given"];
+
+/** JSON that is sent as it is written: parsing it would round its numbers. */
+export class JsonText {
+  readonly text: string;
+
+  private constructor(text: string) {
+    this.text = text;
+  }
+
+  /** It passes for any body: the server checks it. */
+  static of(text: string): never {
+    return new JsonText(text) as never;
+  }
+}
+
+export async function call<Name extends OperationName>(
+  name: Name,
+  given: Given<Name>,
+  signal?: AbortSignal,
+): Promise<Answer<Name>> {
+  const response = await send(name, given, signal);
+  return response.json();
+}
+
+export async function send<Name extends OperationName>(
+  name: Name,
+  given: Given<Name>,
+  signal?: AbortSignal,
+): Promise<Response> {
+  const { body }: Readonly<Record<string, unknown>> = given;
+  const init = { method: routes[name].split(" ")[0] ?? "GET", signal: signal ?? null };
+  if (body === undefined) return request(urlOf(name, given), init);
+  const text = body instanceof JsonText ? body.text : JSON.stringify(body);
+  const headers = { "content-type": "application/json" };
+  return request(urlOf(name, given), { ...init, headers, body: text });
+}
+
+export function urlOf<Name extends OperationName>(name: Name, given: Given<Name>): URL {
+  const [, template = "", inNamespace] = routes[name].split(" ");
+  const query = new Map<string, unknown>(Object.entries(given));
+  query.delete("body");
+  const path = template.replaceAll(/\{(\w+)\}/g, (_, part: string) => {
+    const value = String(query.get(part));
+    query.delete(part);
+    // Browsers resolve these however they are encoded: the request would be about something else.
+    if (value === "." || value === "..") {
+      throw new ApiError("", `A browser cannot ask for the ${part} "${value}": use cronosdb shell`);
+    }
+    return encodeURIComponent(value);
+  });
+  if (inNamespace !== undefined) query.set("namespace", param("namespace"));
+  const url = serverUrl(path);
+  for (const [key, value] of query) {
+    if (value === undefined) continue;
+    if (typeof value !== "object") url.searchParams.set(key, String(value));
+    else
+      for (const [tag, text] of Object.entries(value ?? {}))
+        url.searchParams.set(`${key}.${tag}`, text);
+  }
+  return url;
+}

@@ -1,0 +1,91 @@
+/**
+ * Requests to the server that has served the page. Addresses are relative, so that the console
+ * works behind any path prefix.
+ */
+import { signal } from "@preact/signals";
+import { now } from "../state/clock.ts";
+
+export class ApiError extends Error {
+  readonly code: string;
+
+  constructor(code: string, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export function toApiError(thrown: unknown): ApiError {
+  if (thrown instanceof ApiError) return thrown;
+  return new ApiError("", thrown instanceof Error ? thrown.message : String(thrown));
+}
+
+export const NO_ANSWER = "NO_ANSWER";
+/** Undefined: the server answers. */
+export const silentSince = signal<number | undefined>(undefined);
+/** Counts the answers that ask for a login. */
+export const refusedLogins = signal(0);
+
+export function serverUrl(path: string): URL {
+  return new URL(`..${path}`, location.href);
+}
+
+/** Rejects with an ApiError unless the status is 2xx. */
+export async function request(url: URL, init: RequestInit = {}): Promise<Response> {
+  const headers = new Headers(init.headers);
+  headers.set("cronos-console", "1");
+  const response = await fetch(url, { ...init, headers }).catch((error: unknown) => {
+    if (init.signal?.reason?.name === "AbortError") throw error;
+    throw silence();
+  });
+  const error = response.ok ? undefined : await errorOf(response);
+  if (error?.code === NO_ANSWER) throw error;
+  silentSince.value = undefined;
+  if (response.status === 401) refusedLogins.value++;
+  if (error !== undefined) throw error;
+  return response;
+}
+
+function silence(): ApiError {
+  silentSince.value ??= now();
+  return new ApiError(NO_ANSWER, "The server does not answer");
+}
+
+interface ErrorBody {
+  readonly error?: string | { readonly code: string; readonly message: string };
+  /** Of /health/ready. */
+  readonly reason?: string;
+}
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const { status, statusText } = response;
+  const { error, reason }: ErrorBody = await response.json().catch(() => ({}));
+  if (typeof error === "object") return new ApiError(error.code, error.message);
+  const message = error ?? reason;
+  // A proxy speaks, not the server.
+  if (message === undefined && status >= 502 && status <= 504) return silence();
+  return new ApiError(`HTTP ${status}`, message ?? statusText);
+}
+
+/** The lines of a body, as they come. */
+export async function* linesOf({ body }: Response): AsyncGenerator<string> {
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+  if (reader === undefined) return;
+  let rest = "";
+  try {
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      const lines = (rest + part.value).split("\n");
+      rest = lines.pop() ?? "";
+      yield* lines;
+    }
+    if (rest !== "") yield rest;
+  } finally {
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** The data of Server-Sent Events, each of which is one line of JSON. */
+export async function* messagesOf<T>(response: Response): AsyncGenerator<T> {
+  for await (const line of linesOf(response)) {
+    if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as T;
+  }
+}

@@ -1,0 +1,18 @@
+/** What /query answers. */
+
+export type Value = string | number | boolean | null;
+
+export interface Series {
+  readonly name?: string;
+  readonly tags?: Readonly<Record<string, string>>;
+  readonly columns: readonly string[];
+  readonly values?: readonly (readonly Value[])[];
+}
+
+/** Of one statement, or a part of that. */
+export interface Result {
+  readonly statement_id?: number;
+  readonly series?: readonly Series[];
+  readonly messages?: readonly { readonly text: string }[];
+  readonly error?: string;
+}

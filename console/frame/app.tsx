@@ -1,0 +1,98 @@
+/** The frame around each page. */
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { silentSince, toApiError } from "../api/request.ts";
+import { Button } from "../parts/button.tsx";
+import { close, dialog } from "../parts/dialog.tsx";
+import { Empty, Head, Loading, Problem } from "../parts/layout.tsx";
+import { page, param } from "../state/address.ts";
+import { notice } from "../state/notices.ts";
+import { loadSession, session, sessionError } from "../state/session.ts";
+import { Header } from "./header.tsx";
+import { Keyboard } from "./keyboard.tsx";
+import { Login } from "./login.tsx";
+import { Menu } from "./menu.tsx";
+import { allowedScreens, innerPages, screens } from "./screens.ts";
+
+export function App() {
+  const { value: error } = sessionError;
+  if (session.value === undefined) {
+    return (
+      <main class="alone">
+        {error ? <Problem error={error} retry={loadSession} /> : <Loading />}
+      </main>
+    );
+  }
+  if (session.value.user === undefined) return <Login />;
+  return (
+    <div class={silentSince.value === undefined ? "app" : "app stale"}>
+      <a class="skip" href="#main" onClick={skip}>
+        To the content
+      </a>
+      <Menu />
+      <Header />
+      <Content key={`${page.value} ${param("namespace")}`} />
+      <Keyboard />
+      {dialog.value}
+      <Notice />
+      <svg class="unseen" aria-hidden="true">
+        <pattern
+          id="hatch"
+          width="4"
+          height="4"
+          patternUnits="userSpaceOnUse"
+          patternTransform="rotate(45)"
+        >
+          <rect class="selected" width="4" height="4" />
+          <rect class="due" width="1.8" height="4" />
+        </pattern>
+      </svg>
+    </div>
+  );
+}
+
+/** The part of the address after # belongs to the page. */
+function skip(event: Event): void {
+  event.preventDefault();
+  document.querySelector("main")?.focus();
+}
+
+function Content() {
+  const main = useRef<HTMLElement>(null);
+  const [fault, reset] = useErrorBoundary();
+  useEffect(() => {
+    // So that a screen reader tells of the new page, and Tab goes on in it.
+    if (history.state !== null) main.current?.focus({ preventScroll: true });
+    return close;
+  }, []);
+  const named = screens.get(page.value);
+  const first = page.value === "overview" ? allowedScreens()[0]?.[1] : undefined;
+  const Page = (named?.isAllowed() ? named : first)?.Page ?? innerPages.get(page.value)?.[0];
+  return (
+    <main ref={main} id="main" tabIndex={-1}>
+      {fault ? (
+        <Problem error={toApiError(fault)} retry={reset} />
+      ) : Page ? (
+        <Page />
+      ) : (
+        <>
+          <Head title={named?.title ?? "No such page"} />
+          <Empty>{named ? "You may not see this." : "Choose one from the menu."}</Empty>
+        </>
+      )}
+    </main>
+  );
+}
+
+function Notice() {
+  const { value } = notice;
+  return (
+    <div role="status" class="notices">
+      {value && (
+        <p class={value.isError ? "problem" : undefined}>
+          {value.text}{" "}
+          {value.isError && <Button onClick={() => (notice.value = undefined)}>Close</Button>}
+        </p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,90 @@
+/** One line that leads to any screen, topic or group, and to the searches. */
+import { useSignal } from "@preact/signals";
+import { close, Modal } from "../parts/dialog.tsx";
+import { isFound } from "../parts/fields.tsx";
+import { go, link } from "../state/address.ts";
+import { useAnswer } from "../state/poll.ts";
+import { may } from "../state/session.ts";
+import { filterLine } from "../text/filter-line.ts";
+import { allowedScreens } from "./screens.ts";
+
+const NAMES_MAX = 8;
+
+type Found = readonly [kind: string, name: string, href: string];
+
+export function Finder() {
+  const [text, chosen] = [useSignal(""), useSignal(0)];
+  const found = useFound(text.value.trim());
+  const take = ([, , href]: Found): void => {
+    close();
+    go(href);
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const [step, each] = [{ ArrowDown: 1, ArrowUp: -1 }[event.key], found[chosen.value]];
+    if (step !== undefined) chosen.value = (chosen.value + step + found.length) % found.length;
+    else if (event.key === "Enter" && each !== undefined) take(each);
+    else return;
+    event.preventDefault();
+  };
+  const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
+    [text.value, chosen.value] = [currentTarget.value, 0];
+  };
+  return (
+    <Modal title="Go to">
+      <input
+        class="filter"
+        role="combobox"
+        aria-label="Topic, event, key or screen"
+        aria-expanded="true"
+        aria-controls="found"
+        aria-activedescendant={`found-${chosen.value}`}
+        spellcheck={false}
+        onInput={onInput}
+        onKeyDown={onKeyDown}
+      />
+      <ul id="found" class="found" role="listbox" aria-label="Places">
+        {found.map((each, at) => (
+          <li
+            id={`found-${at}`}
+            role="option"
+            aria-selected={at === chosen.value}
+            onClick={() => take(each)}
+          >
+            <span>{each[1]}</span> <span class="dim">{each[0]}</span>
+          </li>
+        ))}
+      </ul>
+    </Modal>
+  );
+}
+
+function useFound(text: string): Found[] {
+  const topics = useAnswer("listTopics", {}, Infinity).value?.topics ?? [];
+  const groups = useAnswer("listGroups", {}, Infinity).value?.groups ?? [];
+  const screens = allowedScreens().map(([name, { title }]): Found => ["screen", title, link(name)]);
+  if (text === "") return screens;
+  const names = [
+    ...screens,
+    ...topics.map(({ topic }): Found => ["topic", topic, link("topic", { topic })]),
+    ...groups.map(({ topic, group }): Found => [
+      `group of ${topic}`,
+      group,
+      link("group", { topic, group }),
+    ]),
+  ];
+  const searches: readonly (Found | false)[] = [
+    may("searchEvents") && ["event with this id", text, link("search", { id: text })],
+    may("searchEvents") && [
+      "events whose ids begin so",
+      text,
+      link("search", { filter: filterLine({ prefix: text }) }),
+    ],
+    may("searchEvents") && ["events with this text or tag", text, link("search", { filter: text })],
+    may("listKeys") && ["keys", text, link("keys", { prefix: text })],
+    may("listSchedules") && ["schedules", text, link("schedules", { search: text })],
+  ];
+  const matching = names
+    .filter(([, name]) => isFound(text, name))
+    .sort((a, b) => a[1].length - b[1].length);
+  return [...matching.slice(0, NAMES_MAX), ...searches.filter((each) => each !== false)];
+}

@@ -1,0 +1,53 @@
+/** The keys of all pages, and the foot that names those of this one. */
+import { Button } from "../parts/button.tsx";
+import { Dialog, open } from "../parts/dialog.tsx";
+import { moveFocus, tickFocused } from "../parts/table.tsx";
+import { go, goBack, link } from "../state/address.ts";
+import { shortcuts, useShortcuts } from "../state/shortcuts.ts";
+import type { Shortcut } from "../state/shortcuts.ts";
+import { allowedScreens } from "./screens.ts";
+
+export function Keyboard() {
+  const help = (): void =>
+    open(
+      <Dialog title="Keys">
+        <ul class="all-keys">{named(shortcuts.value)}</ul>
+      </Dialog>,
+    );
+  const everywhere: Shortcut[] = [
+    { key: "j", label: "next row", run: () => moveFocus(1) },
+    { key: "k", label: "previous row", run: () => moveFocus(-1) },
+    { key: "x", label: "select the row", run: tickFocused },
+    { key: "Escape", label: "back", run: goBack },
+    { key: "?", label: "all keys", run: help },
+    ...allowedScreens().map(([name, { key, title }]) => ({
+      key: `g ${key}`,
+      label: title,
+      run: () => go(link(name)),
+    })),
+  ];
+  useShortcuts(
+    everywhere.map((each) => ({ ...each, isQuiet: true })),
+    "under",
+  );
+  return (
+    <footer>
+      <ul>{named(shortcuts.value.filter(({ isQuiet }) => !isQuiet))}</ul>
+      <Button kind="link" onClick={help}>
+        <kbd>?</kbd> all keys
+      </Button>
+    </footer>
+  );
+}
+
+/** Of two with the same key the later one counts. */
+function named(list: readonly Shortcut[]) {
+  return [...new Map(list.map((each) => [each.key, each])).values()].map(({ key, label }) => (
+    <li>
+      {key.split(" ").map((each) => (
+        <kbd>{each}</kbd>
+      ))}{" "}
+      {label}
+    </li>
+  ));
+}

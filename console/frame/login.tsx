@@ -1,0 +1,37 @@
+/** One login for all screens. The address stays, so a link leads where it should. */
+import { useSignal } from "@preact/signals";
+import { toApiError } from "../api/request.ts";
+import type { ApiError } from "../api/request.ts";
+import { Field } from "../parts/fields.tsx";
+import { Head, Problem } from "../parts/layout.tsx";
+import { logIn } from "../state/session.ts";
+import { Brand } from "./menu.tsx";
+
+export function Login() {
+  const [user, password, error] = [useSignal(""), useSignal(""), useSignal<ApiError>()];
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    logIn(user.value || "default", password.value).catch(
+      (thrown: unknown) => (error.value = toApiError(thrown)),
+    );
+  };
+  return (
+    <main class="alone">
+      <Brand />
+      <Head title="Log in" />
+      <form onSubmit={onSubmit}>
+        <Field
+          label="User"
+          name="user"
+          text={user}
+          hint="Empty for the password of --requirepass"
+        />
+        <Field label="Password" name="password" text={password} password="current-password" />
+        {error.value && <Problem error={error.value} />}
+        <div class="actions">
+          <button class="primary">Log in</button>
+        </div>
+      </form>
+    </main>
+  );
+}

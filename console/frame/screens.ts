@@ -1,0 +1,76 @@
+/** The screens: their names in the address, their place in the menu, and who sees them. */
+import type { FunctionComponent } from "preact";
+import { DeadLetters } from "../pages/dead-letters/dead-letters.tsx";
+import { Documents } from "../pages/documents/documents.tsx";
+import { EventPage } from "../pages/events/event.tsx";
+import { Search } from "../pages/events/search.tsx";
+import { GroupPage } from "../pages/groups/group.tsx";
+import { Groups } from "../pages/groups/groups.tsx";
+import { Keys } from "../pages/keys/keys.tsx";
+import { Maps } from "../pages/keys/maps.tsx";
+import { Overview } from "../pages/overview/overview.tsx";
+import { Schedules } from "../pages/schedules/schedules.tsx";
+import { Activity } from "../pages/server/activity.tsx";
+import { Nodes } from "../pages/server/nodes.tsx";
+import { Queries } from "../pages/server/queries.tsx";
+import { TopicPage } from "../pages/topics/topic.tsx";
+import { Topics } from "../pages/topics/topics.tsx";
+import { Users } from "../pages/users/users.tsx";
+import { lazy } from "../parts/lazy.tsx";
+import { may, mayRun, maySeries } from "../state/session.ts";
+
+export interface Screen {
+  readonly title: string;
+  readonly Page: FunctionComponent;
+  /** The heading above it in the menu. */
+  readonly section: "" | "Events" | "Data" | "Server";
+  /** After g. */
+  readonly key: string;
+  readonly isAllowed: () => boolean;
+}
+
+/** Its editor is larger than all the rest. */
+const SeriesPage = lazy(async () => (await import("../pages/series/series.tsx")).SeriesPage);
+
+const screen = (
+  section: Screen["section"],
+  [key, title, Page]: [string, string, FunctionComponent],
+  isAllowed: () => boolean,
+): Screen => ({ section, key, title, Page, isAllowed });
+
+export const screens: ReadonlyMap<string, Screen> = new Map([
+  ["overview", screen("", ["o", "Overview", Overview], () => may("listTopics"))],
+  ["topics", screen("Events", ["t", "Topics", Topics], () => may("listTopics"))],
+  ["groups", screen("Events", ["g", "Groups", Groups], () => may("listGroups"))],
+  [
+    "dead-letters",
+    screen("Events", ["d", "Dead letters", DeadLetters], () => may("listDeadLetterErrors")),
+  ],
+  ["schedules", screen("Events", ["s", "Schedules", Schedules], () => may("listSchedules"))],
+  ["series", screen("Data", ["i", "Time series", SeriesPage], () => maySeries("read"))],
+  ["keys", screen("Data", ["k", "Keys", Keys], () => may("listKeys"))],
+  ["maps", screen("Data", ["m", "Maps", Maps], () => mayRun("zgetrange"))],
+  ["documents", screen("Data", ["b", "Documents", Documents], () => may("listBuckets"))],
+  [
+    "activity",
+    screen("Server", ["a", "Activity", Activity], () => may("listJobs") || may("listChanges")),
+  ],
+  ["queries", screen("Server", ["q", "Queries", Queries], () => may("listQueries"))],
+  [
+    "users",
+    screen("Server", ["u", "Users", Users], () => mayRun("acl|list") || maySeries("admin")),
+  ],
+  ["nodes", screen("Server", ["n", "Nodes", Nodes], () => may("getServer"))],
+]);
+
+/** Those that are not in the menu, and the one that is marked there while they are open. */
+export const innerPages: ReadonlyMap<string, readonly [FunctionComponent, string]> = new Map([
+  ["topic", [TopicPage, "topics"]],
+  ["event", [EventPage, "topics"]],
+  ["search", [Search, "topics"]],
+  ["group", [GroupPage, "groups"]],
+]);
+
+export function allowedScreens(): [string, Screen][] {
+  return [...screens].filter(([, { isAllowed }]) => isAllowed());
+}

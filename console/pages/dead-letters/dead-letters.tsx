@@ -1,0 +1,187 @@
+/** Dead letters: which errors, since when, and is it still going on? */
+import { call } from "../../api/call.ts";
+import type { Answer } from "../../api/call.ts";
+import type { DeadLetterError } from "../../api/schemas.ts";
+import { Button, Select } from "../../parts/button.tsx";
+import { open } from "../../parts/dialog.tsx";
+import { Code, Empty, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { PagedTable } from "../../parts/paged-table.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Distance, Time } from "../../parts/time.tsx";
+import { here, link, page, param, replace } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { usePages } from "../../state/paging.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { copy } from "../../state/take-away.ts";
+import { count, plural, sum } from "../../text/figures.ts";
+import { DownloadButton } from "../events/download.tsx";
+import { payloadColumn } from "../events/event-list.tsx";
+import { listed } from "../events/neighbours.ts";
+import { useRates } from "../overview/figures.tsx";
+import { OpenJobs } from "../server/jobs.tsx";
+import { Purge, Retry, STILL_MS } from "./retry.tsx";
+
+type Letter = Answer<"searchDeadLetters">["items"][number];
+
+export function DeadLetters() {
+  const topic = param("topic");
+  const all = useAnswer("listDeadLetterErrors", {}).value?.errors;
+  const errors = all?.filter((each) => each.topic === (topic ?? each.topic)) ?? [];
+  const names = [
+    ...new Set([...(all ?? []).map((each) => each.topic), ...(topic ? [topic] : [])]),
+  ].sort();
+  const options = [["", "All topics"] as const, ...names.map((name) => [name, name] as const)];
+  const letters = plural(sum(errors.map((each) => each.count)), "dead letter");
+  const title =
+    errors.length === 0 ? "Dead letters" : `${letters}, ${plural(errors.length, "error")}`;
+  return (
+    <>
+      <Head title={title} name="Dead letters">
+        <Select
+          label="Topic"
+          options={options}
+          value={topic ?? ""}
+          onChange={(name) => replace(link("dead-letters", { topic: name }))}
+        />
+      </Head>
+      <OpenJobs topic={topic} />
+      <DeadErrors topic={topic} />
+    </>
+  );
+}
+
+export function DeadErrors({ topic }: { readonly topic: string | undefined }) {
+  const poll = useAnswer("listDeadLetterErrors", page.value === "topic" ? { topic } : {});
+  const rows = poll.value?.errors.filter((each) => each.topic === (topic ?? each.topic)) ?? [];
+  const fits = (each: DeadLetterError): boolean =>
+    each.topic === (param("of") ?? each.topic) &&
+    each.group === (param("group") ?? each.group) &&
+    each.pattern === (param("pattern") ?? each.pattern);
+  const chosen = rows.find(fits) ?? rows[0];
+  const href = ({ topic: of, group, pattern }: DeadLetterError): string =>
+    here({ of, group, pattern });
+  const columns: readonly Column<DeadLetterError>[] = [
+    {
+      title: "Error",
+      kind: "wide",
+      cell: (each) => (
+        <a class="mono plain" href={href(each)}>
+          {each.pattern || "(no text)"}
+        </a>
+      ),
+    },
+    { title: "Topic", cell: (each) => each.topic },
+    { title: "Group", cell: ({ group }) => group },
+    { title: "Events", kind: "number", cell: (each) => <b>{count(each.count)}</b> },
+    { title: "First", kind: "number", isSpare: true, cell: ({ firstAt }) => <Time at={firstAt} /> },
+    {
+      title: "Last",
+      kind: "number",
+      cell: ({ lastAt }) => (
+        <span class={now() - lastAt < STILL_MS ? "bad" : undefined}>
+          <Distance at={lastAt} />
+        </span>
+      ),
+    },
+  ];
+  return (
+    <Loaded poll={poll}>
+      {({ complete }) =>
+        chosen === undefined ? (
+          <NoneLeft topic={topic} />
+        ) : (
+          <>
+            <Table
+              label="Errors"
+              columns={columns}
+              rows={rows}
+              keyOf={href}
+              isOpen={(each) => each === chosen}
+            />
+            {!complete && <p class="dim">The server is still counting.</p>}
+            <Letters error={chosen} />
+          </>
+        )
+      }
+    </Loaded>
+  );
+}
+
+const letterColumns: readonly Column<Letter>[] = [
+  {
+    title: "Id",
+    cell: ({ topic, id }) => (
+      <a class="mono" href={link("event", { topic, id })}>
+        {id}
+      </a>
+    ),
+  },
+  { title: "Died", cell: ({ deadAt }) => <Time at={deadAt} /> },
+  { title: "Attempts", kind: "number", isSpare: true, cell: ({ attempts }) => count(attempts) },
+  payloadColumn,
+];
+
+function Letters({ error }: { readonly error: DeadLetterError }) {
+  const { topic, group, pattern, example } = error;
+  const filter = { topic, group, pattern };
+  const pages = usePages(["dead", filter], (after, signal) =>
+    call("searchDeadLetters", { ...filter, after, limit: 100, payloadBytesMax: 200 }, signal),
+  );
+  listed.events = pages.state.value.items;
+  const aside = (
+    <>
+      <Button shortcut={["e", "copy the error"]} onClick={() => copy(example, "Error")}>
+        Copy error
+      </Button>
+      <DownloadButton
+        name={`${topic}-dead-letters`}
+        load={(after) => call("searchDeadLetters", { ...filter, after, limit: 1000 })}
+      />
+      {may("startJob:purge") && (
+        <Button kind="danger" onClick={() => open(<Purge error={error} />)}>
+          Purge…
+        </Button>
+      )}
+      {may("startJob:retry") && (
+        <Button
+          kind="primary"
+          shortcut={["r", "deliver again"]}
+          onClick={() => open(<Retry error={error} />)}
+        >
+          Deliver again…
+        </Button>
+      )}
+    </>
+  );
+  return (
+    <Section title={`${plural(error.count, "event")} of ${group} on ${topic}`} aside={aside}>
+      <Code kind="error">{example}</Code>
+      <PagedTable
+        label="Dead letters"
+        pages={pages}
+        columns={letterColumns}
+        keyOf={({ id }) => id}
+        watched={filter}
+        empty="They are gone."
+      />
+    </Section>
+  );
+}
+
+function NoneLeft({ topic }: { readonly topic: string | undefined }) {
+  const { value: rates } = useRates(topic === undefined ? {} : { topic }, 7 * 86_400_000);
+  const bin = rates?.died.findLastIndex((rate) => rate > 0) ?? -1;
+  return (
+    <Empty>
+      No dead letters.
+      {rates && bin >= 0 && (
+        <>
+          {" "}
+          The last one came after <Time at={rates.from + bin * rates.stepMs} />.
+        </>
+      )}
+    </Empty>
+  );
+}

@@ -1,0 +1,71 @@
+/** Delivers the dead letters of one error again, or purges them. */
+import { call } from "../../api/call.ts";
+import type { DeadLetterError } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { close } from "../../parts/dialog.tsx";
+import type { Form } from "../../parts/dialog.tsx";
+import { TimeField, typedTime } from "../../parts/fields.tsx";
+import { go, link } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { act } from "../../state/notices.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { distance } from "../../text/times.ts";
+import { JobDialog } from "../server/job-dialog.tsx";
+
+/** An error that was seen so lately is still going on. */
+export const STILL_MS = 120_000;
+
+interface Props {
+  readonly error: DeadLetterError;
+}
+
+export function Retry({ error: { topic, group, pattern, lastAt } }: Props) {
+  const filter = { topic, group, pattern };
+  const id = useAnswer("searchDeadLetters", { ...filter, limit: 1, payloadBytesMax: 0 }, Infinity)
+    .value?.items[0]?.id;
+  const tryOne = async (one: string): Promise<void> => {
+    close();
+    await act(
+      call("redriveDeadLetters", { topic, body: { group, ids: [one] } }),
+      `${one} goes to ${group} again`,
+    );
+    go(link("event", { topic, id: one }));
+  };
+  const more = (form: Form) => ({ at: typedTime(form("at")) });
+  return (
+    <JobDialog
+      title={`Deliver again to ${group}`}
+      verb="Deliver"
+      noun="event"
+      job={{ action: "retry", filter }}
+      more={more}
+    >
+      {now() - lastAt < STILL_MS && (
+        <p class="problem">
+          {group} failed with this error {distance(lastAt, now())}. They would probably come back
+          here.
+        </p>
+      )}
+      {id !== undefined && (
+        <p>
+          Try one first: <Button onClick={() => tryOne(id)}>Deliver only {id}</Button>
+        </p>
+      )}
+      <TimeField label="Start" name="at" initial="now" isRequired />
+    </JobDialog>
+  );
+}
+
+export function Purge({ error: { topic, group, pattern } }: Props) {
+  return (
+    <JobDialog
+      title={`Purge dead letters of ${group}`}
+      verb="Purge"
+      noun="dead letter"
+      job={{ action: "purge", filter: { topic, group, pattern } }}
+      isDanger
+    >
+      <p>They count as done, and cannot be delivered again.</p>
+    </JobDialog>
+  );
+}

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { filterOf, shownValue, updateOf } from "./document-text.ts";
+
+test("the filter line becomes a filter, in which values are never operators", () => {
+  assert.equal(filterOf(""), "{}");
+  assert.equal(filterOf('a={"$gt":1}'), '{"a":{"$eq":{"$gt":1}}}');
+  assert.equal(
+    filterOf('city="New York" age >= 30 zip!=01234'),
+    '{"$and":[{"city":{"$eq":"New York"}},{"age":{"$gte":30}},{"zip":{"$ne":"01234"}}]}',
+  );
+  assert.equal(
+    shownValue(JSON.stringify(JSON.parse(filterOf(`_id=${"a".repeat(24)}`))._id.$eq)),
+    "a".repeat(24),
+  );
+  assert.throws(() => filterOf("Rome"), /"Rome": expected such as city=Rome/);
+});
+
+test("an edit writes only the fields that were touched", () => {
+  const old = '{"_id":1,"big":9007199254740993,"a":[1],"b":2}';
+  assert.equal(updateOf(old, old.replaceAll(",", ", ")), undefined);
+  assert.equal(
+    updateOf(old, '{"_id":1,"big":9007199254740993,"a":[1, 2.0]}'),
+    '{"$set":{"a":[1,2.0]},"$unset":{"b":1}}',
+  );
+  assert.throws(() => updateOf(old, "[1]"), /not a JSON object/);
+  assert.throws(() => updateOf(old, '{"a.0":5}'), /has a dot/);
+});

@@ -1,0 +1,56 @@
+/** What a list has, whole, as a file with one line of JSON for each row. */
+import { useSignal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+import { Button } from "../../parts/button.tsx";
+import { notice, tell } from "../../state/notices.ts";
+import { toApiError } from "../../api/request.ts";
+import type { Page } from "../../state/paging.ts";
+import { download } from "../../state/take-away.ts";
+import { count, plural } from "../../text/figures.ts";
+
+/** It is held in the browser's memory. */
+const CHARACTERS_MAX = 200_000_000;
+
+interface Props {
+  readonly name: string;
+  /** Items that are text are JSON already. */
+  readonly load: (after: string | undefined) => Promise<Page<unknown>>;
+}
+
+export function DownloadButton({ name, load }: Props) {
+  const [rows, isWanted] = [useSignal<number>(), useRef(false)];
+  useEffect(() => () => void (isWanted.current = false), []);
+  const save = async (): Promise<void> => {
+    const parts: string[] = [];
+    let [after, length]: [string | undefined, number] = [undefined, 0];
+    rows.value = 0;
+    do {
+      const { items, next }: Page<unknown> = await load(after);
+      if (!isWanted.current) return;
+      const text = items
+        .map((item) => `${typeof item === "string" ? item : JSON.stringify(item)}\n`)
+        .join("");
+      parts.push(text);
+      [after, length] = [next, length + text.length];
+      rows.value += items.length;
+    } while (after !== undefined && length < CHARACTERS_MAX);
+    download(`${name}.ndjson`, parts);
+    if (after === undefined) return tell(`Downloaded ${plural(rows.value, "row")}`);
+    throw new Error(
+      `The file has only the first ${count(rows.value)} rows: narrow the filter for the rest`,
+    );
+  };
+  const toggle = async (): Promise<void> => {
+    isWanted.current = rows.value === undefined;
+    if (!isWanted.current) return;
+    await save().catch(
+      (error: unknown) => (notice.value = { text: toApiError(error).message, isError: true }),
+    );
+    rows.value = undefined;
+  };
+  return (
+    <Button onClick={toggle}>
+      {rows.value === undefined ? "Download" : `Stop, at ${count(rows.value)}`}
+    </Button>
+  );
+}

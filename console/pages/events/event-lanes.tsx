@@ -1,0 +1,119 @@
+/** A lane for each group: how long the event waited, was with a worker, and paused. */
+import type { EventHistory, Note } from "../../api/schemas.ts";
+import { Section } from "../../parts/layout.tsx";
+import { Legend } from "../../parts/legend.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { link } from "../../state/address.ts";
+import { now, tick } from "../../state/clock.ts";
+import { duration } from "../../text/figures.ts";
+import { moment } from "../../text/times.ts";
+import { noteText, stateNames, stretchesOf } from "./life.ts";
+import type { Stretch } from "./life.ts";
+
+const marks = {
+  waiting: "waited for a worker",
+  due: "with a worker",
+  done: "pause",
+  dead: "failed",
+};
+
+type Row = EventHistory["groups"][number] & { readonly stretches: readonly Stretch[] };
+
+/** An attempt of a millisecond is drawn wider than it was, above its neighbours. */
+function attemptsLast(a: Stretch, b: Stretch): number {
+  return Number(a.kind === "due") - Number(b.kind === "due");
+}
+
+export function EventLanes({ life }: { readonly life: EventHistory }) {
+  const rows = life.groups.map((group): Row => ({
+    ...group,
+    stretches: stretchesOf(life, group, tick.value),
+  }));
+  const all = rows.flatMap(({ stretches }) => stretches);
+  if (all.length === 0) return null;
+  const from = Math.min(...all.map((each) => each.from));
+  const length = Math.max(...all.map(({ to }) => to - from), 100) * 1.04;
+  const percent = (ms: number): string => `${(ms / length) * 100}%`;
+  const ticks = (
+    <div class="ticks">
+      <b class="first">{moment(from, now())}</b>
+      {[0.3, 0.6, 0.9].map((share) => (
+        <span aria-hidden="true" style={{ left: `${share * 100}%` }}>
+          +{duration(share * length)}
+        </span>
+      ))}
+    </div>
+  );
+  const lane = ({ stretches }: Row) => (
+    <svg class="life" height="40" aria-hidden="true">
+      {stretches.toSorted(attemptsLast).map(({ kind, from: begin, to, note }) => (
+        <>
+          <rect
+            class={kind}
+            x={percent(begin - from)}
+            width={percent(Math.max(to - begin, length / 400))}
+            y="10"
+            height="14"
+          >
+            <title>{note ? noteText(note) : `${marks[kind]}, ${duration(to - begin)}`}</title>
+          </rect>
+          {note?.error !== undefined && (
+            <rect
+              class="dead"
+              x={percent(to - from)}
+              width="3"
+              y="25"
+              height={note.kind === "dead" ? 14 : 7}
+            />
+          )}
+        </>
+      ))}
+    </svg>
+  );
+  const columns: readonly Column<Row>[] = [
+    {
+      title: "Group",
+      cell: ({ group }) => (
+        <a class="name" href={link("group", { topic: life.topic, group })}>
+          {group}
+        </a>
+      ),
+    },
+    { title: "Attempts", head: ticks, kind: "wide", cell: lane },
+    {
+      title: "State",
+      cell: ({ state }) => (
+        <span class={state === "dead" ? "bad" : undefined}>{stateNames[state]}</span>
+      ),
+    },
+  ];
+  return (
+    <Section title="Attempts" aside={<Legend marks={marks} />}>
+      <Table label="State in each group" kind="lanes" columns={columns} rows={rows} />
+    </Section>
+  );
+}
+
+const noteColumns: readonly Column<Note>[] = [
+  { title: "Time", cell: ({ time }) => <Time at={time} /> },
+  { title: "Group", cell: ({ group }) => group },
+  {
+    title: "What",
+    kind: "wide",
+    cell: (note) => (
+      <span class={note.error && "bad"} title={note.error}>
+        {noteText(note)}
+      </span>
+    ),
+  },
+];
+
+export function Notes({ notes }: { readonly notes: readonly Note[] }) {
+  return notes.length === 0 ? null : (
+    <Section title="History">
+      <Table label="History" columns={noteColumns} rows={notes} />
+    </Section>
+  );
+}

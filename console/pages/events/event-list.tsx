@@ -1,0 +1,153 @@
+/** Events that match a filter, and what can be done with many of them. */
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect, useMemo } from "preact/hooks";
+import { call } from "../../api/call.ts";
+import type { Given } from "../../api/call.ts";
+import type { FoundEvent } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { Filter } from "../../parts/fields.tsx";
+import { PagedTable } from "../../parts/paged-table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Distance, Time } from "../../parts/time.tsx";
+import { link, param } from "../../state/address.ts";
+import { usePages } from "../../state/paging.ts";
+import { changes } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { escaped, payloadOf } from "../../text/bytes.ts";
+import { count, size } from "../../text/figures.ts";
+import { parseFilterLine } from "../../text/filter-line.ts";
+import { ChangeButtons } from "./change-events.tsx";
+import { DownloadButton } from "./download.tsx";
+import { stateNames } from "./life.ts";
+import { listed } from "./neighbours.ts";
+import { chosenSpan, TimeRange } from "./time-range.tsx";
+
+const TAG_COLUMNS = 2;
+
+interface Props {
+  /** Undefined: all. */
+  readonly topic?: string;
+  readonly state?: string | undefined;
+  readonly id?: string | undefined;
+  /** When there is no filter. */
+  readonly empty: ComponentChildren;
+}
+
+export function EventList({ topic, state, id, empty }: Props) {
+  const [line, from, to] = ["filter", "from", "to"].map(param);
+  const key = JSON.stringify(["events", topic, state, id, line, from, to]);
+  // A token goes on only with the times that it began with.
+  const span = useMemo(chosenSpan, [key]);
+  const filter = { state, id, ...span, ...parseFilterLine(line ?? "") };
+  const query: Given<"searchEvents"> = {
+    ...filter,
+    topic,
+    order: state === undefined ? "newest" : "oldest",
+  };
+  const pages = usePages(key, (after, signal) =>
+    call("searchEvents", { ...query, after, limit: 100, payloadBytesMax: 200 }, signal),
+  );
+  const [selection, isAll] = [useSignal<ReadonlySet<string>>(new Set()), useSignal(false)];
+  useEffect(() => void (selection.value = new Set()), [key, changes.value]);
+  useEffect(() => void (isAll.value = false), [selection.value]);
+  const { items, next } = pages.state.value;
+  listed.events = items;
+  const canChange = topic !== undefined && (may("cancelEvents") || may("rescheduleEvents"));
+  return (
+    <>
+      <div class="toolbar">
+        <Filter label="Filter events" name="filter" example="id:welcome-  region=eu  any text" />
+        <TimeRange />
+        <DownloadButton
+          name={topic ?? "events"}
+          load={(after) => call("searchEvents", { ...query, order: "any", after, limit: 1000 })}
+        />
+      </div>
+      {canChange && selection.value.size > 0 && (
+        <div class="selection">
+          <b>{isAll.value ? "All that match" : `${count(selection.value.size)} selected`}</b>
+          {!isAll.value && next !== undefined && may("startJob") && (
+            <Button kind="link" onClick={() => (isAll.value = true)}>
+              Select all that match
+            </Button>
+          )}
+          <div class="actions">
+            <ChangeButtons
+              chosen={isAll.value ? { topic, filter } : { topic, ids: [...selection.value] }}
+            />
+          </div>
+        </div>
+      )}
+      <PagedTable
+        label="Events"
+        pages={pages}
+        columns={columnsOf(items, { topic, state })}
+        keyOf={(event) => (topic === undefined ? `${event.topic} ${event.id}` : event.id)}
+        selection={canChange ? selection : undefined}
+        watched={(line ?? from ?? to ?? id) === undefined ? key : undefined}
+        empty={
+          (line ?? from ?? to) === undefined
+            ? empty
+            : "No event matches. Change the filter or the time."
+        }
+      />
+    </>
+  );
+}
+
+export const payloadColumn: Column<Pick<FoundEvent, "payload" | "payloadBase64">> = {
+  title: "Payload",
+  kind: "wide",
+  cell: (event) => <code class="dim">{event.payload ?? escaped(payloadOf(event))}</code>,
+};
+
+function columnsOf(
+  items: readonly FoundEvent[],
+  { topic, state }: Pick<Props, "state"> & { readonly topic: string | undefined },
+): (Column<FoundEvent> | false)[] {
+  // Of the first page, so that the columns stay as they are.
+  const tags = [...new Set(items.slice(0, 100).flatMap(({ meta }) => Object.keys(meta)))].slice(
+    0,
+    TAG_COLUMNS,
+  );
+  return [
+    {
+      title: "Id",
+      cell: (event) => (
+        <a class="mono" href={link("event", { topic: event.topic, id: event.id })}>
+          {event.id}
+        </a>
+      ),
+    },
+    topic === undefined && { title: "Topic", cell: (event) => event.topic },
+    { title: "Due", cell: ({ dueAt }) => <Time at={dueAt} /> },
+    {
+      title: "From now",
+      isSpare: true,
+      cell: ({ dueAt }) => (
+        <span class="dim">
+          <Distance at={dueAt} />
+        </span>
+      ),
+    },
+    state !== "pending" && {
+      title: "State",
+      cell: (event) => (
+        <span class={event.state === "dead" ? "bad" : undefined}>{stateNames[event.state]}</span>
+      ),
+    },
+    ...tags.map((tag) => ({
+      title: tag,
+      isSpare: true,
+      cell: ({ meta }: FoundEvent) => Object.hasOwn(meta, tag) && meta[tag],
+    })),
+    payloadColumn,
+    {
+      title: "Size",
+      kind: "number",
+      isSpare: true,
+      cell: ({ payloadBytes }) => <span class="dim">{size(payloadBytes)}</span>,
+    },
+  ];
+}

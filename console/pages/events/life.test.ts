@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { EventHistory } from "../../api/schemas.ts";
+import { noteText, sentences, stretchesOf } from "./life.ts";
+
+const life: EventHistory = {
+  topic: "t",
+  id: "a",
+  state: "running",
+  dueAt: 1000,
+  groups: [
+    { group: "audit", state: "acknowledged" },
+    { group: "mailer", state: "running", failures: 1, startedAt: 9000 },
+  ],
+  history: [
+    { kind: "acknowledged", group: "audit", attempt: 1, startedAt: 1000, time: 1000 },
+    {
+      kind: "failed",
+      group: "mailer",
+      attempt: 1,
+      startedAt: 2000,
+      time: 3500,
+      nextAt: 8000,
+      error: "No",
+    },
+  ],
+};
+
+test("a life is waiting, work and pauses, one behind the other", () => {
+  const lanes = life.groups.map((group) =>
+    stretchesOf(life, group, 12_000).map(({ kind, from, to }) => `${kind} ${from}-${to}`),
+  );
+  assert.deepEqual(lanes, [
+    ["due 1000-1000"],
+    ["waiting 1000-2000", "due 2000-3500", "done 3500-8000", "waiting 8000-9000", "due 9000-12000"],
+  ]);
+});
+
+test("the group in which it is worst off is told first", () => {
+  assert.deepEqual(sentences(life, 12_000), ["With a worker of mailer for 3 s.", "Done in audit."]);
+  assert.deepEqual(life.history.map(noteText), [
+    "Attempt 1 acknowledged after 0 ms",
+    "Attempt 1 failed after 1.5 s: No",
+  ]);
+  assert.match(sentences({ ...life, state: "pending" }, 0).join(), /^Due in 1 s, at /);
+});

@@ -1,0 +1,103 @@
+/** The life of an event, in words and as stretches of time. */
+import type { EventHistory, Note, Notice } from "../../api/schemas.ts";
+import { duration, plural } from "../../text/figures.ts";
+import { distance, moment } from "../../text/times.ts";
+
+export const stateNames = {
+  pending: "due later",
+  ready: "waiting",
+  retrying: "to be retried",
+  running: "with a worker",
+  acknowledged: "done",
+  dead: "dead letter",
+  cancelled: "cancelled",
+  removed: "removed",
+} as const;
+
+type InGroup = EventHistory["groups"][number];
+
+export interface Stretch {
+  /** The classes of the time axis: waited for a worker, was with one, paused. */
+  readonly kind: "waiting" | "due" | "done";
+  readonly from: number;
+  readonly to: number;
+  /** Of an attempt that has ended. */
+  readonly note?: Note;
+}
+
+/** Where it is: the groups in which it is worst off come first. */
+export function sentences(life: EventHistory, now: number): string[] {
+  const { state, dueAt = now, groups, history } = life;
+  if (state === "pending")
+    return [`Due ${distance(Math.max(dueAt, now), now)}, at ${moment(dueAt, now)}.`];
+  if (state === "removed") return ["Finished, and removed by the topic's retention."];
+  if (state === "cancelled") {
+    const time = history.findLast(({ kind }) => kind === "cancelled")?.time;
+    return [time === undefined ? "Cancelled." : `Cancelled at ${moment(time, now)}.`];
+  }
+  if (groups.length === 0)
+    return [
+      `Fired at ${moment(dueAt, now)}.`,
+      "The topic has no group yet; the first worker that subscribes gets it.",
+    ];
+  const order = ["dead", "retrying", "running", "ready", "pending", "acknowledged"];
+  const sorted = groups.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state));
+  return sorted.slice(0, 5).map((group) => sentenceOf(group, dueAt, now));
+}
+
+function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
+  const { group, state, failures = 0, deadAt = now, nextAt = now, startedAt } = inGroup;
+  const attempts = plural(failures, "attempt");
+  if (state === "dead")
+    return `Dead letter in ${group} since ${moment(deadAt, now)}, after ${attempts}.`;
+  if (state === "acknowledged") return `Done in ${group}.`;
+  const time = startedAt === undefined ? "" : ` for ${duration(now - startedAt)}`;
+  if (state === "running") return `With a worker of ${group}${time}.`;
+  if (state !== "retrying")
+    return `Fired at ${moment(dueAt, now)}, and waits for a worker of ${group}.`;
+  const next = nextAt > now ? `is tried again ${distance(nextAt, now)}` : "waits for a worker";
+  return `Has failed in ${group} (${attempts}), and ${next}.`;
+}
+
+export function noteText(note: Note | Notice): string {
+  const { kind, time, attempt = 1, startedAt, error, from = time, to = time } = note;
+  const took = startedAt === undefined ? "" : ` after ${duration(time - startedAt)}`;
+  const why = error === undefined ? "" : `: ${error}`;
+  const texts: Readonly<Record<typeof kind, string>> = {
+    fired: "Fell due",
+    acknowledged: `Attempt ${attempt} acknowledged${took}`,
+    failed: `Attempt ${attempt} failed${took}${why}`,
+    postponed: `Postponed by its worker${took}`,
+    dead: `Dead letter; attempt ${attempt} failed${took}${why}`,
+    moved: `Moved from ${moment(from, time)} to ${moment(to, time)}`,
+    cancelled: "Cancelled",
+    redriven: "Sent out again",
+    purged: "Purged",
+  };
+  return texts[kind];
+}
+
+/** Of one group, in their order. */
+export function stretchesOf(life: EventHistory, inGroup: InGroup, now: number): Stretch[] {
+  const stretches: Stretch[] = [];
+  let cursor = life.dueAt ?? now;
+  const add = (kind: Stretch["kind"], to: number, note?: Note): void => {
+    if (to > cursor || note !== undefined)
+      stretches.push({ kind, from: Math.min(cursor, to), to, ...(note && { note }) });
+    cursor = Math.max(cursor, to);
+  };
+  const notes = life.history.filter(({ group }) => group === inGroup.group);
+  for (const [at, note] of notes.entries()) {
+    if (note.kind === "redriven" || note.kind === "purged") cursor = note.time;
+    if (note.attempt === undefined && note.startedAt === undefined) continue;
+    add("waiting", note.startedAt ?? note.time);
+    add("due", note.time, note);
+    const following = notes[at + 1]?.startedAt ?? inGroup.startedAt ?? now;
+    add("done", Math.min(note.nextAt ?? 0, following));
+  }
+  const { state, startedAt } = inGroup;
+  if (state === "ready" || state === "retrying" || state === "running")
+    add("waiting", startedAt ?? now);
+  if (state === "running") add("due", now);
+  return stretches;
+}

@@ -1,0 +1,43 @@
+/** Why an event is not found, and those whose ids begin like it. */
+import { Empty, Loading } from "../../parts/layout.tsx";
+import { link } from "../../state/address.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { duration } from "../../text/figures.ts";
+import type { EventName } from "./neighbours.ts";
+
+export function MissingEvent({ topic, id }: EventName) {
+  const { value: settings, error } = useAnswer("getTopic", { topic }, Infinity);
+  const prefix = id.slice(0, Math.max(id.length - 2, 1));
+  const alike =
+    useAnswer(
+      "searchEvents",
+      { topic, prefix, order: "any", limit: 10, payloadBytesMax: 0 },
+      Infinity,
+    ).value?.items ?? [];
+  const elsewhere = <a href={link("search", { id })}>Look in all topics</a>;
+  if (error !== undefined)
+    return (
+      <Empty>
+        {error.message}. {elsewhere}
+      </Empty>
+    );
+  if (settings === undefined) return <Loading />;
+  return (
+    <Empty>
+      <p>
+        {topic} has no event with this id, and does not remember one: it was never published, or
+        more than {duration(settings.dedupTtlMs)} ago. {elsewhere}
+      </p>
+      {alike.length > 0 && (
+        <p class="tags">
+          Ids that begin like it:{" "}
+          {alike.map((each) => (
+            <a class="mono" href={link("event", { topic, id: each.id })}>
+              {each.id}
+            </a>
+          ))}
+        </p>
+      )}
+    </Empty>
+  );
+}

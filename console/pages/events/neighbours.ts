@@ -1,0 +1,13 @@
+/** The list that an event was opened from, so that its page can go on to the next one. */
+
+export interface EventName {
+  readonly topic: string;
+  readonly id: string;
+}
+
+export const listed: { events: readonly EventName[] } = { events: [] };
+
+export function neighbour({ topic, id }: EventName, step: 1 | -1): EventName | undefined {
+  const at = listed.events.findIndex((each) => each.topic === topic && each.id === id);
+  return at < 0 ? undefined : listed.events[at + step];
+}

@@ -1,0 +1,75 @@
+/** Publishes an event by hand. */
+import { call } from "../../api/call.ts";
+import { Button } from "../../parts/button.tsx";
+import { Dialog, open } from "../../parts/dialog.tsx";
+import type { Form } from "../../parts/dialog.tsx";
+import { Field, TimeField, typedTime } from "../../parts/fields.tsx";
+import { go, link } from "../../state/address.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { parseTags } from "../../text/filter-line.ts";
+
+interface Props {
+  readonly topic?: string | undefined;
+  readonly isPrimary?: boolean;
+}
+
+export function PublishButton({ topic, isPrimary }: Props) {
+  if (!may("publishEvent")) return null;
+  return (
+    <Button
+      kind={isPrimary ? "primary" : undefined}
+      shortcut={["n", "new event"]}
+      onClick={() => open(<Publish topic={topic} />)}
+    >
+      Publish an event
+    </Button>
+  );
+}
+
+/** Offers those that there are; any other name makes a new one. */
+export function TopicField({ topic }: Props) {
+  const names = useAnswer("listTopics", {}, Infinity)
+    .value?.topics.slice(0, 200)
+    .map((each) => each.topic);
+  return (
+    <Field
+      label="Topic"
+      name="topic"
+      initial={topic}
+      isRequired
+      suggestions={names ?? []}
+      hint="A new name makes a new topic"
+    />
+  );
+}
+
+function Publish({ topic }: Props) {
+  const madeUp = `event-${crypto.getRandomValues(new Uint32Array(1))[0]?.toString(36)}`;
+  return (
+    <Dialog title="Publish an event" action="Publish" onSubmit={publish}>
+      <TopicField topic={topic} />
+      <Field label="Id" name="id" initial={madeUp} isRequired />
+      <TimeField label="Due" name="at" initial="in 10 s" isRequired />
+      <Field label="Payload" name="payload" rows={4} />
+      <Field label="Tags" name="tags" hint="Such as region=eu customer=7" />
+    </Dialog>
+  );
+}
+
+async function publish(form: Form): Promise<string> {
+  const [topic, id] = [form("topic"), form("id")];
+  const body = {
+    id,
+    at: typedTime(form("at")),
+    payload: form("payload"),
+    meta: parseTags(form("tags")),
+  };
+  const { duplicate } = await call("publishEvent", { topic, body });
+  if (duplicate)
+    throw new Error(
+      `${topic} has had an event ${id} before, so nothing was stored: choose another id`,
+    );
+  go(link("event", { topic, id }));
+  return `Published ${id}`;
+}

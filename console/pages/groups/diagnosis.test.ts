@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { concerns, headline } from "../overview/attention.ts";
+import { outlook, reason } from "./diagnosis.ts";
+import type { Case, Pace } from "./diagnosis.ts";
+
+const now = Date.UTC(2030, 0, 1, 12);
+const member = { id: "m", protocol: "grpc", credits: 5, out: 1 };
+const group = {
+  paused: false,
+  waiting: 599,
+  out: 1,
+  memberCount: 1,
+  members: [member],
+  limits: {},
+  oldestDueAt: now - 90_000,
+};
+const pace: Pace = { fired: 5, acknowledged: 10, failed: 0, died: 0 };
+
+test("the outlook is the backlog by what the group gains", () => {
+  const paces = [pace, { ...pace, fired: 25 }, { ...pace, fired: 10 }];
+  assert.deepEqual(
+    paces.map((each) => outlook(group, each, now)),
+    ["2 min", "grows by 15/s", "stands still"],
+  );
+  assert.equal(outlook({ ...group, oldestDueAt: now - 50 }, undefined, now), "now");
+});
+
+test("each cause of a backlog has its sentence", () => {
+  const failing = { ...pace, acknowledged: 0, failed: 1.4 };
+  const cases: readonly (readonly [Partial<Case>, RegExp])[] = [
+    [{}, /catching up/],
+    [{ isTopicPaused: true }, /paused for the whole topic/],
+    [{ group: { ...group, memberCount: 0 } }, /^No worker/],
+    [{ pace: failing }, /^Every answer is an error, 1.4 per second/],
+    [{ pace: failing, error: "Not acknowledged within 30000 ms" }, /too late/],
+    [{ group: { ...group, retrying: 599 } }, /next attempt/],
+    [{ group: { ...group, limits: { concurrency: 1 } } }, /limits/],
+    [{ group: { ...group, members: [{ ...member, credits: 0 }] } }, /too slow/],
+    [{ pace: { ...pace, fired: 11 } }, /faster than/],
+    [{ group: { ...group, oldestDueAt: now } }, /keeps up/],
+  ];
+  for (const [change, sentence] of cases) {
+    assert.match(
+      reason({ group, pace, now, isTopicPaused: false, error: undefined, ...change }),
+      sentence,
+    );
+  }
+});
+
+test("the overview names what is late, fails or is full, and nothing that is over", () => {
+  const error = {
+    topic: "t",
+    group: "g",
+    pattern: "SMTP *",
+    count: 3,
+    firstAt: now - 9000,
+    lastAt: now,
+  };
+  const all = concerns({
+    now,
+    disk: { freeBytes: 9, totalBytes: 100 },
+    groups: [
+      { ...group, topic: "t", group: "g" },
+      { ...group, topic: "t", group: "h", oldestDueAt: now - 5 },
+    ],
+    errors: [error, { ...error, topic: "old", lastAt: now - 7_200_000 }],
+    schedules: [
+      { topic: "t", name: "s", lastRun: { at: now, outcome: "missed" } },
+      { topic: "t", name: "new" },
+    ],
+  });
+  assert.deepEqual(
+    all.map(({ kind }) => kind),
+    ["Disk", "Late", "Failing", "Schedule"],
+  );
+  assert.equal(
+    all[1]?.text,
+    "g on t is 1 min 30 s behind. 599 events wait, 1 worker is connected.",
+  );
+  assert.deepEqual([all, []].map(headline), ["Four things need attention", "All is on time"]);
+  assert.equal(
+    headline(concerns({ now, notReady: "Disk is full", groups: [], errors: [], schedules: [] })),
+    "Disk is full",
+  );
+});

@@ -1,0 +1,78 @@
+/** Whether a group catches up, and why not. */
+import type { Group } from "../../api/schemas.ts";
+import { about, duration, plural } from "../../text/figures.ts";
+
+/** The age of the oldest waiting event from which a group is called late. */
+export const LATE_MS = 60_000;
+
+/** Events per second, lately. */
+export interface Pace {
+  readonly fired: number;
+  readonly acknowledged: number;
+  readonly failed: number;
+  readonly died: number;
+}
+
+type Standing = Pick<
+  Group,
+  "paused" | "waiting" | "retrying" | "out" | "memberCount" | "members" | "limits" | "oldestDueAt"
+>;
+
+export interface Case {
+  readonly group: Standing;
+  readonly pace: Pace | undefined;
+  readonly now: number;
+  readonly isTopicPaused: boolean;
+  /** The newest one. */
+  readonly error: string | undefined;
+}
+
+export function outlook(
+  { waiting = 0, out = 0, oldestDueAt }: Standing,
+  pace: Pace | undefined,
+  now: number,
+): string {
+  if (waiting + out === 0 || now - (oldestDueAt ?? now) < 3000) return "now";
+  if (pace === undefined) return "…";
+  const gain = pace.acknowledged + pace.died - pace.fired;
+  if (gain < 0) return `grows by ${about(-gain)}/s`;
+  return gain === 0 ? "stands still" : duration(((waiting + out) / gain) * 1000);
+}
+
+export function reason({ group, pace, now, isTopicPaused, error }: Case): string {
+  const {
+    paused,
+    waiting = 0,
+    retrying = 0,
+    out = 0,
+    memberCount = 0,
+    members = [],
+    limits,
+    oldestDueAt = now,
+  } = group;
+  if (paused || isTopicPaused)
+    return `Delivery is paused for ${paused ? "this group" : "the whole topic"}. Its events wait.`;
+  if (memberCount === 0) return "No worker is connected. Events wait until one subscribes.";
+  if (pace !== undefined && pace.failed > 0 && pace.failed >= pace.acknowledged) {
+    if (error?.startsWith("Not acknowledged"))
+      return "Answers come too late, or not at all. Give the topic more time to answer.";
+    const share = pace.acknowledged === 0 ? "Every answer is an error" : "Most answers are errors";
+    return `${share}, ${about(pace.failed)} per second.`;
+  }
+  if (now - oldestDueAt < 3000) return "It keeps up.";
+  if (waiting > 0 && retrying === waiting)
+    return `${plural(retrying, "failed event waits", "failed events wait")} for the next attempt.`;
+  if (waiting === 0)
+    return `Nothing waits, but workers have not answered for ${plural(out, "event")} yet.`;
+  if (Object.keys(limits).length > 0) return "The limits of the group hold events back.";
+  if (members.every(({ credits }) => credits === 0)) {
+    const next =
+      pace?.acknowledged === 0
+        ? "and do not answer. They may hang"
+        : "and are too slow for more. Add workers, or let each take more";
+    return `The workers have all the events that they asked for, ${next}.`;
+  }
+  return pace !== undefined && pace.acknowledged < pace.fired
+    ? "Events fall due faster than the workers finish them. Add workers."
+    : "It is catching up.";
+}

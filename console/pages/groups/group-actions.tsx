@@ -1,0 +1,115 @@
+/** Pauses a group, moves its position, or forgets it. */
+import { useSignal } from "@preact/signals";
+import { call } from "../../api/call.ts";
+import type { Group } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { Dialog, open } from "../../parts/dialog.tsx";
+import { TimeField, typedTime } from "../../parts/fields.tsx";
+import { go, link } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { act } from "../../state/notices.ts";
+import { usePoll } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { plural, sum } from "../../text/figures.ts";
+import { parseTime } from "../../text/typed-times.ts";
+
+interface Props {
+  readonly group: Group;
+}
+
+export function GroupActions({ group }: Props) {
+  const name = { topic: group.topic, group: group.group };
+  const pause = (): Promise<void> =>
+    group.paused
+      ? act(call("resumeGroup", name), `${name.group} gets events again`)
+      : act(call("pauseGroup", name), `Events wait for ${name.group} until you resume`);
+  return (
+    <>
+      {may("pauseGroup") && (
+        <Button shortcut={["p", "pause or resume"]} onClick={pause}>
+          {group.paused ? "Resume delivery" : "Pause delivery"}
+        </Button>
+      )}
+      {may("seekGroup") && (
+        <Button onClick={() => open(<Seek group={group} />)}>Move position…</Button>
+      )}
+      {may("deleteGroup") && (
+        <Button kind="danger" onClick={() => open(<Forget group={group} />)}>
+          Forget group…
+        </Button>
+      )}
+    </>
+  );
+}
+
+function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
+  const text = useSignal("-1h");
+  const time = parseTime(text.value, now(), "last");
+  const load = async (signal: AbortSignal): Promise<number> => {
+    if (time === undefined || time >= now()) return 0;
+    const { bins } = await call("getTimeline", { topic, from: time, to: now(), bins: 1 }, signal);
+    return sum(bins.map((bin) => bin.done + bin.waiting + bin.dead));
+  };
+  const { value: since } = usePoll(
+    ["fired since", topic, text.value],
+    time === undefined ? undefined : load,
+    Infinity,
+  );
+  const change = since === undefined ? undefined : since - waiting - out;
+  const seek = async (): Promise<string> => {
+    const at = typedTime(text.value, "last");
+    await call("seekGroup", {
+      topic,
+      group,
+      body: { position: at >= now() - 1000 ? "latest" : { time: at } },
+    });
+    return `Moved the position of ${group}`;
+  };
+  const effect =
+    change === undefined
+      ? "…"
+      : `About ${plural(Math.abs(change), "event")} will ` +
+        (change < 0 ? "be skipped." : "come again.");
+  return (
+    <Dialog
+      title={`Move the position of ${group}`}
+      action={change === undefined ? undefined : "Move the position"}
+      isDanger
+      confirm={Math.abs(change ?? 0) > 100 ? group : undefined}
+      onSubmit={seek}
+    >
+      <TimeField
+        label="Go on from"
+        name="from"
+        text={text}
+        side="last"
+        hint="Such as -1h, 09:30 or now"
+      />
+      <p class="state" role="status">
+        {effect}
+      </p>
+    </Dialog>
+  );
+}
+
+function Forget({ group: { topic, group, waiting = 0, dead = 0 } }: Props) {
+  const forget = async (): Promise<string> => {
+    await call("deleteGroup", { topic, group });
+    go(link("groups"));
+    return `Forgot ${group}`;
+  };
+  return (
+    <Dialog
+      title={`Forget ${group}`}
+      action="Forget the group"
+      isDanger
+      confirm={group}
+      onSubmit={forget}
+    >
+      <p>
+        Its position, {plural(waiting, "waiting event")} and {plural(dead, "dead letter")} are
+        forgotten. A worker that subscribes under this name begins at the oldest stored event.
+      </p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,96 @@
+/** What needs attention, from a few rules. The worst comes first. */
+import type { DeadLetterError, Group, StoredSchedule } from "../../api/schemas.ts";
+import { count, duration, plural, size, sum } from "../../text/figures.ts";
+import { moment } from "../../text/times.ts";
+import { LATE_MS } from "../groups/diagnosis.ts";
+
+const HOUR_MS = 3_600_000;
+
+export interface Signs {
+  readonly now: number;
+  /** Why the server should get no traffic. */
+  readonly notReady?: string | undefined;
+  readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly groups: readonly Pick<
+    Group,
+    "topic" | "group" | "oldestDueAt" | "waiting" | "paused" | "memberCount"
+  >[];
+  readonly errors: readonly Omit<DeadLetterError, "example">[];
+  readonly schedules: readonly Pick<StoredSchedule, "topic" | "name" | "lastRun">[];
+}
+
+export interface Concern {
+  readonly kind: "Not ready" | "Disk" | "Late" | "Paused" | "Failing" | "Schedule";
+  readonly text: string;
+  /** Users' own words. */
+  readonly quote?: string;
+  readonly page: string;
+  readonly params?: Readonly<Record<string, string>>;
+}
+
+export function concerns(signs: Signs): Concern[] {
+  const { notReady, disk } = signs;
+  const ofServer: Concern[] = [];
+  if (notReady !== undefined) ofServer.push({ kind: "Not ready", text: notReady, page: "nodes" });
+  if (disk !== undefined && disk.freeBytes < disk.totalBytes / 10) {
+    ofServer.push({
+      kind: "Disk",
+      text: `${size(disk.freeBytes)} of ${size(disk.totalBytes)} are free.`,
+      page: "nodes",
+    });
+  }
+  return [...ofServer, ...late(signs), ...failing(signs), ...lateSchedules(signs)];
+}
+
+export function headline(all: readonly Concern[]): string {
+  if (all[0]?.kind === "Not ready") return all[0].text;
+  if (all.length < 2) return all.length === 0 ? "All is on time" : "One thing needs attention";
+  return `${["Two", "Three", "Four", "Five"][all.length - 2] ?? all.length} things need attention`;
+}
+
+function late({ groups, now }: Signs): Concern[] {
+  const aged = groups.map((group) => ({ ...group, ageMs: now - (group.oldestDueAt ?? now) }));
+  return aged
+    .filter(({ ageMs }) => ageMs > LATE_MS)
+    .sort((a, b) => b.ageMs - a.ageMs)
+    .map((each) => {
+      const { topic, group, ageMs, waiting = 0, paused, memberCount = 0 } = each;
+      const workers =
+        memberCount === 0 ? "no worker is" : plural(memberCount, "worker is", "workers are");
+      const state = `${plural(waiting, "event waits", "events wait")}, ${workers} connected`;
+      const text = `${group} on ${topic} is ${duration(ageMs)} behind. ${state}.`;
+      return { kind: paused ? "Paused" : "Late", text, page: "group", params: { topic, group } };
+    });
+}
+
+function failing({ errors, now }: Signs): Concern[] {
+  const recent = errors
+    .filter(({ lastAt }) => now - lastAt < HOUR_MS)
+    .sort((a, b) => b.count - a.count);
+  return [...new Set(recent.map(({ topic }) => topic))].map((topic) => {
+    const own = recent.filter((each) => each.topic === topic);
+    const since = moment(Math.min(...own.map(({ firstAt }) => firstAt)), now);
+    const share = own.length === 1 ? ":" : `. ${count(own[0]?.count ?? 0)} of them:`;
+    const letters = plural(sum(own.map((each) => each.count)), "dead letter");
+    const text = `${letters} on ${topic} since ${since}${share}`;
+    return {
+      kind: "Failing",
+      text,
+      quote: own[0]?.pattern ?? "",
+      page: "dead-letters",
+      params: { topic },
+    };
+  });
+}
+
+function lateSchedules({ schedules, now }: Signs): Concern[] {
+  return schedules.flatMap(({ topic, name, lastRun }) => {
+    if (lastRun?.outcome !== "late" && lastRun?.outcome !== "missed") return [];
+    if (now - lastRun.at > 24 * HOUR_MS) return [];
+    const what = lastRun.outcome === "late" ? "was late with" : "has missed";
+    const text = `${name} on ${topic} ${what} its run of ${moment(lastRun.at, now)}.`;
+    return [
+      { kind: "Schedule", text, page: "schedules", params: { search: name, of: topic, name } },
+    ];
+  });
+}

@@ -1,0 +1,134 @@
+/** Eight figures, each with its last hour. */
+import { call } from "../../api/call.ts";
+import type { Answer } from "../../api/call.ts";
+import type { Topic } from "../../api/schemas.ts";
+import { AsTable } from "../../parts/legend.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { now } from "../../state/clock.ts";
+import { usePoll } from "../../state/poll.ts";
+import type { Poll } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { about, count, duration, sum } from "../../text/figures.ts";
+import { LATE_MS } from "../groups/diagnosis.ts";
+
+export type Rates = Answer<"getRates">;
+
+interface Figure {
+  readonly name: string;
+  readonly value: number;
+  readonly history: readonly number[];
+  readonly format: (value: number) => string;
+  readonly isBad?: boolean;
+}
+
+export function useRates(
+  of: { readonly topic?: string; readonly group?: string },
+  spanMs = 3_600_000,
+): Poll<Rates> {
+  const load = (signal: AbortSignal): Promise<Rates> =>
+    call("getRates", { ...of, from: now() - spanMs, bins: 120 }, signal);
+  return usePoll(["rates", of, spanMs], may("getRates") ? load : undefined, 15_000);
+}
+
+export function Figures({
+  topics,
+  rates,
+}: {
+  readonly topics: readonly Topic[];
+  readonly rates: Rates | undefined;
+}) {
+  const rate = (name: string, history: readonly number[] = []): Figure => {
+    return {
+      name,
+      history,
+      value: history.at(-1) ?? 0,
+      format: (value) => (rates ? `${about(value)} /s` : "…"),
+    };
+  };
+  const level = (name: string, field: "waiting" | "pending" | "dead"): Figure => {
+    return {
+      name,
+      history: rates?.[field] ?? [],
+      value: sum(topics.map((each) => each[field])),
+      format: count,
+    };
+  };
+  // Events of a topic without groups are late for nobody.
+  const ageMs = topics.reduce(
+    (most, { groups, oldestDueAt = Infinity }) =>
+      groups ? Math.max(most, now() - oldestDueAt) : most,
+    0,
+  );
+  const figures: readonly Figure[] = [
+    rate("Published", rates?.published),
+    rate("Fell due", rates?.fired),
+    rate("Acknowledged", rates?.acknowledged),
+    { ...rate("Failed", rates?.failed), isBad: !!rates?.failed.at(-1) },
+    {
+      name: "Oldest waiting",
+      history: rates?.age ?? [],
+      value: ageMs / 1000,
+      format: (value) => (value === 0 ? "–" : duration(value * 1000)),
+      isBad: ageMs > LATE_MS,
+    },
+    { ...level("Waiting", "waiting"), isBad: ageMs > LATE_MS },
+    level("Due later", "pending"),
+    level("Dead letters", "dead"),
+  ];
+  return (
+    <section aria-label="The last hour">
+      <dl class="figures">
+        {figures.map(({ name, value, history, format, isBad }) => (
+          <div>
+            <dt>{name}</dt>
+            <dd class={isBad ? "bad" : undefined}>
+              {format(value)}
+              <Sparkline values={history} />
+            </dd>
+          </div>
+        ))}
+      </dl>
+      {rates && <AsTable>{() => <History rates={rates} figures={figures} />}</AsTable>}
+    </section>
+  );
+}
+
+function Sparkline({ values }: { readonly values: readonly number[] }) {
+  const most = Math.max(...values) || 1;
+  const points = values.map((value, at) => `${at},${(19 - (value / most) * 18).toFixed(1)}`);
+  return (
+    <svg
+      class="sparkline"
+      viewBox={`0 0 ${Math.max(values.length - 1, 1)} 20`}
+      preserveAspectRatio="none"
+      aria-hidden="true"
+    >
+      <polyline points={points.join(" ")} />
+    </svg>
+  );
+}
+
+function History({
+  rates,
+  figures,
+}: {
+  readonly rates: Rates;
+  readonly figures: readonly Figure[];
+}) {
+  const columns: Column<number>[] = [
+    { title: "From", cell: (bin) => <Time at={rates.from + bin * rates.stepMs} /> },
+    ...figures.map(
+      ({ name, history, format }) =>
+        ({
+          title: name,
+          kind: "number",
+          cell: (bin: number) => format(history[bin] ?? 0),
+        }) as const,
+    ),
+  ];
+  return (
+    <Table label="The last hour" columns={columns} rows={[...rates.fired.keys()].toReversed()} />
+  );
+}

@@ -1,0 +1,120 @@
+/** Is anything wrong, and what comes next? */
+import { call } from "../../api/call.ts";
+import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
+import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
+import { go, link } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { useAnswer, usePoll } from "../../state/poll.ts";
+import { session } from "../../state/session.ts";
+import { useShortcuts } from "../../state/shortcuts.ts";
+import { PublishButton } from "../events/publish.tsx";
+import { ServerFacts } from "../server/server-facts.tsx";
+import { TopicLanes, useTopicsTimeline } from "../topics/topic-lanes.tsx";
+import { concerns, headline } from "./attention.ts";
+import type { Concern } from "./attention.ts";
+import { Figures, useRates } from "./figures.tsx";
+import { Peaks } from "./peaks.tsx";
+
+const LINES_MAX = 5;
+
+export function Overview() {
+  const topics = useAnswer("listTopics", {});
+  const all = useConcerns();
+  const [timeline, rates] = [useTopicsTimeline(), useRates({}).value];
+  const isEmpty = topics.value?.topics.length === 0;
+  const title =
+    all === undefined ? "Overview" : isEmpty && all.length === 0 ? "No events yet" : headline(all);
+  return (
+    <>
+      <Head title={title} name="Overview">
+        <PublishButton isPrimary={isEmpty} />
+      </Head>
+      <Concerns all={all?.slice(0, LINES_MAX) ?? []} />
+      <Loaded poll={topics}>
+        {(value) =>
+          isEmpty ? (
+            <FirstSteps />
+          ) : (
+            <>
+              <Figures topics={value.topics} rates={rates} />
+              <TopicLanes topics={value.topics} poll={timeline} />
+            </>
+          )
+        }
+      </Loaded>
+      <div class="columns">
+        {!isEmpty && <Peaks />}
+        <ServerFacts title="This server" />
+      </div>
+    </>
+  );
+}
+
+/** Undefined until enough is known to say that all is well. */
+function useConcerns(): Concern[] | undefined {
+  const groups = useAnswer("listGroups", {}, 4000);
+  const errors = useAnswer("listDeadLetterErrors", {}, 4000);
+  const schedules = useAnswer("listSchedules", { limit: 200 }, 30_000).value?.schedules ?? [];
+  const disk = useAnswer("getServer", {}, 10_000).value?.disk;
+  const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
+  if (!readiness?.reason && [groups, errors].some(({ load, value }) => load && value === undefined))
+    return undefined;
+  const known = { groups: groups.value?.groups ?? [], errors: errors.value?.errors ?? [] };
+  return concerns({ ...known, now: now(), notReady: readiness?.reason, disk, schedules });
+}
+
+async function reasonOfNotReady(
+  signal: AbortSignal,
+): Promise<{ readonly reason?: string | undefined }> {
+  return call("getReadiness", {}, signal).catch((thrown: unknown) => {
+    const { code, message } = toApiError(thrown);
+    if (code === NO_ANSWER) throw thrown;
+    return { reason: message };
+  });
+}
+
+function Concerns({ all }: { readonly all: readonly Concern[] }) {
+  const hrefs = all.map(({ page, params }) => link(page, params));
+  useShortcuts(
+    hrefs.map((href, at) => ({
+      key: `${at + 1}`,
+      label: `open line ${at + 1}`,
+      run: () => go(href),
+      isQuiet: at > 0,
+    })),
+  );
+  if (all.length === 0) return null;
+  return (
+    <ul class="concerns">
+      {all.map(({ kind, text, quote, page }, at) => (
+        <li data-row>
+          <b class="bad">{kind}</b>
+          <span>
+            {text} {quote && <code>{quote}</code>}
+          </span>
+          <a href={hrefs[at] ?? ""}>Open {page.replace("-", " ")}</a>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function FirstSteps() {
+  const { isProtected, user } = session.value ?? {};
+  const curl = isProtected ? `curl -s -u ${user}` : "curl -s";
+  const topic = serverUrl("/api/v1/topics/mail");
+  const lines = [
+    `${curl} ${topic}/events -H 'content-type: application/json' \\`,
+    `  -d '{"id": "welcome-1", "delayMs": 10000, "payload": "hello"}'`,
+    `${curl} -N '${topic}/subscribe?group=mailer'`,
+  ];
+  return (
+    <Empty>
+      <p>
+        An event is a message with a time. Publish one here or from a terminal, and watch it fall
+        due.
+      </p>
+      <Code>{lines.join("\n")}</Code>
+    </Empty>
+  );
+}

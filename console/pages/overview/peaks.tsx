@@ -1,0 +1,84 @@
+/** The quarters of an hour in which most is due, of the next day. */
+import { call } from "../../api/call.ts";
+import type { Timeline } from "../../parts/axis.tsx";
+import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Distance, Time } from "../../parts/time.tsx";
+import { link } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { usePoll } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { about, plural, sum } from "../../text/figures.ts";
+
+const [QUARTER_MS, BINS, SHOWN] = [900_000, 96, 4];
+
+interface Peak {
+  readonly from: number;
+  readonly to: number;
+  readonly due: number;
+  /** Against the mean of the day. */
+  readonly factor: number;
+  /** The one that has most of them. */
+  readonly topic: string;
+}
+
+const columns: readonly Column<Peak>[] = [
+  { title: "From", cell: ({ from }) => <Time at={from} /> },
+  {
+    title: "Begins",
+    cell: ({ from }) => (
+      <span class="dim">
+        <Distance at={from} />
+      </span>
+    ),
+  },
+  {
+    title: "Most in",
+    kind: "wide",
+    cell: ({ topic, from, to }) => <a href={link("topic", { topic, from, to })}>{topic}</a>,
+  },
+  { title: "In 15 min", kind: "number", cell: ({ due }) => plural(due, "event") },
+  {
+    title: "Of the mean",
+    kind: "number",
+    isSpare: true,
+    cell: ({ factor }) => <span class="dim">{about(factor)} ×</span>,
+  },
+];
+
+export function Peaks() {
+  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 30_000);
+  return (
+    <Section title="Next peaks">
+      <Loaded poll={poll}>
+        {(peaks) =>
+          peaks.length > 0 ? (
+            <Table label="Next peaks" columns={columns} rows={peaks} />
+          ) : (
+            <Empty>No peak in the next 24 hours.</Empty>
+          )
+        }
+      </Loaded>
+    </Section>
+  );
+}
+
+async function loadPeaks(signal: AbortSignal): Promise<Peak[]> {
+  const from = Math.ceil(now() / QUARTER_MS) * QUARTER_MS;
+  const { bins, topics }: Timeline = await call(
+    "getTimeline",
+    { from, to: from + BINS * QUARTER_MS, bins: BINS },
+    signal,
+  );
+  const mean = sum(bins.map(({ due }) => due)) / BINS;
+  const all = bins.map((bin, at) => {
+    const topic = topics.toSorted((a, b) => (b.due[at] ?? 0) - (a.due[at] ?? 0))[0]?.topic ?? "";
+    return { from: bin.from, to: bin.to, due: bin.due, factor: bin.due / mean, topic };
+  });
+  return all
+    .filter(({ due }) => due > 0)
+    .sort((a, b) => b.due - a.due)
+    .slice(0, SHOWN)
+    .sort((a, b) => a.from - b.from);
+}

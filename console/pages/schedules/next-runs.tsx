@@ -1,0 +1,36 @@
+/** When a cron line runs next, as the server computes it: in its zone, the viewer's, and UTC. */
+import type { Given } from "../../api/call.ts";
+import { Empty, Loaded } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { now } from "../../state/clock.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { city, nextClockChange, viewerZone, written } from "../../text/times.ts";
+
+export function NextRuns(line: Given<"previewSchedule"> & { readonly timeZone: string }) {
+  const poll = useAnswer("previewSchedule", { ...line, count: 5 }, 30_000);
+  const columns = [...new Set([line.timeZone, viewerZone, "UTC"])].map(
+    (zone, at): Column<number> => ({
+      title: zone === viewerZone ? `${city(zone)} (yours)` : city(zone),
+      cell: (time) => written(time, at === 0 ? "full" : "week", zone),
+    }),
+  );
+  return (
+    <Loaded poll={poll}>
+      {({ instants }) => {
+        if (instants.length === 0) return <Empty>It does not run again.</Empty>;
+        const change = nextClockChange(now(), line.timeZone);
+        return (
+          <>
+            <Table label="Next runs" columns={columns} rows={instants} />
+            {change && (
+              <p class="dim">
+                Clocks in {city(line.timeZone)} change on {written(change, "date", line.timeZone)}.
+              </p>
+            )}
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}

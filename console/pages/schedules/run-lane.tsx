@@ -1,0 +1,45 @@
+/** The runs of a schedule as dots on the time axis. */
+import type { Answer } from "../../api/call.ts";
+import { now } from "../../state/clock.ts";
+import { placeOf } from "../../text/time-scale.ts";
+import type { Axis } from "../../text/time-scale.ts";
+import { moment } from "../../text/times.ts";
+
+type Runs = Answer<"listScheduleRuns">["schedules"][number];
+export type Run = Runs["runs"][number];
+
+export const outcomeNames = {
+  ran: "ran",
+  planned: "will run",
+  late: "ran late",
+  missed: "missed",
+  skipped: "skipped",
+} as const;
+export const runMarks = Object.fromEntries(
+  Object.entries(outcomeNames).map(([outcome, words]) => [`run ${outcome}`, words]),
+);
+
+export function RunLane({ axis, of }: { readonly axis: Axis; readonly of: Runs | undefined }) {
+  const time = now();
+  const x = (at: number): string => `${Math.min(Math.max(placeOf(axis, at - time), 0), 1) * 100}%`;
+  // What went wrong is drawn last, above its neighbours.
+  const runs =
+    of?.runs.toSorted((a, b) => Number(a.outcome !== "ran") - Number(b.outcome !== "ran")) ?? [];
+  const lastAt = Math.max(...runs.map(({ at }) => at));
+  return (
+    <svg class="runs" height="48" aria-hidden="true">
+      <line class="rule" x2="100%" y1="24" y2="24" />
+      {of?.isCut && lastAt > time && (
+        <line class="further" x1={x(lastAt)} x2="100%" y1="24" y2="24" />
+      )}
+      {axis.from < 0 && axis.to > 0 && <rect class="now" x={x(time)} width="1.5" height="48" />}
+      {runs.map(({ at, outcome }) => (
+        <circle class={`run ${outcome}`} cx={x(at)} cy={outcome === "late" ? 32 : 24} r="3.5">
+          <title>
+            {moment(at, time)}: {outcomeNames[outcome]}
+          </title>
+        </circle>
+      ))}
+    </svg>
+  );
+}

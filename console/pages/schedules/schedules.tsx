@@ -1,0 +1,223 @@
+/** Schedules: what ran, and what runs next? */
+import { useSignal } from "@preact/signals";
+import { call } from "../../api/call.ts";
+import type { StoredSchedule } from "../../api/schemas.ts";
+import { Ticks } from "../../parts/axis.tsx";
+import { Button, Choice } from "../../parts/button.tsx";
+import { open } from "../../parts/dialog.tsx";
+import { Filter } from "../../parts/fields.tsx";
+import { Empty, Head, Loaded } from "../../parts/layout.tsx";
+import { Legend } from "../../parts/legend.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column, Selection } from "../../parts/table.tsx";
+import { Distance } from "../../parts/time.tsx";
+import { here, param, replace } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { act } from "../../state/notices.ts";
+import { useAnswer, usePoll } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { useShortcuts } from "../../state/shortcuts.ts";
+import { plural } from "../../text/figures.ts";
+import type { Axis } from "../../text/time-scale.ts";
+import { city } from "../../text/times.ts";
+import { inWords } from "./cron-words.ts";
+import { RunLane, runMarks } from "./run-lane.tsx";
+import { ScheduleDetails } from "./schedule-details.tsx";
+import { ScheduleForm } from "./schedule-form.tsx";
+
+const ROWS = 25;
+const DAY_MS = 86_400_000;
+const spans = [
+  ["1", "Day"],
+  ["8", "Week"],
+  ["32", "Month"],
+] as const;
+
+function keyOf({ topic, name }: Pick<StoredSchedule, "topic" | "name">): string {
+  return JSON.stringify([topic, name]);
+}
+
+export function Schedules() {
+  const total = useSchedules(undefined).value?.total;
+  return (
+    <>
+      <Head title={total ? plural(total, "schedule") : "Schedules"} name="Schedules" />
+      <ScheduleList topic={undefined} />
+    </>
+  );
+}
+
+function chosenOf(topic: string | undefined) {
+  return { topic, search: param("search"), after: param("after"), limit: ROWS };
+}
+
+function useSchedules(topic: string | undefined) {
+  return useAnswer("listSchedules", chosenOf(topic), 4000);
+}
+
+export function ScheduleList({ topic }: { readonly topic: string | undefined }) {
+  const poll = useSchedules(topic);
+  const selection = useSignal<ReadonlySet<string>>(new Set());
+  const create = (): void => open(<ScheduleForm topic={topic} />);
+  const chosen = poll.value?.schedules.filter((each) => selection.value.has(keyOf(each))) ?? [];
+  return (
+    <>
+      <div class="toolbar">
+        <Filter label="Find a schedule" name="search" resets={{ after: undefined }} />
+        <Choice<string>
+          label="Time axis"
+          options={spans}
+          value={param("days") ?? "1"}
+          onChange={(days) => replace(here({ days, shift: undefined }))}
+        />
+        {may("putSchedule") && (
+          <Button kind="primary" onClick={create}>
+            New schedule
+          </Button>
+        )}
+      </div>
+      {chosen.length > 0 && <Selected chosen={chosen} selection={selection} />}
+      <Loaded poll={poll}>
+        {({ schedules, next }) =>
+          schedules.length === 0 ? (
+            <Empty>
+              {param("search")
+                ? "No schedule has this in its name."
+                : "No schedule yet. One publishes an event at each time of a cron line."}
+            </Empty>
+          ) : (
+            <>
+              <Lanes topic={topic} schedules={schedules} selection={selection} />
+              <div class="actions">
+                <Legend marks={runMarks} />
+                {param("after") && <a href={here({ after: undefined })}>First schedules</a>}
+                {next && <a href={here({ after: next })}>Next schedules</a>}
+              </div>
+            </>
+          )
+        }
+      </Loaded>
+    </>
+  );
+}
+
+function Selected({
+  chosen,
+  selection,
+}: {
+  readonly chosen: readonly StoredSchedule[];
+  readonly selection: Selection;
+}) {
+  const all =
+    (operation: "pauseSchedule" | "resumeSchedule", verb: string) => async (): Promise<void> => {
+      await act(
+        Promise.all(chosen.map(({ topic, name }) => call(operation, { topic, name }))),
+        `${verb} ${plural(chosen.length, "schedule")}`,
+      );
+      selection.value = new Set();
+    };
+  return (
+    <div class="selection">
+      <b>{chosen.length} selected</b>
+      <div class="actions">
+        <Button onClick={all("resumeSchedule", "Resumed")}>
+          Resume {plural(chosen.length, "schedule")}
+        </Button>
+        <Button shortcut={["p", "pause"]} onClick={all("pauseSchedule", "Paused")}>
+          Pause {plural(chosen.length, "schedule")}
+        </Button>
+      </div>
+    </div>
+  );
+}
+
+/** A quarter of it is the past; the keys [ and ] move it by quarters. */
+function useAxis(): Axis {
+  const days = Number(spans.find(([each]) => each === param("days"))?.[0] ?? 1);
+  const shift = Math.min(Math.max(Math.trunc(Number(param("shift"))) || 0, -400), 400);
+  const move = (by: number) => (): void => replace(here({ shift: shift + by || undefined }));
+  useShortcuts([
+    { key: "[", label: "earlier", run: move(-1) },
+    { key: "]", label: "later", run: move(1) },
+  ]);
+  const from = ((shift - 1) * days * DAY_MS) / 4;
+  return { from, to: from + days * DAY_MS, scale: "linear" };
+}
+
+interface LanesProps {
+  readonly topic: string | undefined;
+  readonly schedules: readonly StoredSchedule[];
+  readonly selection: Selection;
+}
+
+function isOpen({ topic, name }: StoredSchedule): boolean {
+  return name === param("name") && topic === param("of");
+}
+
+function nameCell(schedule: StoredSchedule) {
+  const { topic, name, cron } = schedule;
+  const href = here(isOpen(schedule) ? { of: undefined, name: undefined } : { of: topic, name });
+  return (
+    <>
+      <a class="name" aria-expanded={isOpen(schedule)} href={href}>
+        {name}
+      </a>{" "}
+      <span class="dim">{topic}</span>
+      <div class="dim words" title={inWords(cron)}>
+        {inWords(cron)}
+      </div>
+    </>
+  );
+}
+
+function Lanes({ topic, schedules, selection }: LanesProps) {
+  const axis = useAxis();
+  const asked = chosenOf(topic);
+  const load = (signal: AbortSignal) =>
+    call("listScheduleRuns", { ...asked, from: now() + axis.from, to: now() + axis.to }, signal);
+  const runsOf = new Map(
+    usePoll(["runs", asked, axis], load, 15_000).value?.schedules.map((each) => [
+      keyOf(each),
+      each,
+    ]),
+  );
+  const columns: readonly Column<StoredSchedule>[] = [
+    { title: "Schedule", cell: nameCell },
+    {
+      title: "Runs",
+      head: (
+        <>
+          <span class="unseen">Runs</span>
+          <Ticks axis={axis} />
+        </>
+      ),
+      kind: "wide",
+      cell: (each) => <RunLane axis={axis} of={runsOf.get(keyOf(each))} />,
+    },
+    {
+      title: "Next run",
+      kind: "number",
+      cell: ({ paused, nextAt }) =>
+        paused ? <span class="badge">paused</span> : <Distance at={nextAt} />,
+    },
+    {
+      title: "Zone",
+      isSpare: true,
+      cell: ({ timeZone }) => <span class="dim">{city(timeZone)}</span>,
+    },
+  ];
+  return (
+    <Table
+      label="Schedules"
+      kind="lanes"
+      columns={columns}
+      rows={schedules}
+      keyOf={keyOf}
+      selection={may("pauseSchedule") ? selection : undefined}
+      isOpen={isOpen}
+      details={(each) => (
+        <ScheduleDetails schedule={each} runs={runsOf.get(keyOf(each))?.runs ?? []} />
+      )}
+    />
+  );
+}

@@ -1,0 +1,117 @@
+/** The answer to a query as chart, table or JSON. */
+import { useMemo } from "preact/hooks";
+import type { Value } from "../../api/series-answers.ts";
+import { Button, Choice } from "../../parts/button.tsx";
+import { Chart } from "../../parts/chart.tsx";
+import { Code, Empty } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { SHOWN_BYTES } from "../../parts/value.tsx";
+import { here, param, replace } from "../../state/address.ts";
+import { download } from "../../state/take-away.ts";
+import { count, duration, plural } from "../../text/figures.ts";
+import { written } from "../../text/times.ts";
+import { linesOf, nameOf, ROWS_MAX, SERIES_MAX } from "./gathered.ts";
+import type { Gathered, Rows } from "./gathered.ts";
+import type { Outcome } from "./query-run.ts";
+
+const cuts = {
+  series: `These are the first ${SERIES_MAX} series: add a condition or SLIMIT.`,
+  rows: `These are the first ${count(ROWS_MAX)} rows: add a condition or GROUP BY time($step).`,
+};
+
+export function QueryAnswer({
+  answer,
+  outcome,
+}: {
+  readonly answer: Gathered;
+  readonly outcome: Outcome;
+}) {
+  const { series, rows, cut, messages } = answer;
+  const lines = useMemo(() => linesOf(series), [outcome]);
+  const views = [
+    ...(lines.length > 0 ? [["chart", "Chart"] as const] : []),
+    ["table", "Table"],
+    ["json", "JSON"],
+  ] as const;
+  const [view] = views.find(([name]) => name === param("view")) ?? views[0] ?? [];
+  return (
+    <div class={outcome.isRunning || outcome.error ? "outdated" : undefined}>
+      <div class="toolbar">
+        <Choice
+          label="Show as"
+          options={views}
+          value={view}
+          onChange={(name) => replace(here({ view: name }))}
+        />
+        <span class="dim grow" role="status">
+          {plural(series.length, "series", "series")}, {plural(rows, "row")},{" "}
+          {duration(outcome.tookMs ?? 0)}
+        </span>
+        <Button onClick={() => download("answer.json", [jsonOf(series, Infinity)])}>
+          Download
+        </Button>
+      </div>
+      {[...messages, ...(cut ? [cuts[cut]] : [])].map((text) => (
+        <p class="note">{text}</p>
+      ))}
+      {rows === 0 ? (
+        <Empty>Done. There are no rows.</Empty>
+      ) : view === "chart" ? (
+        <Chart label="The answer as lines; Table has the same" lines={lines} height={340} />
+      ) : view === "json" ? (
+        <Code>{jsonOf(series, SHOWN_BYTES)}</Code>
+      ) : (
+        <AnswerTable series={series} />
+      )}
+    </div>
+  );
+}
+
+/** A row on each line. */
+function jsonOf(series: readonly Rows[], lengthMax: number): string {
+  const parts = series.map(({ values, ...head }) => {
+    const lines = values.slice(0, lengthMax / 8).map((row) => `    ${JSON.stringify(row)}`);
+    return `  ${JSON.stringify(head).slice(0, -1)},"values":[\n${lines.join(",\n")}\n  ]}`;
+  });
+  const text = `[\n${parts.join(",\n")}\n]`;
+  return text.length > lengthMax ? `${text.slice(0, lengthMax)}\n… Download has all of it.` : text;
+}
+
+type Row = readonly [Rows, readonly Value[]];
+
+function AnswerTable({ series }: { readonly series: readonly Rows[] }) {
+  const rows = series.flatMap((each) => each.values.map((row): Row => [each, row]));
+  const columns = [...new Set(series.flatMap((each) => each.columns))].map((title): Column<Row> => {
+    const valueOf = ([of, row]: Row): Value => row[of.columns.indexOf(title)] ?? null;
+    if (title === "time") return { title, cell: (row) => timeOf(valueOf(row)) };
+    const isNumber = rows.slice(0, 100).some((row) => typeof valueOf(row) === "number");
+    return {
+      title,
+      cell: (row) => String(valueOf(row) ?? ""),
+      ...(isNumber && { kind: "number" }),
+    };
+  });
+  return (
+    <Table
+      label="Answer"
+      kind="data"
+      columns={[
+        series.length > 1 && { title: "series", cell: ([of]: Row) => nameOf(of) },
+        ...columns,
+      ]}
+      rows={rows}
+    />
+  );
+}
+
+function timeOf(value: Value) {
+  if (typeof value !== "number") return value;
+  const fraction = value % 1000 === 0 ? "" : new Date(value).toISOString().slice(-5, -1);
+  return (
+    <time title={new Date(value).toISOString()}>
+      {written(value, "full")}
+      {fraction}
+    </time>
+  );
+}

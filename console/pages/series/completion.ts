@@ -1,0 +1,63 @@
+/** What the editor offers: measurements after FROM, values after a tag, else fields and words. */
+import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
+import { param } from "../../state/address.ts";
+import { literal } from "../../text/quoting.ts";
+import { keysOf, measurements, tagValues, written } from "./names.ts";
+import { functions, keywords, tokensOf } from "./statement.ts";
+
+const words: readonly Completion[] = [
+  ...keywords.map((label) => ({ label, boost: -2 })),
+  ...functions.map((label) => ({ label, apply: `${label}(`, detail: "function", boost: -1 })),
+  { label: "$range", detail: "the chosen time range" },
+  { label: "$step", detail: "an interval that fits the chart" },
+];
+
+function unquoted(name = ""): string {
+  return name.replace(/^"|"$/g, "").replaceAll(/\\(.)/g, "$1");
+}
+
+export async function complete(context: CompletionContext): Promise<CompletionResult | null> {
+  const { from, text } = context.matchBefore(/["']?[\w$]*/) ?? { from: context.pos, text: "" };
+  if (text === "" && !context.explicit) return null;
+  const place = { database: param("db") };
+  const tokens = tokensOf(context.state.doc.toString());
+  const before = tokens.filter((token) => token.from < from);
+  const [beforeLast, last] = [before.at(-2), before.at(-1)];
+  if (last !== undefined && last.from + last.text.length > from) return null;
+  const isFrom = (token: typeof last): boolean => token?.text.toUpperCase() === "FROM";
+  const measurement = unquoted(
+    tokens.find((token, at) => isFrom(tokens[at - 1]) && token.text !== "(")?.text,
+  );
+  const named = (name: string, detail: string): Completion => ({
+    label: text.startsWith('"') ? `"${name}"` : name,
+    apply: written(name),
+    detail,
+  });
+  // Without names, for whatever reason, there are still words.
+  const none = (): never[] => [];
+  if (isFrom(last)) {
+    return {
+      from,
+      options: (await measurements(place, unquoted(text)).catch(none)).map((name) =>
+        named(name, "measurement"),
+      ),
+    };
+  }
+  if (text.startsWith("'")) {
+    const values =
+      last?.text === "=" && measurement
+        ? await tagValues(place, measurement, unquoted(beforeLast?.text)).catch(none)
+        : [];
+    return {
+      from,
+      options: values.map((value) => ({ label: literal(value) })),
+      validFor: /^'\w*$/,
+    };
+  }
+  const keys = measurement === "" ? [] : await keysOf(place, measurement).catch(none);
+  return {
+    from,
+    options: [...keys.map(({ name, type }) => named(name, type)), ...words],
+    validFor: /^"?[\w$]+$/,
+  };
+}

@@ -1,0 +1,12 @@
+/** The names of the databases of time series. */
+import { rows } from "../../api/influxql.ts";
+import { usePoll } from "../../state/poll.ts";
+import type { Poll } from "../../state/poll.ts";
+
+export function useDatabases(): Poll<string[]> {
+  const load = async (signal: AbortSignal): Promise<string[]> => {
+    const all = await rows<{ name: string }>({ text: "SHOW DATABASES", signal });
+    return all.map(({ name }) => name);
+  };
+  return usePoll("databases", load, 30_000);
+}

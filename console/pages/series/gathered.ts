@@ -1,0 +1,101 @@
+/** The answer to a query, put together from its parts, and cut to what a page can show. */
+import type { Result, Series, Value } from "../../api/series-answers.ts";
+
+export const SERIES_MAX = 50;
+export const ROWS_MAX = 100_000;
+const POINTS_MAX = 1000;
+
+export interface Rows extends Series {
+  readonly values: (readonly Value[])[];
+}
+
+export class Gathered {
+  readonly #series = new Map<string, Rows>();
+  readonly messages = new Set<string>();
+  rows = 0;
+  /** What was left out. */
+  cut: "series" | "rows" | undefined;
+
+  get series(): Rows[] {
+    return [...this.#series.values()];
+  }
+
+  add(result: Result): void {
+    for (const part of this.#partsOf(result)) {
+      const taken = part.values.slice(0, ROWS_MAX - this.rows);
+      if (taken.length < part.values.length) this.cut = "rows";
+      for (const row of taken) part.into.values.push(row);
+      this.rows += taken.length;
+    }
+  }
+
+  /** Of a stream: a window that comes again takes the place of its row; rows before `from` go. */
+  update(result: Result, from: number): void {
+    for (const { into, values } of this.#partsOf(result)) {
+      const byTime = new Map([...into.values, ...values].map((row) => [Number(row[0]), row]));
+      const kept = [...byTime]
+        .filter(([time]) => time >= from)
+        .sort(([a], [b]) => a - b)
+        .slice(-ROWS_MAX / SERIES_MAX);
+      this.rows += kept.length - into.values.length;
+      into.values.splice(0, Infinity, ...kept.map(([, row]) => row));
+    }
+  }
+
+  *#partsOf({ statement_id: statement = 0, series = [], messages = [] }: Result) {
+    for (const { text } of messages) this.messages.add(text);
+    for (const { values = [], ...head } of series) {
+      const key = JSON.stringify([statement, head.name, head.tags, head.columns]);
+      if (!this.#series.has(key) && this.#series.size === SERIES_MAX) this.cut = "series";
+      else {
+        const into = this.#series.get(key) ?? { ...head, values: [] };
+        this.#series.set(key, into);
+        yield { into, values };
+      }
+    }
+  }
+}
+
+export function nameOf({ name, tags = {} }: Series): string {
+  return [name, ...Object.entries(tags).map(([key, value]) => `${key}=${value}`)]
+    .filter(Boolean)
+    .join(" ");
+}
+
+/** One for each column of numbers. */
+export function linesOf(all: readonly Rows[]) {
+  const timed = all.filter(({ columns }) => columns[0] === "time");
+  const lines = timed.flatMap((series) => {
+    const rows = series.values.toSorted((a, b) => Number(a[0]) - Number(b[0]));
+    return series.columns.flatMap((column, at) => {
+      if (at === 0 || !rows.some((row) => typeof row[at] === "number")) return [];
+      const points = thinned(
+        rows.map((row) => [Number(row[0]), typeof row[at] === "number" ? row[at] : null]),
+      );
+      return [
+        {
+          label: `${nameOf(series)} ${column}`,
+          times: points.map(([time]) => time),
+          values: points.map(([, value]) => value),
+        },
+      ];
+    });
+  });
+  return lines.slice(0, SERIES_MAX);
+}
+
+type Point = readonly [time: number, value: number | null];
+
+/** The lowest and the highest of each stretch, so that no spike is lost. */
+function thinned(points: readonly Point[]): readonly Point[] {
+  if (points.length <= POINTS_MAX) return points;
+  const length = Math.ceil(points.length / (POINTS_MAX / 2));
+  return Array.from({ length: Math.ceil(points.length / length) }, (_, at) => {
+    const stretch = points.slice(at * length, (at + 1) * length);
+    const sorted = stretch
+      .filter(([, value]) => value !== null)
+      .sort((a, b) => Number(a[1]) - Number(b[1]));
+    const ends = stretch.filter((point) => point === sorted[0] || point === sorted.at(-1));
+    return ends.length > 0 ? ends : stretch.slice(0, 1);
+  }).flat();
+}

@@ -1,0 +1,27 @@
+/** The last queries, newest first. They are kept in the browser, for each user and server. */
+import { session } from "../../state/session.ts";
+
+const KEPT = 200;
+
+function place(): string {
+  return `cronosdb queries ${session.value?.user} ${location.pathname}`;
+}
+
+export function recentQueries(): string[] {
+  try {
+    return JSON.parse(localStorage.getItem(place()) ?? "[]") as string[];
+  } catch {
+    return [];
+  }
+}
+
+export function remember(text: string): void {
+  try {
+    localStorage.setItem(
+      place(),
+      JSON.stringify([...new Set([text, ...recentQueries()])].slice(0, KEPT)),
+    );
+  } catch {
+    // The browser's storage is full or forbidden; the query runs all the same.
+  }
+}

@@ -1,0 +1,59 @@
+/** Runs the query of the editor. A new run ends the one before. */
+import { signal } from "@preact/signals";
+import { results } from "../../api/influxql.ts";
+import type { Result } from "../../api/series-answers.ts";
+import { ApiError, toApiError } from "../../api/request.ts";
+import { Gathered } from "./gathered.ts";
+import { errorPosition } from "./statement.ts";
+import type { Expanded } from "./statement.ts";
+
+export interface Outcome {
+  /** Stays while the next run is under way, and when that fails. */
+  readonly answer?: Gathered | undefined;
+  readonly tookMs?: number | undefined;
+  readonly isRunning?: boolean;
+  readonly error?: ApiError;
+  readonly errorAt?: number | undefined;
+}
+
+export class QueryRun {
+  readonly outcome = signal<Outcome>({});
+  #running: AbortController | undefined;
+
+  stop(): void {
+    this.#running?.abort();
+    this.outcome.value = { ...this.outcome.peek(), isRunning: false };
+  }
+
+  async start(query: Expanded, database: string | undefined): Promise<void> {
+    this.#running?.abort();
+    const { signal: ended } = (this.#running = new AbortController());
+    const { answer: old, tookMs } = this.outcome.peek();
+    this.outcome.value = { answer: old, tookMs, isRunning: true };
+    const [answer, began] = [new Gathered(), performance.now()];
+    try {
+      for await (const result of results({ text: query.text, database, signal: ended })) {
+        answer.add(result);
+        if (answer.cut !== undefined) break;
+      }
+      this.outcome.value = { answer, tookMs: performance.now() - began };
+    } catch (thrown) {
+      if (ended.aborted) return;
+      const error = toApiError(thrown);
+      this.outcome.value = {
+        answer: old,
+        tookMs,
+        error,
+        errorAt: errorPosition(error.message, query),
+      };
+    }
+  }
+
+  /** Adds what a stream has sent. */
+  update(sent: readonly Result[], from: number): void {
+    const { answer = new Gathered(), tookMs } = this.outcome.peek();
+    for (const result of sent) answer.update(result, from);
+    const failure = sent.find(({ error }) => error !== undefined)?.error;
+    this.outcome.value = { answer, tookMs, ...(failure && { error: new ApiError("", failure) }) };
+  }
+}

@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { open } from "../../../src/engine/open.ts";
+import { SeededRandom } from "../../../src/ports/seeded-random.ts";
+import { containing, identifier, literal } from "../../text/quoting.ts";
+import { Gathered, linesOf, SERIES_MAX } from "./gathered.ts";
+import {
+  errorPosition,
+  expand,
+  hasSecret,
+  isDestructive,
+  isOnlyReading,
+  stepOf,
+  tokensOf,
+} from "./statement.ts";
+
+test("only one statement that reads may run from a link", () => {
+  assert.ok(
+    ["select v from m;", " SHOW MEASUREMENTS", "EXPLAIN SELECT a / 2 FROM m"].every(isOnlyReading),
+  );
+  const changing = [
+    "DROP DATABASE d",
+    "SELECT v INTO n FROM m",
+    "SELECT 1into n FROM m",
+    "SELECT v FROM /'/; DROP DATABASE d --'",
+    "/* SELECT */ DELETE FROM m",
+  ];
+  assert.deepEqual(changing.filter(isOnlyReading), []);
+  assert.deepEqual(
+    ["SHOW USERS; drop user a", "SELECT \"drop\" FROM m WHERE a = 'delete'"].map(isDestructive),
+    [true, false],
+  );
+  assert.ok(hasSecret("SET PASSWORD FOR a = 'b'") && hasSecret("DESTINATIONS ALL 'http://a:b@c'"));
+});
+
+test("variables are replaced outside of strings, and an error is found in what was typed", () => {
+  const typed = "SELECT '$range' FROM m WHERE $range\nGROUP BY time($step) LIMTI 5";
+  const query = expand(
+    typed,
+    new Map([
+      ["$range", "time > 1234567890ms"],
+      ["$step", "1m"],
+    ]),
+  );
+  assert.equal(
+    query.text,
+    "SELECT '$range' FROM m WHERE time > 1234567890ms\nGROUP BY time(1m) LIMTI 5",
+  );
+  assert.equal(
+    errorPosition("found LIMTI, expected ; at line 2, char 19", query),
+    typed.indexOf("LIMTI"),
+  );
+  assert.deepEqual([stepOf(3_600_000, 400), stepOf(7 * 864e5, 400)], ["10s", "30m"]);
+});
+
+test("any name is found by what the console writes for it, and any text has tokens", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const series = db.series("d");
+  await series.createDatabase();
+  const parts = ["'", '"', "\\a", "/", ".", "*", "(", ";", "--", "$step", " ", "ü", "A"];
+  for (let seed = 1; seed <= 60; seed++) {
+    const random = new SeededRandom(seed);
+    const picked = Array.from({ length: 4 }, () => parts[random.below(parts.length)]);
+    const name = `m${picked.join("")}${seed}`;
+    await series.write([{ measurement: name, tags: { t: name }, fields: { v: seed } }]);
+    const text = `SELECT v FROM ${identifier(name)} WHERE t = ${literal(name)}`;
+    const [found] = await series.query(expand(text, new Map([["$step", "1m"]])).text);
+    const [listed] = await series.query(
+      `SHOW MEASUREMENTS WITH MEASUREMENT =~ ${containing(name)}`,
+    );
+    assert.deepEqual(
+      [found?.rows[0]?.["v"], listed?.rows[0]?.["name"]],
+      [seed, name],
+      `seed ${seed}`,
+    );
+    assert.ok(
+      tokensOf(name).every((token) => name.startsWith(token.text, token.from)),
+      `seed ${seed}`,
+    );
+  }
+});
+
+test("an answer is put together from chunks, and cut after 50 series", () => {
+  const answer = new Gathered();
+  const part = (host: number, time: number) => ({
+    series: [
+      { name: "m", tags: { host: `${host}` }, columns: ["time", "v"], values: [[time, time]] },
+    ],
+  });
+  for (const time of [1, 2]) for (let host = 0; host < 60; host++) answer.add(part(host, time));
+  assert.deepEqual([answer.series.length, answer.rows, answer.cut], [SERIES_MAX, 100, "series"]);
+  answer.update(
+    {
+      series: [
+        {
+          name: "m",
+          tags: { host: "0" },
+          columns: ["time", "v"],
+          values: [
+            [2, 9],
+            [3, 3],
+          ],
+        },
+      ],
+    },
+    2,
+  );
+  assert.deepEqual(linesOf(answer.series)[0], {
+    label: "m host=0 v",
+    times: [2, 3],
+    values: [9, 3],
+  });
+});
+
+test("a line has at most 1,000 points, and its spikes", () => {
+  const values = Array.from({ length: 50_001 }, (_, time) => [
+    time,
+    time === 31_337 ? 99 : time % 2,
+    "text",
+  ]);
+  const lines = linesOf([{ columns: ["time", "v", "s"], values }]);
+  assert.deepEqual(
+    lines.map((line) => [line.times.length <= 1000, line.values.includes(99)]),
+    [[true, true]],
+  );
+});

@@ -1,0 +1,104 @@
+/** What the console needs to know of a text in InfluxQL. The server alone parses it. */
+import { parseDuration } from "../../text/typed-times.ts";
+
+export const keywords = (
+  "ALL ALTER AND AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES DEFAULT DELETE " +
+  "DESC DISTINCT DROP DURATION END EXACT EXPLAIN ANALYZE FIELD FILL FROM GRANT GROUP HAVING IN " +
+  "INTO JOIN KEY KEYS KILL LIMIT MEASUREMENT MEASUREMENTS OFFSET ON OR ORDER POLICIES POLICY " +
+  "QUERIES QUERY REPLICATION RESAMPLE RETENTION REVOKE SELECT SERIES SET SHOW SLIMIT SOFFSET TAG " +
+  "TO USER USERS VALUES WHERE WITH"
+).split(" ");
+
+export const functions = (
+  "bottom count cumulative_sum derivative difference distinct elapsed first integral last max " +
+  "mean median min mode moving_average non_negative_derivative non_negative_difference now " +
+  "percentile sample spread stddev sum time top tz"
+).split(" ");
+
+const patterns = {
+  comment: /--.*|\/\*[^]*?(?:\*\/|$)/,
+  // Strings and regular expressions; elsewhere a slash divides.
+  text: /'(?:[^'\\]|\\.)*'?|(?<=(?:[=!]~|\bFROM|[(,])\s{0,9})\/(?:[^/\\]|\\.)*\/?/,
+  name: /"(?:[^"\\]|\\.)*"?/,
+  variable: /\$\w+/,
+  number: /\d[\w.]*/,
+  word: /\w+/,
+  sign: /\S/,
+};
+const kinds = Object.keys(patterns) as (keyof typeof patterns)[];
+const tokens = new RegExp(kinds.map((kind) => `(${patterns[kind].source})`).join("|"), "gi");
+
+export interface Token {
+  readonly kind: keyof typeof patterns | "keyword";
+  readonly text: string;
+  readonly from: number;
+}
+
+export function tokensOf(text: string): Token[] {
+  return Array.from(text.matchAll(tokens), (match) => {
+    const kind = kinds.find((_, at) => match[at + 1] !== undefined) ?? "sign";
+    const isKeyword = kind === "word" && keywords.includes(match[0].toUpperCase());
+    return { kind: isKeyword ? "keyword" : kind, text: match[0], from: match.index };
+  });
+}
+
+/**
+ * Only such a text runs because a link has it. It goes by the letters, not by tokens: where these
+ * and the server's differ, a statement could hide in what looks like a string.
+ */
+export function isOnlyReading(text: string): boolean {
+  return /^\s*(?:SELECT|SHOW|EXPLAIN)\b[^;]*;?\s*$/i.test(text) && !/INTO\b/i.test(text);
+}
+
+export function isDestructive(text: string): boolean {
+  return tokensOf(text).some(
+    (token) => token.kind === "keyword" && /^(?:DROP|DELETE)$/i.test(token.text),
+  );
+}
+
+/** It is kept neither in the address nor in the history. */
+export function hasSecret(text: string): boolean {
+  return /password|:\/\/[^\s'"]*@/i.test(text);
+}
+
+const steps = "1s 2s 5s 10s 15s 30s 1m 2m 5m 10m 15m 30m 1h 2h 3h 6h 12h 1d 2d 7d 30d 365d".split(
+  " ",
+);
+
+/** The shortest round one that gives no more than so many points. */
+export function stepOf(spanMs: number, points: number): string {
+  return steps.find((step) => spanMs / (parseDuration(step) ?? 0) <= points) ?? "365d";
+}
+
+export interface Expanded {
+  readonly text: string;
+  /** Where a position of it is in the text that was typed. */
+  readonly typedAt: (position: number) => number;
+}
+
+/** With the values for `$range` and `$step`. */
+export function expand(typed: string, values: ReadonlyMap<string, string>): Expanded {
+  let [text, done] = ["", 0];
+  const marks: (readonly [expanded: number, typed: number])[] = [[0, 0]];
+  for (const token of tokensOf(typed)) {
+    const value = token.kind === "variable" ? values.get(token.text) : undefined;
+    if (value === undefined) continue;
+    text += typed.slice(done, token.from) + value;
+    done = token.from + token.text.length;
+    marks.push([text.length, done]);
+  }
+  const typedAt = (position: number): number => {
+    const at = marks.findLastIndex(([expanded]) => expanded <= position);
+    const [[expanded, original] = [0, 0], [, limit] = [0, Infinity]] = marks.slice(at);
+    return Math.min(original + position - expanded, limit - 1);
+  };
+  return { text: text + typed.slice(done), typedAt };
+}
+
+/** In the typed text, if the server's error names a line and a character. */
+export function errorPosition(message: string, { text, typedAt }: Expanded): number | undefined {
+  const [, line, character] = /at line (\d+), char (\d+)/.exec(message) ?? [];
+  if (line === undefined) return undefined;
+  const before = text.split("\n").slice(0, Number(line) - 1);
+  return typedAt(before.reduce((sum, each) => sum + each.length + 1, 0) + Number(character) - 1);
+}

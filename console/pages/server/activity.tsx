@@ -1,0 +1,75 @@
+/** Jobs, and what operators have changed. */
+import { call } from "../../api/call.ts";
+import type { Job } from "../../api/schemas.ts";
+import { Head, Section } from "../../parts/layout.tsx";
+import { PagedTable } from "../../parts/paged-table.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { link } from "../../state/address.ts";
+import { usePages } from "../../state/paging.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { changeColumns } from "./changes.tsx";
+import type { Change } from "./changes.tsx";
+import { isOpen, jobText, OpenJobs } from "./jobs.tsx";
+
+const JOBS_SHOWN = 10;
+
+const jobColumns: readonly Column<Job>[] = [
+  { title: "Ended", cell: ({ endedAt }) => <Time at={endedAt} /> },
+  { title: "User", cell: ({ user }) => user || "default" },
+  { title: "What", kind: "wide", cell: jobText },
+  {
+    title: "State",
+    cell: ({ state }) => <span class={state === "failed" ? "bad" : undefined}>{state}</span>,
+  },
+];
+
+export function Activity() {
+  const jobs = useAnswer("listJobs", {}, 3000).value?.jobs ?? [];
+  const ended = jobs
+    .filter((job) => !isOpen(job))
+    .sort((a, b) => b.id - a.id)
+    .slice(0, JOBS_SHOWN);
+  return (
+    <>
+      <Head title="Activity" />
+      <OpenJobs />
+      {ended.length > 0 && (
+        <Section title="The last jobs">
+          <Table label="Jobs" columns={jobColumns} rows={ended} />
+        </Section>
+      )}
+      {may("listChanges") && <AllChanges />}
+    </>
+  );
+}
+
+function AllChanges() {
+  const pages = usePages("changes", async (after, signal) => {
+    const { changes, next } = await call("listChanges", { after, limit: 100 }, signal);
+    return { items: changes, next };
+  });
+  const columns = [...changeColumns, { title: "Where", cell: place }];
+  return (
+    <Section title="Who did what">
+      <PagedTable
+        label="Changes"
+        pages={pages}
+        columns={columns}
+        keyOf={(change) => JSON.stringify(change)}
+        watched="changes"
+        empty="Nobody has paused, moved, deleted or set anything yet."
+      />
+    </Section>
+  );
+}
+
+function place({ topic, group, id }: Change) {
+  if (topic === undefined) return undefined;
+  const page = id !== undefined ? "event" : group !== undefined ? "group" : "topic";
+  return (
+    <a href={link(page, { topic, group, id })}>{[topic, group, id].filter(Boolean).join(" / ")}</a>
+  );
+}

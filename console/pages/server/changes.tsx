@@ -1,0 +1,38 @@
+/** Who did what. */
+import type { Answer } from "../../api/call.ts";
+import { Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { useAnswer } from "../../state/poll.ts";
+
+export type Change = Answer<"listChanges">["changes"][number];
+
+export const changeColumns: readonly Column<Change>[] = [
+  { title: "Time", cell: ({ time }) => <Time at={time} /> },
+  { title: "User", cell: ({ user }) => user },
+  {
+    title: "What",
+    kind: "wide",
+    cell: ({ operation, detail }) => (
+      <span title={detail}>
+        {operation} <span class="dim">{detail}</span>
+      </span>
+    ),
+  },
+];
+
+/** The latest of a topic, a group or an event; nothing if there is none. */
+export function Changes(of: {
+  readonly topic: string;
+  readonly group?: string;
+  readonly id?: string;
+}) {
+  const changes = useAnswer("listChanges", { ...of, limit: 10 }, 10_000).value?.changes ?? [];
+  if (changes.length === 0) return null;
+  return (
+    <Section title="Changes">
+      <Table label="Changes" columns={changeColumns} rows={changes} />
+    </Section>
+  );
+}

@@ -1,0 +1,105 @@
+/** Bulk work: the server counts what matches first, and does it at a pace. */
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+import { call } from "../../api/call.ts";
+import type { Given } from "../../api/call.ts";
+import { ApiError, toApiError } from "../../api/request.ts";
+import type { Job } from "../../api/schemas.ts";
+import { Dialog } from "../../parts/dialog.tsx";
+import type { Form } from "../../parts/dialog.tsx";
+import { Field, typedNumber } from "../../parts/fields.tsx";
+import { Problem } from "../../parts/layout.tsx";
+import { count, duration, plural } from "../../text/figures.ts";
+import { jobText } from "./jobs.tsx";
+
+type JobRequest = Given<"startJob">["body"];
+
+const COUNTING_MS = 400;
+
+interface Props {
+  readonly title: string;
+  /** On the button: "Cancel" 1,377 "event"s. */
+  readonly verb: string;
+  readonly noun: string;
+  readonly job: JobRequest;
+  /** What its other fields add. */
+  readonly more?: (form: Form) => Partial<JobRequest>;
+  readonly isDanger?: boolean;
+  readonly children?: ComponentChildren;
+}
+
+export function JobDialog({ title, verb, noun, job, more, isDanger = false, children }: Props) {
+  const { preview, error } = usePreview(job);
+  const pace = useSignal("");
+  const { state, matched = 0, scanned = 0, sample = [] } = preview ?? {};
+  const start = async (form: Form): Promise<string> => {
+    // No more than was counted: what has come since was not agreed to.
+    const body = {
+      ...job,
+      ...more?.(form),
+      limit: matched,
+      perSecond: typedNumber("Per second", pace.value),
+    };
+    const started = await call("startJob", { body });
+    if (started.error !== undefined) throw new ApiError("", started.error);
+    return jobText(started);
+  };
+  const hint =
+    Number(pace.value) > 0
+      ? `Takes about ${duration((matched / Number(pace.value)) * 1000)}`
+      : "Empty: as fast as possible";
+  const action = state === "done" && matched > 0 ? `${verb} ${plural(matched, noun)}` : undefined;
+  return (
+    <Dialog
+      title={title}
+      action={action}
+      isDanger={isDanger}
+      confirm={action && matched}
+      onSubmit={start}
+    >
+      {error ? (
+        <Problem error={error} />
+      ) : (
+        <p role="status">
+          {state === "done" ? (
+            <b>{plural(matched, `${noun} matches`, `${noun}s match`)}</b>
+          ) : (
+            `Counting: ${count(matched)} of ${count(scanned)} so far`
+          )}
+          {sample.length > 0 && (
+            <code class="dim">
+              {" "}
+              {sample.slice(0, 3).join(", ")}
+              {matched > 3 && ", …"}
+            </code>
+          )}
+        </p>
+      )}
+      {children}
+      <Field label="Per second" name="pace" text={pace} hint={hint} />
+    </Dialog>
+  );
+}
+
+function usePreview(job: JobRequest): {
+  readonly preview: Job | undefined;
+  readonly error: ApiError | undefined;
+} {
+  const [preview, error] = [useSignal<Job>(), useSignal<ApiError>()];
+  useEffect(() => {
+    let isWanted = true;
+    const follow = async (): Promise<void> => {
+      const at = job.action === "move" ? { delayMs: 0 } : {};
+      preview.value = await call("startJob", { body: { ...job, ...at, dryRun: true } });
+      while (preview.value.state === "running") {
+        await new Promise((resolve) => setTimeout(resolve, COUNTING_MS));
+        preview.value = await call(isWanted ? "getJob" : "stopJob", { id: `${preview.value.id}` });
+      }
+      if (preview.value.error !== undefined) throw new ApiError("", preview.value.error);
+    };
+    follow().catch((thrown: unknown) => (error.value = toApiError(thrown)));
+    return () => void (isWanted = false);
+  }, []);
+  return { preview: preview.value, error: error.value };
+}

@@ -1,0 +1,129 @@
+/** This server, and the nodes of its cluster. */
+import { call } from "../../api/call.ts";
+import type { Cluster } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { Dialog, open } from "../../parts/dialog.tsx";
+import { Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { useAnswer } from "../../state/poll.ts";
+import { may, session } from "../../state/session.ts";
+import { count, duration } from "../../text/figures.ts";
+import { ServerFacts } from "./server-facts.tsx";
+
+type Node = Cluster["nodes"][number];
+
+export function Nodes() {
+  const poll = useAnswer("getServer", {}, 10_000);
+  const nodes = useAnswer("getCluster", {}).value?.nodes ?? [];
+  return (
+    <>
+      <Head
+        title={nodes.length > 1 ? `${nodes.length} nodes` : (session.value?.node ?? "")}
+        name="Nodes"
+      >
+        {may("reloadSettings") && (
+          <Button onClick={() => open(<Reload />)}>Reload settings…</Button>
+        )}
+      </Head>
+      {nodes.length > 1 && <NodeTable nodes={nodes} />}
+      <div class="columns">
+        <ServerFacts title="The machine" />
+        <Loaded poll={poll}>
+          {({ version, node, dataDir, addresses, settings }) => (
+            <div>
+              <Section title="The server">
+                <Facts
+                  facts={[
+                    ["Node", node],
+                    ["Version", version],
+                    ["Directory", <code>{dataDir}</code>],
+                    ...Object.entries(addresses).map(
+                      ([name, address]) => [name, <code>{address}</code>] as const,
+                    ),
+                  ]}
+                />
+              </Section>
+              <Section title="Settings that are not the default">
+                {Object.keys(settings).length === 0 ? (
+                  <Empty>None.</Empty>
+                ) : (
+                  <Facts
+                    facts={Object.entries(settings).map(([name, value]) => [
+                      name,
+                      <code>{value}</code>,
+                    ])}
+                  />
+                )}
+              </Section>
+            </div>
+          )}
+        </Loaded>
+      </div>
+    </>
+  );
+}
+
+function NodeTable({ nodes }: { readonly nodes: readonly Node[] }) {
+  const findings = useAnswer("getClusterBrokers", {}, 30_000).value?.findings ?? [];
+  const columns: readonly (Column<Node> | false)[] = [
+    { title: "Node", cell: ({ name }) => <b>{name}</b> },
+    {
+      title: "Role",
+      cell: ({ role, isFull }) => (
+        <span class={role === "gone" || isFull ? "bad" : undefined}>
+          {role}
+          {isFull && ", disk full"}
+        </span>
+      ),
+    },
+    { title: "HTTP", kind: "wide", cell: ({ addresses }) => <code>{addresses.http}</code> },
+    { title: "Records behind", kind: "number", cell: ({ recordsBehind }) => count(recordsBehind) },
+    { title: "Time behind", kind: "number", cell: ({ lagMs }) => duration(lagMs) },
+    may("transferLeadership") && {
+      title: "Actions",
+      kind: "action",
+      cell: ({ name, role }) =>
+        role === "following" && (
+          <Button kind="link" onClick={() => open(<Transfer to={name} />)}>
+            Let it lead…
+          </Button>
+        ),
+    },
+  ];
+  return (
+    <>
+      {findings.map((finding) => (
+        <p class="problem">{finding}</p>
+      ))}
+      <Table label="Nodes" columns={columns} rows={nodes} />
+    </>
+  );
+}
+
+function Transfer({ to }: { readonly to: string }) {
+  const transfer = async (): Promise<string> =>
+    `${(await call("transferLeadership", { body: { to } })).leader} leads`;
+  return (
+    <Dialog title={`Let ${to} lead`} action="Hand over" onSubmit={transfer}>
+      <p>Writes wait for a moment, and workers connect again.</p>
+    </Dialog>
+  );
+}
+
+function Reload() {
+  const reload = async (): Promise<string> => {
+    const { changed, needRestart } = await call("reloadSettings", {});
+    const told =
+      changed.map(({ setting, to }) => `${setting} is ${to}`).join(", ") ||
+      "No setting has changed";
+    return needRestart.length === 0
+      ? told
+      : `${told}. A restart is needed for ${needRestart.join(", ")}`;
+  };
+  return (
+    <Dialog title="Reload settings" action="Reload" onSubmit={reload}>
+      <p>The server reads its configuration file and certificates again.</p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,70 @@
+/** What fires and settles, as it happens. Looking takes no event from a worker. */
+import { useSignal } from "@preact/signals";
+import { send } from "../../api/call.ts";
+import { messagesOf } from "../../api/request.ts";
+import type { Notice } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { Empty, Problem } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { link } from "../../state/address.ts";
+import { useStream } from "../../state/stream.ts";
+import { plural, sum } from "../../text/figures.ts";
+import { noteText } from "../events/life.ts";
+
+const ROWS_MAX = 100;
+
+export function LiveFeed({ topic }: { readonly topic: string }) {
+  const [rows, skipped, isHeld] = [
+    useSignal<readonly Notice[]>([]),
+    useSignal(0),
+    useSignal(false),
+  ];
+  const { error, isOpen } = useStream<Notice>(topic, {
+    open: isHeld.value
+      ? undefined
+      : async (signal) => messagesOf(await send("watchTopic", { topic }, signal)),
+    take: (notices) => {
+      rows.value = [...notices.toReversed(), ...rows.value].slice(0, ROWS_MAX);
+      skipped.value += sum(notices.map((each) => each.skipped));
+    },
+  });
+  const columns: readonly Column<Notice>[] = [
+    { title: "Time", cell: ({ time }) => <Time at={time} /> },
+    {
+      title: "Event",
+      cell: ({ id }) => (
+        <a class="mono" href={link("event", { topic, id })}>
+          {id}
+        </a>
+      ),
+    },
+    { title: "Group", cell: ({ group }) => group },
+    {
+      title: "What",
+      kind: "wide",
+      cell: (notice) => <span class={notice.error && "bad"}>{noteText(notice)}</span>,
+    },
+  ];
+  return (
+    <>
+      <div class="toolbar">
+        <Button onClick={() => (isHeld.value = !isHeld.value)} shortcut={["p", "hold"]}>
+          {isHeld.value ? "Go on" : "Hold"}
+        </Button>
+        {skipped.value > 0 && (
+          <span class="dim">
+            The topic is too busy to show all: {plural(skipped.value, "line")} left out.
+          </span>
+        )}
+      </div>
+      {error && <Problem error={error} />}
+      {rows.value.length > 0 ? (
+        <Table label="What happens" columns={columns} rows={rows.value} />
+      ) : (
+        <Empty>{isOpen ? "Watching. Nothing has happened yet." : "Not watching."}</Empty>
+      )}
+    </>
+  );
+}

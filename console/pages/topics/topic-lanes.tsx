@@ -1,0 +1,79 @@
+/** Every topic as a row on the time axis. */
+import type { Topic } from "../../api/schemas.ts";
+import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
+import type { Span, Timeline } from "../../parts/axis.tsx";
+import { Problem, Section } from "../../parts/layout.tsx";
+import { AxisLegend, BinsTable } from "../../parts/legend.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { NO_ANSWER } from "../../api/request.ts";
+import { go, here, link, param } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { count } from "../../text/figures.ts";
+import { standingColumns, topicColumn } from "./topic-columns.tsx";
+import type { Poll } from "../../state/poll.ts";
+
+const ROWS = 20;
+
+export function useTopicsTimeline(): Poll<Timeline> {
+  return useTimeline(chosenAxis(), { limit: ROWS, after: param("after") });
+}
+
+export function TopicLanes({
+  topics,
+  poll,
+}: {
+  readonly topics: readonly Topic[];
+  readonly poll: Poll<Timeline>;
+}) {
+  const axis = chosenAxis();
+  const after = param("after");
+  const { value: timeline, error, refresh } = poll;
+  const countsOf = new Map(timeline?.topics.map((each) => [each.topic, each]));
+  const rows = topics.length <= ROWS ? topics : topics.filter(({ topic }) => countsOf.has(topic));
+  const lane = ({ topic }: Topic) => {
+    const onSelect = ({ from, to }: Span): void =>
+      go(link("topic", { topic, tab: from < now() ? "all" : undefined, from, to }));
+    return (
+      <Lane
+        axis={axis}
+        bins={timeline?.bins ?? []}
+        counts={countsOf.get(topic)}
+        height={46}
+        onSelect={onSelect}
+      />
+    );
+  };
+  const head = (
+    <>
+      <span class="unseen">Events by time</span>
+      <Ticks axis={axis} />
+    </>
+  );
+  const columns: readonly Column<Topic>[] = [
+    topicColumn,
+    { title: "Events by time", head, kind: "wide", cell: lane },
+    ...standingColumns,
+  ];
+  return (
+    <Section title="What is due when" aside={<AxisLegend />}>
+      {error && error.code !== NO_ANSWER && <Problem error={error} retry={refresh} />}
+      <Table
+        label="Topics"
+        kind="lanes"
+        columns={columns}
+        rows={rows}
+        keyOf={({ topic }) => topic}
+      />
+      {timeline?.complete === false && <p class="dim">The server is still counting.</p>}
+      {topics.length > ROWS && (
+        <p class="actions">
+          {after && <a href={here({ after: undefined })}>First topics</a>}
+          {timeline?.next && <a href={here({ after: timeline.next })}>Next topics</a>}
+          <a href={link("topics")}>All {count(topics.length)}</a>
+        </p>
+      )}
+      <BinsTable bins={timeline?.bins ?? []} />
+    </Section>
+  );
+}

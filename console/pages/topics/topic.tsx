@@ -1,0 +1,152 @@
+/** One topic: what is due when, and which events? */
+import type { ComponentChildren } from "preact";
+import { call } from "../../api/call.ts";
+import type { Topic } from "../../api/schemas.ts";
+import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
+import { Button } from "../../parts/button.tsx";
+import { Head, Loaded, Tabs } from "../../parts/layout.tsx";
+import { AxisLegend, BinsTable } from "../../parts/legend.tsx";
+import { Distance } from "../../parts/time.tsx";
+import { here, link, param, replace } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
+import { act } from "../../state/notices.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { DeadErrors } from "../dead-letters/dead-letters.tsx";
+import { EventList } from "../events/event-list.tsx";
+import { PublishButton } from "../events/publish.tsx";
+import { chosenSpan } from "../events/time-range.tsx";
+import { GroupTable } from "../groups/groups.tsx";
+import { ScheduleList } from "../schedules/schedules.tsx";
+import { OpenJobs } from "../server/jobs.tsx";
+import { LiveFeed } from "./live-feed.tsx";
+import { Settings } from "./settings.tsx";
+
+export function TopicPage() {
+  const name = param("topic") ?? "";
+  const poll = useAnswer("getTopic", { topic: name });
+  const paused = poll.value?.paused;
+  const pause = (): Promise<void> =>
+    paused
+      ? act(call("resumeTopic", { topic: name }), `Events of ${name} are delivered again`)
+      : act(call("pauseTopic", { topic: name }), `Events of ${name} wait until you resume`);
+  return (
+    <>
+      <Head
+        title={
+          <>
+            {name} {paused && <span class="badge">paused</span>}
+          </>
+        }
+        name={name}
+      >
+        {poll.value && may("pauseTopic") && (
+          <Button onClick={pause}>{paused ? "Resume delivery" : "Pause delivery"}</Button>
+        )}
+        <PublishButton topic={name} />
+      </Head>
+      <Loaded poll={poll}>{(topic) => <TopicTabs key={name} topic={topic} />}</Loaded>
+    </>
+  );
+}
+
+function TopicTabs({ topic }: { readonly topic: Topic }) {
+  const { topic: name, pending, waiting, out, dead, groups, nextDueAt } = topic;
+  const next =
+    nextDueAt === undefined ? undefined : (
+      <>
+        {" "}
+        The next one is due <Distance at={nextDueAt} />.
+      </>
+    );
+  const events = (state: string | undefined, empty: ComponentChildren) => () => (
+    <>
+      <TopicAxis topic={name} />
+      <EventList topic={name} state={state} empty={empty} />
+    </>
+  );
+  const tabs = [
+    ["due", "Due later", pending, events("pending", <LastEvent topic={name} />)],
+    ["waiting", "Waiting", waiting, events("waiting", <>No event waits for a worker.{next}</>)],
+    ["out", "With workers", out, events("running", "No worker has an event now.")],
+    ["dead", "Dead letters", dead, () => <DeadErrors topic={name} />],
+    ["all", "History", undefined, events(undefined, "No event is stored.")],
+    ["live", "Live", undefined, () => <LiveFeed topic={name} />],
+    ["groups", "Groups", groups, () => <GroupTable topic={name} />],
+    ["schedules", "Schedules", undefined, () => <ScheduleList topic={name} />],
+    ["settings", "Settings", undefined, () => <Settings topic={topic} />],
+  ] as const;
+  const [openKey, , , content] = tabs.find(([key]) => key === param("tab")) ?? tabs[0];
+  const kept = { topic: name, filter: param("filter"), axis: param("axis") };
+  const shown = tabs.filter(([key]) => key !== "live" || may("watchTopic"));
+  return (
+    <>
+      <Tabs
+        label="Views of the topic"
+        tabs={shown.map(([key, title, figure]) => {
+          return {
+            title,
+            figure,
+            isOpen: key === openKey,
+            href: link("topic", { ...kept, tab: key === "due" ? undefined : key }),
+          };
+        })}
+      />
+      <OpenJobs topic={name} />
+      {content()}
+    </>
+  );
+}
+
+function TopicAxis({ topic }: { readonly topic: string }) {
+  const axis = chosenAxis();
+  const { value: timeline } = useTimeline(axis, { topic });
+  const { from, to } = chosenSpan();
+  const selected =
+    (from ?? to) === undefined ? undefined : { from: from ?? 0, to: to ?? now() + axis.to };
+  const onSelect = (span: { readonly from: number; readonly to: number }): void => {
+    const isPast = span.from < now() && param("tab") === undefined;
+    replace(here({ ...span, tab: isPast ? "all" : param("tab") }));
+  };
+  return (
+    <section aria-label="What is due when">
+      <Ticks axis={axis} />
+      <Lane
+        axis={axis}
+        bins={timeline?.bins ?? []}
+        counts={timeline?.topics[0]}
+        height={104}
+        selected={selected}
+        onSelect={onSelect}
+      />
+      <div class="under-axis">
+        <BinsTable bins={timeline?.bins ?? []} />
+        <div class="actions">
+          <AxisLegend />
+        </div>
+      </div>
+    </section>
+  );
+}
+
+function LastEvent({ topic }: { readonly topic: string }) {
+  const last = useAnswer(
+    "searchEvents",
+    { topic, order: "newest", limit: 1, payloadBytesMax: 0 },
+    Infinity,
+  ).value?.items[0];
+  return (
+    <>
+      Nothing is due later.
+      {last && (
+        <>
+          {" "}
+          Last event:{" "}
+          <a href={link("event", { topic, id: last.id })}>
+            <Distance at={last.dueAt} />
+          </a>
+        </>
+      )}
+    </>
+  );
+}

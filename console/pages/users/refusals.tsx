@@ -1,0 +1,64 @@
+/** What the server has refused lately. */
+import { command } from "../../api/command.ts";
+import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { usePoll } from "../../state/poll.ts";
+import { escaped } from "../../text/bytes.ts";
+import type { Bytes } from "../../text/bytes.ts";
+import { count } from "../../text/figures.ts";
+
+/** An entry of ACL LOG. */
+interface Refusal {
+  readonly count: number;
+  readonly reason: string;
+  readonly object: Bytes;
+  readonly username: Bytes;
+  readonly "client-info": Bytes;
+  readonly "timestamp-last-updated": number;
+}
+
+const columns: readonly Column<Refusal>[] = [
+  { title: "Last", cell: (each) => <Time at={each["timestamp-last-updated"]} /> },
+  { title: "User", cell: ({ username }) => escaped(username) },
+  {
+    title: "What",
+    kind: "wide",
+    cell: ({ reason, object }) =>
+      reason === "auth" ? (
+        "a login"
+      ) : (
+        <>
+          {reason} <code>{escaped(object)}</code>
+        </>
+      ),
+  },
+  {
+    title: "From",
+    isSpare: true,
+    cell: (each) => <code>{/\baddr=(\S+)/.exec(escaped(each["client-info"]))?.[1]}</code>,
+  },
+  { title: "Times", kind: "number", cell: (each) => count(each.count) },
+];
+
+export function Refusals() {
+  const poll = usePoll(
+    "refusals",
+    (signal) => command<Refusal[]>(["ACL", "LOG", 50], signal),
+    10_000,
+  );
+  return (
+    <Section title="Refused lately">
+      <Loaded poll={poll}>
+        {(all) =>
+          all.length === 0 ? (
+            <Empty>Nothing, since the server started.</Empty>
+          ) : (
+            <Table label="Refusals" columns={columns} rows={all} />
+          )
+        }
+      </Loaded>
+    </Section>
+  );
+}

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inWords, parseUser } from "./rules.ts";
+
+test("a user's rules are told in words, and passwords are left out", () => {
+  const ann = parseUser(
+    "user ann off #$scrypt$x ~shop:* %R~log:* resetchannels resetnamespaces ns:global " +
+      "-@all +@read +set -acl|log",
+  );
+  assert.deepEqual(
+    [ann.name, ann.isOn, ann.hasPassword, ann.rules.join(" ")],
+    ["ann", false, true, "~shop:* %R~log:* ns:global +@read +set -acl|log"],
+  );
+  assert.equal(
+    inWords(ann.rules),
+    "May read, run SET but not run ACL LOG on shop:*, log:* (to read) in global",
+  );
+  assert.equal(
+    inWords(parseUser("user default on nopass ~* &* resetnamespaces ns:* +@all").rules),
+    "May do everything",
+  );
+  assert.equal(
+    inWords(parseUser("user eve on -@all (~a +get)").rules),
+    "Only what its selectors allow",
+  );
+});

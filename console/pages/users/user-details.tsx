@@ -1,0 +1,198 @@
+/** One user: the rules as they are written, whether they allow something, and changes. */
+import { useSignal } from "@preact/signals";
+import { command } from "../../api/command.ts";
+import type { Words } from "../../api/command.ts";
+import { rows } from "../../api/influxql.ts";
+import { Button } from "../../parts/button.tsx";
+import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
+import type { Form } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/fields.tsx";
+import { Facts, Loaded, Section } from "../../parts/layout.tsx";
+import { act } from "../../state/notices.ts";
+import { usePoll } from "../../state/poll.ts";
+import { loadSession, mayRun, session } from "../../state/session.ts";
+import { identifier } from "../../text/quoting.ts";
+import { inWords } from "./rules.ts";
+import type { UserRules } from "./rules.ts";
+
+export interface User extends UserRules {
+  readonly series?: "administrator" | "by grants";
+}
+
+const roles = [
+  ["+@observe ~*", "Look, without payloads"],
+  ["+@observe +@payloads +@read ~*", "Read everything"],
+  ["+@all -@dangerous ~* &*", "Read and write"],
+  ["+@all ~* &* allnamespaces", "Everything"],
+] as const;
+
+/** The words for ACL DRYRUN, by what is asked. */
+const questions: Readonly<Record<string, (name: string) => Words>> = {
+  "publish to the topic": (topic) => ["EVENT.PUBLISH", topic, "id", "IN", 0, ""],
+  "consume the topic": (topic) => ["EVENT.SUBSCRIBE", topic],
+  "read the key": (key) => ["GET", key],
+  "write the key": (key) => ["SET", key, ""],
+  "run the command": (line) => line.trim().split(/\s+/),
+};
+
+function setUser(name: string, rules: readonly string[]): Promise<unknown> {
+  return command(["ACL", "SETUSER", name, ...rules]).finally(loadSession);
+}
+
+function wordsOf(rules: string): string[] {
+  return rules.match(/\([^)]*\)|\S+/g) ?? [];
+}
+
+export function UserDetails({ user }: { readonly user: User }) {
+  const { name, rules, series } = user;
+  const load = (signal: AbortSignal) =>
+    rows<{ database: string; privilege: string }>({
+      text: `SHOW GRANTS FOR ${identifier(name)}`,
+      signal,
+    });
+  const grants =
+    usePoll(["grants", name], series === "by grants" ? load : undefined, 10_000).value ?? [];
+  return (
+    <div class="columns">
+      <Section title={name} aside={mayRun("acl|setuser") && <Actions user={user} />}>
+        <Facts
+          facts={[
+            ["In words", inWords(rules)],
+            ["Rules", rules.length > 0 && <code>{rules.join(" ")}</code>],
+            [
+              "Time series",
+              grants
+                .map(({ database, privilege }) => `${privilege.toLowerCase()} on ${database}`)
+                .join(", "),
+            ],
+          ]}
+        />
+      </Section>
+      {mayRun("acl|dryrun") && <Question name={name} />}
+    </div>
+  );
+}
+
+function Actions({ user }: { readonly user: User }) {
+  const { name, isOn } = user;
+  const state = isOn ? "off" : "on";
+  const remove = (): void => {
+    askFirst({ title: `Delete ${name}`, action: "Delete the user", confirm: name }, async () => {
+      await command(["ACL", "DELUSER", name]);
+      return `Deleted ${name}`;
+    });
+  };
+  // Nobody shuts themselves out by a slip.
+  const isOther = name !== session.value?.user;
+  return (
+    <>
+      <Button onClick={() => open(<NewPassword name={name} />)}>New password…</Button>
+      {isOther && <Button onClick={() => open(<EditRules user={user} />)}>Edit rules…</Button>}
+      {isOther && (
+        <Button onClick={() => act(setUser(name, [state]), `${name} is ${state}`)}>
+          Switch {state}
+        </Button>
+      )}
+      {isOther && name !== "default" && mayRun("acl|deluser") && (
+        <Button kind="danger" onClick={remove}>
+          Delete…
+        </Button>
+      )}
+    </>
+  );
+}
+
+function NewPassword({ name }: { readonly name: string }) {
+  const save = async (form: Form): Promise<string> => {
+    await setUser(name, ["resetpass", `>${form("password")}`]);
+    return `${name} has a new password`;
+  };
+  return (
+    <Dialog title={`New password of ${name}`} action="Set the password" onSubmit={save}>
+      <Field
+        label="Password"
+        name="password"
+        password="new-password"
+        isRequired
+        hint="Programs that use the old one are shut out"
+      />
+    </Dialog>
+  );
+}
+
+function EditRules({ user: { name, rules } }: { readonly user: User }) {
+  const save = async (form: Form): Promise<string> => {
+    // "reset" would take the passwords too.
+    const anew = "-@all resetkeys resetchannels resetnamespaces resethome clearselectors";
+    await setUser(name, wordsOf(`${anew} ${form("rules")}`));
+    return `Saved the rules of ${name}`;
+  };
+  return (
+    <Dialog title={`Rules of ${name}`} action="Save rules" onSubmit={save}>
+      <Field
+        label="Rules"
+        name="rules"
+        rows={3}
+        initial={rules.join(" ")}
+        hint="As ACL SETUSER takes them"
+      />
+    </Dialog>
+  );
+}
+
+function Question({ name }: { readonly name: string }) {
+  const [what, object] = [useSignal("publish to the topic"), useSignal("")];
+  const words = questions[what.value]?.(object.value) ?? [];
+  const load = (signal: AbortSignal) => command<string>(["ACL", "DRYRUN", name, ...words], signal);
+  const poll = usePoll(["dry run", name, words], object.value === "" ? undefined : load, Infinity);
+  return (
+    <Section title={`May ${name}…`}>
+      <Field
+        label="What"
+        name="what"
+        text={what}
+        options={Object.keys(questions).map((each) => [each, each] as const)}
+      />
+      <Field label="Which" name="which" text={object} />
+      <div role="status">
+        {poll.load && (
+          <Loaded poll={poll}>
+            {(reply) =>
+              reply === "OK" ? (
+                <b>Yes.</b>
+              ) : (
+                <>
+                  <b class="bad">No.</b> {reply}
+                </>
+              )
+            }
+          </Loaded>
+        )}
+      </div>
+    </Section>
+  );
+}
+
+export function NewUser() {
+  const rules = useSignal<string>(roles[0][0]);
+  const create = async (form: Form): Promise<string> => {
+    const name = form("name");
+    if ((await command(["ACL", "GETUSER", name])) !== null)
+      throw new Error(`There is a user ${name} already`);
+    await setUser(name, ["on", `>${form("password")}`, ...wordsOf(rules.value)]);
+    return `Made ${name}`;
+  };
+  return (
+    <Dialog title="New user" action="Make the user" onSubmit={create}>
+      <Field label="Name" name="name" isRequired />
+      <Field label="Password" name="password" password="new-password" isRequired />
+      <Field label="Role" name="role" text={rules} options={roles} />
+      <Field
+        label="Rules"
+        name="rules"
+        text={rules}
+        hint="~* is all keys, topics and buckets; ~shop:* only those"
+      />
+    </Dialog>
+  );
+}

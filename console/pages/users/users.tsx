@@ -1,0 +1,106 @@
+/** Who may do what? Users of ACL and of time series are one list. */
+import { command } from "../../api/command.ts";
+import { rows } from "../../api/influxql.ts";
+import { Button } from "../../parts/button.tsx";
+import { open } from "../../parts/dialog.tsx";
+import { Filter, isFound } from "../../parts/fields.tsx";
+import { Code, Head, Loaded } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { here, param } from "../../state/address.ts";
+import { usePoll } from "../../state/poll.ts";
+import { mayRun, maySeries, session } from "../../state/session.ts";
+import { plural } from "../../text/figures.ts";
+import { ApiKeys } from "./api-keys.tsx";
+import { Refusals } from "./refusals.tsx";
+import { inWords, parseUser } from "./rules.ts";
+import { NewUser, UserDetails } from "./user-details.tsx";
+import type { User } from "./user-details.tsx";
+
+async function readUsers(signal: AbortSignal): Promise<User[]> {
+  const [lines, ofSeries] = await Promise.all([
+    mayRun("acl|list") ? command<string[]>(["ACL", "LIST"], signal) : [],
+    maySeries("admin")
+      ? rows<{ user: string; admin: boolean }>({ text: "SHOW USERS", signal })
+      : [],
+  ]);
+  const users = new Map<string, User>(lines.map(parseUser).map((each) => [each.name, each]));
+  for (const { user: name, admin } of ofSeries) {
+    users.set(name, {
+      name,
+      isOn: true,
+      hasPassword: true,
+      rules: [],
+      ...users.get(name),
+      series: admin ? "administrator" : "by grants",
+    });
+  }
+  return [...users.values()];
+}
+
+export function Users() {
+  const poll = usePoll("users", readUsers, 10_000);
+  const isOpen = ({ name }: User): boolean => name === param("user");
+  const columns: readonly Column<User>[] = [
+    {
+      title: "User",
+      cell: (user) => (
+        <a
+          class="name"
+          aria-expanded={isOpen(user)}
+          href={here({ user: isOpen(user) ? undefined : user.name })}
+        >
+          {user.name}
+        </a>
+      ),
+    },
+    {
+      title: "State",
+      cell: ({ isOn, hasPassword }) =>
+        !isOn ? (
+          <span class="badge">off</span>
+        ) : hasPassword ? (
+          "on"
+        ) : (
+          <span class="bad">no password</span>
+        ),
+    },
+    { title: "Rules", kind: "wide", cell: ({ rules }) => inWords(rules) },
+    { title: "Time series", cell: ({ series }) => series },
+  ];
+  return (
+    <>
+      <Head title={poll.value ? plural(poll.value.length, "user") : "Users"} name="Users">
+        {mayRun("acl|setuser") && (
+          <Button shortcut={["n", "new user"]} onClick={() => open(<NewUser />)}>
+            New user
+          </Button>
+        )}
+      </Head>
+      {!session.value?.isProtected && (
+        <div class="note">
+          <p>
+            This server has no password: whoever reaches it may do everything. To set one, start it
+            like this:
+          </p>
+          <Code>CRONOS_REQUIREPASS=a-long-password npx cronosdb serve</Code>
+        </div>
+      )}
+      <Filter label="Find a user" name="filter" />
+      <Loaded poll={poll}>
+        {(users) => (
+          <Table
+            label="Users"
+            columns={columns}
+            rows={users.filter(({ name }) => isFound(param("filter"), name))}
+            keyOf={({ name }) => name}
+            isOpen={isOpen}
+            details={(user) => <UserDetails user={user} />}
+          />
+        )}
+      </Loaded>
+      {maySeries("admin") && <ApiKeys />}
+      {mayRun("acl|log") && <Refusals />}
+    </>
+  );
+}

@@ -1,0 +1,117 @@
+/** A form above the page. Its button says what will happen; what fails is told in it. */
+import { signal, useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { ApiError, toApiError } from "../api/request.ts";
+import { tell } from "../state/notices.ts";
+import { changed } from "../state/poll.ts";
+import { Button } from "./button.tsx";
+import { Field } from "./fields.tsx";
+import { Problem } from "./layout.tsx";
+
+/** Changing more than so many needs their number typed. */
+const CAREFUL_ABOVE = 100;
+
+export const dialog = signal<ComponentChildren>(undefined);
+
+export function open(content: ComponentChildren): void {
+  dialog.value = content;
+}
+
+export function close(): void {
+  dialog.value = undefined;
+}
+
+/** What was typed into the field of this name. */
+export type Form = (name: string) => string;
+
+interface DialogProps {
+  readonly title: string;
+  readonly children?: ComponentChildren;
+  /** On the button; without it the dialog only tells. */
+  readonly action?: string | undefined;
+  readonly isDanger?: boolean;
+  /** A name that must be typed first, or how many are changed. */
+  readonly confirm?: string | number | undefined;
+  /** Resolves with what it has done; empty if the page shows that. */
+  readonly onSubmit?: (form: Form) => Promise<string>;
+}
+
+export function Dialog({ title, children, action, isDanger, confirm, onSubmit }: DialogProps) {
+  const [error, isBusy] = [useSignal<ApiError>(), useSignal(false)];
+  const word =
+    typeof confirm !== "number" ? confirm : confirm > CAREFUL_ABOVE ? `${confirm}` : undefined;
+  const submit = async (element: HTMLFormElement): Promise<void> => {
+    if (isBusy.value || action === undefined || onSubmit === undefined) return;
+    const [data, shown] = [new FormData(element), dialog.peek()];
+    const form: Form = (name) => String(data.get(name) ?? "");
+    isBusy.value = true;
+    try {
+      const typed =
+        typeof confirm === "number" ? form("confirm").replaceAll(/\s/g, "") : form("confirm");
+      if (word !== undefined && typed !== word) throw new ApiError("", `Type ${word} to go on`);
+      tell(await onSubmit(form));
+      if (dialog.peek() === shown) close();
+      changed();
+    } catch (thrown) {
+      error.value = toApiError(thrown);
+    }
+    isBusy.value = false;
+  };
+  return (
+    <Modal title={title}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit(event.currentTarget);
+        }}
+      >
+        {children}
+        {word !== undefined && <Field label={`Type ${word}`} name="confirm" />}
+        {error.value && <Problem error={error.value} />}
+        <div class="actions">
+          <Button onClick={close}>Close</Button>
+          {action !== undefined && (
+            <button class={isDanger ? "danger" : "primary"} aria-busy={isBusy.value}>
+              {action}
+            </button>
+          )}
+        </div>
+      </form>
+    </Modal>
+  );
+}
+
+interface Question extends Pick<DialogProps, "title" | "confirm"> {
+  readonly action: string;
+  /** What follows from it. */
+  readonly text?: string;
+}
+
+/** For what cannot be undone. */
+export function askFirst({ text, ...question }: Question, work: () => Promise<string>): void {
+  open(
+    <Dialog {...question} isDanger onSubmit={work}>
+      {text && <p>{text}</p>}
+    </Dialog>,
+  );
+}
+
+export function Modal({ title, children }: Pick<DialogProps, "title" | "children">) {
+  const [element, id] = [useRef<HTMLDialogElement>(null), useId()];
+  useLayoutEffect(() => {
+    const opener = document.activeElement;
+    element.current?.showModal();
+    return () =>
+      void setTimeout(() => {
+        if (document.activeElement === document.body && opener instanceof HTMLElement)
+          opener.focus();
+      });
+  }, []);
+  return (
+    <dialog ref={element} aria-labelledby={id} onClose={close}>
+      <h2 id={id}>{title}</h2>
+      {children}
+    </dialog>
+  );
+}

@@ -1,0 +1,77 @@
+/** What the marks of a drawing mean, and the same drawing as a table. */
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { here, replace } from "../state/address.ts";
+import { count } from "../text/figures.ts";
+import { chosenAxis, kindNames, kinds } from "./axis.tsx";
+import type { Timeline } from "./axis.tsx";
+import { Choice } from "./button.tsx";
+import { Table } from "./table.tsx";
+import type { Column } from "./table.tsx";
+import { Time } from "./time.tsx";
+
+/** The words by the class of each mark. */
+export function Legend({ marks }: { readonly marks: Readonly<Record<string, string>> }) {
+  return (
+    <ul class="legend">
+      {Object.entries(marks).map(([kind, words]) => (
+        <li>
+          <svg width="10" height="10" aria-hidden="true">
+            <rect
+              class={kind}
+              x="1"
+              y="1"
+              width="8"
+              height="8"
+              rx={kind.startsWith("run ") ? 4 : 0}
+            />
+          </svg>
+          {words}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+export function AxisLegend() {
+  const options = [
+    ["log", "Log"],
+    ["linear", "Linear"],
+  ] as const;
+  const choose = (scale: string): void =>
+    replace(here({ axis: scale === "log" ? undefined : scale }));
+  return (
+    <>
+      <Legend marks={kindNames} />
+      <Choice label="Time axis" options={options} value={chosenAxis().scale} onChange={choose} />
+    </>
+  );
+}
+
+/** Drawn only when it is opened. */
+export function AsTable({ children }: { readonly children: () => ComponentChildren }) {
+  const isOpen = useSignal(false);
+  return (
+    <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
+      <summary>As a table</summary>
+      {isOpen.value && children()}
+    </details>
+  );
+}
+
+type Bin = Timeline["bins"][number];
+
+export function BinsTable({ bins }: { readonly bins: readonly Bin[] }) {
+  const columns: Column<Bin>[] = [
+    { title: "From", cell: ({ from }) => <Time at={from} /> },
+    { title: "To", cell: ({ to }) => <Time at={to} /> },
+    ...kinds.map(
+      (kind) =>
+        ({ title: kindNames[kind], kind: "number", cell: (bin: Bin) => count(bin[kind]) }) as const,
+    ),
+  ];
+  const rows = () => bins.filter((bin) => kinds.some((kind) => bin[kind] > 0));
+  return (
+    <AsTable>{() => <Table label="Events by time" columns={columns} rows={rows()} />}</AsTable>
+  );
+}

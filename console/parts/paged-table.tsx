@@ -1,0 +1,84 @@
+/** A table that reads on when its end comes into view. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import type { Pages } from "../state/paging.ts";
+import { usePoll } from "../state/poll.ts";
+import { count } from "../text/figures.ts";
+import { Button } from "./button.tsx";
+import { Empty, Loading, Problem } from "./layout.tsx";
+import { Table } from "./table.tsx";
+import type { TableProps } from "./table.tsx";
+
+interface PagedProps<Row> extends Omit<TableProps<Row>, "rows"> {
+  readonly pages: Pages<Row>;
+  readonly keyOf: (row: Row) => string;
+  readonly empty: ComponentChildren;
+  /** Names the list, if its first page is to be watched for new rows. */
+  readonly watched?: unknown;
+}
+
+export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<Row>) {
+  const { items, next, scanned, phase, error } = pages.state.value;
+  const end = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (phase !== "idle" || next === undefined || error || end.current === null) return undefined;
+    const observer = new IntersectionObserver(([seen]) => seen?.isIntersecting && pages.more(), {
+      rootMargin: "400px",
+    });
+    observer.observe(end.current);
+    return () => observer.disconnect();
+  }, [pages, next, phase]);
+  if (phase === "first") return <Loading />;
+  // A row that has changed its state between two pages is on both.
+  const rows = [...new Map(items.map((row) => [table.keyOf(row), row])).values()];
+  return (
+    <>
+      {watched !== undefined && !error && (
+        <NewRows pages={pages} keyOf={table.keyOf} watched={watched} />
+      )}
+      {rows.length > 0 && <Table {...table} rows={rows} />}
+      <div ref={end}>
+        {error ? (
+          <Problem error={error} retry={pages.more} />
+        ) : next === undefined ? (
+          rows.length === 0 && <Empty>{empty}</Empty>
+        ) : (
+          <p class="more" aria-busy={phase === "loading"}>
+            {scanned > items.length && `Looked at ${count(scanned)} so far. `}
+            <Button onClick={pages.more}>Go on</Button>
+          </p>
+        )}
+      </div>
+    </>
+  );
+}
+
+/** New rows wait behind a button, unless there is nothing yet that they could move. */
+function NewRows<Row>({
+  pages,
+  keyOf,
+  watched,
+}: Pick<PagedProps<Row>, "pages" | "keyOf" | "watched">) {
+  const { items, phase } = pages.state.value;
+  const load = async (signal: AbortSignal) =>
+    (await pages.load(undefined, signal)).items.map(keyOf);
+  const { value: keys } = usePoll(
+    ["first page", watched, items.slice(0, 100).map(keyOf)],
+    load,
+    4000,
+  );
+  const known = new Set(items.map(keyOf));
+  const added = phase === "idle" ? (keys ?? []).filter((key) => !known.has(key)).length : 0;
+  const isOutdated =
+    phase === "idle" && keys !== undefined && items[0] !== undefined && keys[0] !== keyOf(items[0]);
+  useEffect(() => void (added > 0 && items.length === 0 && pages.restart()), [keys]);
+  return (
+    <div class="new-rows">
+      {(added > 0 || isOutdated) && items.length > 0 && (
+        <Button onClick={pages.restart}>
+          {added > 0 ? `${count(added)}${added === 100 ? "+" : ""} new` : "Has changed"}
+        </Button>
+      )}
+    </div>
+  );
+}

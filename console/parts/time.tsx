@@ -1,0 +1,37 @@
+/** Times in the viewer's zone, with UTC under the pointer. */
+import { now, tick } from "../state/clock.ts";
+import { duration } from "../text/figures.ts";
+import { distance, moment, written } from "../text/times.ts";
+import { LATE_MS } from "../pages/groups/diagnosis.ts";
+
+interface TimeProps {
+  readonly at: number | undefined;
+}
+
+export function Time({ at }: TimeProps) {
+  return at === undefined ? <None /> : <time title={titleOf(at)}>{moment(at, now())}</time>;
+}
+
+/** "in 18 min", "5 s ago" */
+export function Distance({ at }: TimeProps) {
+  return at === undefined ? <None /> : <time title={titleOf(at)}>{distance(at, tick.value)}</time>;
+}
+
+/** Of the oldest event that waits. */
+export function Age({ at }: TimeProps) {
+  if (at === undefined) return <None />;
+  const ms = Math.max(tick.value - at, 100);
+  return (
+    <time class={ms > LATE_MS ? "bad" : undefined} title={titleOf(at)}>
+      {duration(ms)}
+    </time>
+  );
+}
+
+export function None() {
+  return <span class="dim">–</span>;
+}
+
+function titleOf(at: number): string {
+  return `${written(at, "full")}\n${new Date(at).toISOString()}`;
+}

@@ -1,0 +1,16 @@
+/** The width of an element, for what is drawn in pixels. */
+import { useSignal } from "@preact/signals";
+import type { RefObject } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+
+export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
+  const [element, width] = [useRef<HTMLDivElement>(null), useSignal(0)];
+  useLayoutEffect(() => {
+    const measure = (): void => void (width.value = element.current?.clientWidth ?? 0);
+    const observer = new ResizeObserver(measure);
+    if (element.current !== null) observer.observe(element.current);
+    measure();
+    return () => observer.disconnect();
+  }, []);
+  return [element, width.value];
+}

@@ -1,0 +1,69 @@
+/** A payload or a value. It is always text: no link in it is opened, no markup is drawn. */
+import { useSignal } from "@preact/signals";
+import { download } from "../state/take-away.ts";
+import { bytesOf, hexDump } from "../text/bytes.ts";
+import type { Bytes } from "../text/bytes.ts";
+import { size } from "../text/figures.ts";
+import { indented, isJson } from "../text/json-text.ts";
+import { Button, Choice } from "./button.tsx";
+import { Code, Section } from "./layout.tsx";
+
+export const SHOWN_BYTES = 64 * 1024;
+
+type View = "JSON" | "Text" | "Hex";
+
+interface ValueProps {
+  readonly title: string;
+  readonly value: Bytes;
+  /** Of its file. */
+  readonly name: string;
+  /** If `value` is only the beginning. */
+  readonly whole?: { readonly bytes: number; readonly load: () => Promise<Bytes> } | undefined;
+}
+
+export function Value({ title, value, name, whole }: ValueProps) {
+  const chosen = useSignal<View>();
+  const bytes = bytesOf(value);
+  const length = whole?.bytes ?? bytes.length;
+  const isCut = length > SHOWN_BYTES;
+  const text = new TextDecoder().decode(bytes.subarray(0, SHOWN_BYTES));
+  const views: View[] =
+    typeof value !== "string" && !isCut
+      ? ["Hex", "Text"]
+      : /^\s*[[{]/.test(text) && isJson(text)
+        ? ["JSON", "Text", "Hex"]
+        : ["Text", "Hex"];
+  const view = views.find((each) => each === chosen.value) ?? views[0];
+  const save = async (): Promise<void> =>
+    download(name, [whole ? bytesOf(await whole.load()) : bytes]);
+  const aside = (
+    <>
+      <Choice
+        label="Show as"
+        options={views.map((each) => [each, each] as const)}
+        value={view}
+        onChange={(each) => (chosen.value = each)}
+      />
+      <Button onClick={save}>Download</Button>
+    </>
+  );
+  return (
+    <Section
+      title={
+        <>
+          {title} <span class="dim">{size(length)}</span>
+        </>
+      }
+      aside={aside}
+    >
+      <Code>
+        {view === "Hex"
+          ? hexDump(bytes.subarray(0, SHOWN_BYTES))
+          : view === "JSON"
+            ? indented(text)
+            : text}
+      </Code>
+      {isCut && <p class="dim">These are the first {size(SHOWN_BYTES)}. Download has all of it.</p>}
+    </Section>
+  );
+}

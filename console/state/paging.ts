@@ -1,0 +1,86 @@
+/** A list that is read page by page. What is shown does not move until the reader asks for it. */
+import { signal } from "@preact/signals";
+import { useEffect, useMemo } from "preact/hooks";
+import { toApiError } from "../api/request.ts";
+import type { ApiError } from "../api/request.ts";
+import { param } from "./address.ts";
+import { changes } from "./poll.ts";
+
+/** Pages that a search may go without filling the screen, before it asks whether to go on. */
+const SEARCH_PAGES = 10;
+const SCREEN_ROWS = 50;
+
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly next?: string | undefined;
+  readonly scanned?: number | undefined;
+}
+
+export type LoadPage<Item> = (
+  after: string | undefined,
+  signal: AbortSignal,
+) => Promise<Page<Item>>;
+
+interface Listed<Item> extends Page<Item> {
+  readonly scanned: number;
+  /** searched: it has looked for long and found little. */
+  readonly phase: "first" | "loading" | "idle" | "searched";
+  readonly error?: ApiError | undefined;
+}
+
+export class Pages<Item> {
+  readonly state = signal<Listed<Item>>({ items: [], scanned: 0, phase: "first" });
+  load: LoadPage<Item>;
+  #running: AbortController | undefined;
+
+  constructor(load: LoadPage<Item>) {
+    this.load = load;
+  }
+
+  /** The rows stay until the new ones are there. */
+  readonly restart = (): void => void this.#read({ items: [], scanned: 0 });
+
+  readonly more = (): void => {
+    const { phase, next } = this.state.peek();
+    if (next === undefined) this.restart();
+    else if (phase !== "loading") void this.#read(this.state.peek());
+  };
+
+  stop(): void {
+    this.#running?.abort();
+  }
+
+  async #read(from: Page<Item> & { readonly scanned: number }): Promise<void> {
+    this.stop();
+    const { signal: ended } = (this.#running = new AbortController());
+    const { state } = this;
+    if (state.peek().phase !== "first") state.value = { ...state.peek(), phase: "loading" };
+    let { items, next, scanned } = from;
+    try {
+      for (let turn = 1; ; turn++) {
+        const page = await this.load(next, ended);
+        if (ended.aborted) return;
+        [items, next] = [[...items, ...page.items], page.next];
+        scanned += page.scanned ?? 0;
+        const isEnough = next === undefined || items.length - from.items.length >= SCREEN_ROWS;
+        const phase = isEnough ? "idle" : turn === SEARCH_PAGES ? "searched" : "loading";
+        state.value = { items, next, scanned, phase };
+        if (phase !== "loading") return;
+      }
+    } catch (error) {
+      if (!ended.aborted)
+        state.value = { ...state.peek(), phase: "idle", error: toApiError(error) };
+    }
+  }
+}
+
+/** `key` names the list. It is read again after each change that is made from this page. */
+export function usePages<Item>(key: unknown, load: LoadPage<Item>): Pages<Item> {
+  const pages = useMemo(() => new Pages(load), [JSON.stringify([param("namespace"), key])]);
+  pages.load = load;
+  useEffect(() => {
+    pages.restart();
+    return () => pages.stop();
+  }, [pages, changes.value]);
+  return pages;
+}

@@ -1,0 +1,139 @@
+/**
+ * Answers that are kept fresh. Parts of a page that ask the same share one request. A poll slows
+ * down while nothing changes or its answers cost the server much, and stops while the page is
+ * hidden.
+ */
+import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { call } from "../api/call.ts";
+import type { Answer, Given, OperationName } from "../api/call.ts";
+import { toApiError } from "../api/request.ts";
+import type { ApiError } from "../api/request.ts";
+import { param } from "./address.ts";
+import { may, session } from "./session.ts";
+
+const BUSY_MS = 2000;
+const IDLE_MS = 10_000;
+/** A frozen server accepts connections and never answers. */
+const PATIENCE_MS = 15_000;
+/** The wait after an answer, as a multiple of the time that the server took for it. */
+const REST = 100;
+const REST_MS_MAX = 20_000;
+/** Of pages that were left, so that going back shows them at once. */
+const KEPT_MAX = 40;
+
+type Load<T> = (signal: AbortSignal) => Promise<T>;
+
+/** The time of the network, as far as it is known. */
+let fastestMs = Infinity;
+
+export class Poll<T> {
+  readonly #value = signal<T | undefined>(undefined);
+  readonly #error = signal<ApiError | undefined>(undefined);
+  readonly #everyMs: number;
+  load: Load<T> | undefined;
+  users = 0;
+  #text: string | undefined;
+  #unchanged = 0;
+  #running: AbortController | undefined;
+  #timer: number | undefined;
+
+  constructor(everyMs: number) {
+    this.#everyMs = everyMs;
+  }
+
+  /** Stays when a later request fails. */
+  get value(): T | undefined {
+    return this.#value.value;
+  }
+
+  get error(): ApiError | undefined {
+    return this.#error.value;
+  }
+
+  readonly refresh = (): void => {
+    this.#unchanged = 0;
+    void this.#ask();
+  };
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#running?.abort();
+  }
+
+  async #ask(): Promise<void> {
+    this.stop();
+    if (this.users === 0 || this.load === undefined) return;
+    if (document.hidden && this.#text !== undefined) return;
+    const { signal: ended } = (this.#running = new AbortController());
+    const began = performance.now();
+    let waitMs: number;
+    try {
+      const value = await this.load(AbortSignal.any([ended, AbortSignal.timeout(PATIENCE_MS)]));
+      if (ended.aborted) return;
+      waitMs = this.#took(value, performance.now() - began);
+    } catch (error) {
+      if (ended.aborted) return;
+      this.#error.value = toApiError(error);
+      waitMs = Math.min(this.#everyMs, IDLE_MS);
+    }
+    if (waitMs < Infinity) this.#timer = setTimeout(() => void this.#ask(), waitMs);
+  }
+
+  /** Returns the wait until the next request. */
+  #took(value: T, tookMs: number): number {
+    const text = JSON.stringify(value);
+    const isFirst = this.#text === undefined;
+    this.#unchanged = text === this.#text ? this.#unchanged + 1 : 0;
+    if (text !== this.#text) this.#value.value = value;
+    this.#text = text;
+    this.#error.value = undefined;
+    fastestMs = Math.min(fastestMs, tookMs);
+    // The first one has waited behind all others of the page.
+    const restMs = isFirst ? 0 : Math.min((tookMs - fastestMs) * REST, REST_MS_MAX);
+    return Math.max(this.#everyMs, this.#unchanged >= 5 ? IDLE_MS : 0, restMs);
+  }
+}
+
+const polls = new Map<string, Poll<unknown>>();
+
+/** `key` names the question. Without `load` nothing is asked; with Infinity, only after changes. */
+export function usePoll<T>(key: unknown, load: Load<T> | undefined, everyMs = BUSY_MS): Poll<T> {
+  const name = JSON.stringify([session.value?.user, param("namespace"), key, !load, `${everyMs}`]);
+  const poll = (polls.get(name) as Poll<T> | undefined) ?? new Poll<T>(everyMs);
+  polls.set(name, poll as Poll<unknown>);
+  poll.load = load;
+  useEffect(() => {
+    if (poll.users++ === 0) poll.refresh();
+    return () => {
+      if (--poll.users === 0) poll.stop();
+      const unused = [...polls].filter(([, { users }]) => users === 0);
+      for (const [old] of unused.slice(0, -KEPT_MAX)) polls.delete(old);
+    };
+  }, [poll]);
+  return poll;
+}
+
+/** Of an operation; nothing is asked that the user may not. */
+export function useAnswer<Name extends OperationName>(
+  name: Name,
+  given: Given<Name>,
+  everyMs?: number,
+): Poll<Answer<Name>> {
+  const load = may(name) ? (ended: AbortSignal) => call(name, given, ended) : undefined;
+  return usePoll([name, given], load, everyMs);
+}
+
+/** Counts the changes that were made from this page. */
+export const changes = signal(0);
+
+export function refreshAll(): void {
+  for (const poll of polls.values()) poll.refresh();
+}
+
+export function changed(): void {
+  changes.value++;
+  refreshAll();
+}
+
+document.addEventListener("visibilitychange", () => document.hidden || refreshAll());

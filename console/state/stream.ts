@@ -1,0 +1,55 @@
+/**
+ * A stream that is open only while it is looked at: browsers have six connections to a server, for
+ * all their tabs together.
+ */
+import { signal, useSignal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+import { toApiError } from "../api/request.ts";
+import type { ApiError } from "../api/request.ts";
+
+const DRAW_MS = 250;
+const AGAIN_MS = 3000;
+
+const isVisible = signal(!document.hidden);
+document.addEventListener("visibilitychange", () => (isVisible.value = !document.hidden));
+
+interface Stream<Item> {
+  /** Undefined: it is closed. */
+  readonly open: ((signal: AbortSignal) => Promise<AsyncIterable<Item>>) | undefined;
+  /** Given what has come, a few times a second. */
+  readonly take: (items: readonly Item[]) => void;
+}
+
+/** `key` names it. When it ends or fails, it is opened again. */
+export function useStream<Item>(
+  key: string,
+  stream: Stream<Item>,
+): { readonly error: ApiError | undefined; readonly isOpen: boolean } {
+  const [error, isOpen, attempt] = [useSignal<ApiError>(), useSignal(false), useSignal(0)];
+  const latest = useRef(stream);
+  latest.current = stream;
+  const isWanted = stream.open !== undefined && isVisible.value;
+  useEffect(() => {
+    const { open } = latest.current;
+    if (!isWanted || open === undefined) return undefined;
+    const [ending, come]: [AbortController, Item[]] = [new AbortController(), []];
+    const drawing = setInterval(
+      () => come.length > 0 && latest.current.take(come.splice(0)),
+      DRAW_MS,
+    );
+    const read = async (): Promise<void> => {
+      const items = await open(ending.signal);
+      [error.value, isOpen.value] = [undefined, true];
+      for await (const item of items) come.push(item);
+    };
+    void read()
+      .catch((thrown: unknown) => ending.signal.aborted || (error.value = toApiError(thrown)))
+      .then(() => setTimeout(() => ending.signal.aborted || attempt.value++, AGAIN_MS));
+    return () => {
+      isOpen.value = false;
+      clearInterval(drawing);
+      ending.abort();
+    };
+  }, [key, isWanted, attempt.value]);
+  return { error: isWanted ? error.value : undefined, isOpen: isOpen.value };
+}

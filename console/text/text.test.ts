@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { bytesOf, escaped, hexDump, unescaped } from "./bytes.ts";
+import { about, count, duration, size } from "./figures.ts";
+import { filterLine, parseFilterLine, parseTags } from "./filter-line.ts";
+import { indented, membersOf, objectOf } from "./json-text.ts";
+import { linearAxis, logAxis, placeOf, ticksOf } from "./time-scale.ts";
+import { distance, moment, nextClockChange, offsetOf } from "./times.ts";
+import { exactDuration, parseDuration, parseTime } from "./typed-times.ts";
+
+const now = Date.UTC(2030, 0, 9, 12);
+const HOUR = 3_600_000;
+
+/** Calls `check` with makers of random texts; a failure names its seed. */
+function fuzz(
+  parts: readonly string[],
+  check: (text: () => string, random: SeededRandom) => void,
+): void {
+  for (let seed = 1; seed <= 2000; seed++) {
+    const random = new SeededRandom(seed);
+    const text = () =>
+      Array.from({ length: 1 + random.below(6) }, () => parts[random.below(parts.length)]).join("");
+    assert.doesNotThrow(() => check(text, random), `seed ${seed}`);
+  }
+}
+
+test("figures are short", () => {
+  assert.deepEqual([0, 999, 1_234_567].map(count), ["0", "999", "1\u202F234\u202F567"]);
+  assert.deepEqual([0.034, 1.44, 9.99, 212.4].map(about), ["0.034", "1.4", "10", "212"]);
+  assert.deepEqual([0, 1536, 96 * 2 ** 30].map(size), ["0 B", "1.5 KB", "96 GB"]);
+  const durations = [4.2, 400, 31_000, 173_000, 14 * 60_000 + 5, 25 * HOUR].map(duration);
+  assert.deepEqual(durations, ["4.2 ms", "0.4 s", "31 s", "2 min 53 s", "14 min", "1 d 1 h"]);
+});
+
+test("a time has as much of its date as is needed, in its zone", () => {
+  const times = [1, 12, -24, 24 * 9, 24 * 400].map((hours) =>
+    moment(now + hours * HOUR, now, "Europe/Berlin"),
+  );
+  assert.deepEqual(times, [
+    "14:00:00",
+    "Thu 01:00",
+    "8 Jan 13:00",
+    "18 Jan 13:00",
+    "13 Feb 2031 13:00:00",
+  ]);
+  assert.deepEqual(
+    [-5000, 200, 18 * 60_000].map((ms) => distance(now + ms, now)),
+    ["5 s ago", "now", "in 18 min"],
+  );
+  assert.deepEqual(
+    ["UTC", "Asia/Kolkata"].map((zone) => offsetOf(now, zone)),
+    ["UTC", "UTC+5:30"],
+  );
+  assert.ok(
+    Math.abs((nextClockChange(now, "Europe/London") ?? 0) - Date.UTC(2030, 2, 31, 1)) < 120_000,
+  );
+  assert.equal(nextClockChange(now, "Asia/Tokyo"), undefined);
+});
+
+test("times are read as people type them", () => {
+  const forms = {
+    " Now": 0,
+    "in 10 min": 600_000,
+    "+1h 30m": 1.5 * HOUR,
+    "-2H": -2 * HOUR,
+    "3 s ago": -3000,
+    "2030-01-09T14:00+01:00": HOUR,
+    [`${now + 7}`]: 7,
+  };
+  for (const [text, ms] of Object.entries(forms))
+    assert.equal(parseTime(text, now), now + ms, text);
+  assert.equal(parseTime("2030-03-04 05:06", now), new Date(2030, 2, 4, 5, 6).getTime());
+  const [next = 0, last = 0] = [parseTime("7:05", now), parseTime("07:05", now, "last")];
+  assert.deepEqual([new Date(next).getHours(), next > now, next - last], [7, true, 24 * HOUR]);
+  for (const text of [
+    "",
+    "10",
+    "soon",
+    "25:00",
+    "2030-02-30",
+    "in 9999999 w",
+    "1 month",
+    "-99999 w",
+  ]) {
+    assert.equal(parseTime(text, now), undefined, text);
+  }
+  fuzz(
+    ["in ", "-", "1", "30", ".", ":", "h", "ms", " ", "2030-01-", "ago", "z"],
+    (text, random) => {
+      const [time = 0, ms] = [
+        parseTime(text(), now),
+        random.below(100) * 1000 ** random.below(3) * 60 ** random.below(2),
+      ];
+      assert.ok(Number.isSafeInteger(time) && time >= 0);
+      assert.equal(parseDuration(exactDuration(ms)), ms);
+    },
+  );
+});
+
+test("the filter line has an id, tags and text, and is written back as it is read", () => {
+  const filter = parseFilterLine('id:welcome-  region=eu "a b"="c=d" late  refund "x=1"');
+  assert.deepEqual(filter, {
+    prefix: "welcome-",
+    meta: { region: "eu", "a b": "c=d" },
+    text: "late refund x=1",
+  });
+  assert.throws(() => parseTags("region=eu oops"), /"oops": expected name=value/);
+  fuzz(["id:", "=", '"', "\\", " ", "\n", "a", "ü", "__proto__"], (text) => {
+    const given = { prefix: text(), meta: { [text()]: text() }, text: text() };
+    assert.deepEqual(parseFilterLine(filterLine(given)), given);
+  });
+});
+
+test("JSON keeps its digits and its order", () => {
+  const json = '{"b":9007199254740993,"2":[1.0,{},"x,\\"}"],"a":{"c":[]}}';
+  assert.deepEqual(
+    [...membersOf(indented(json))],
+    [
+      ["b", "9007199254740993"],
+      ["2", '[1.0,{},"x,\\"}"]'],
+      ["a", '{"c":[]}'],
+    ],
+  );
+  assert.equal(objectOf(membersOf(json)), json);
+  fuzz(['"', "\\", "{", "}", "[", "]", ",", ":", " ", "a"], (text, random) => {
+    const make = (depth: number): unknown => {
+      const items = Array.from({ length: depth === 0 ? 0 : random.below(3) }, () =>
+        make(depth - 1),
+      );
+      return [text(), -1.5, null, items, Object.fromEntries(items.map((item) => [text(), item]))][
+        random.below(5)
+      ];
+    };
+    const items = [make(3), make(3)];
+    assert.equal(indented(JSON.stringify(items)), JSON.stringify(items, undefined, 2));
+    assert.deepEqual(
+      [...membersOf(JSON.stringify(items)).values()].map((each) => JSON.parse(each)),
+      items,
+    );
+  });
+});
+
+test("any bytes can be shown in a line, and typed again", () => {
+  assert.equal(escaped("ü\n\\"), String.raw`ü\x0a\\`);
+  assert.equal(hexDump(bytesOf("A\0")), `000000  ${"41 00".padEnd(47)}  A.`);
+  fuzz(["\\", "x", "41", "\0", "\u0085", "ü", "\uFEFF"], (text, random) => {
+    for (const value of [text(), { base64: Buffer.from(random.bytes(5)).toString("base64") }]) {
+      assert.deepEqual(bytesOf(unescaped(escaped(value))), bytesOf(value));
+    }
+  });
+});
+
+test("the axis has room for the next minute and the next month, and ticks that fit", () => {
+  const [middle, minute] = [placeOf(logAxis, 0), placeOf(logAxis, 60_000)];
+  assert.ok(middle > 0.45 && middle < 0.5 && minute - middle > 0.05);
+  assert.deepEqual(
+    [placeOf(logAxis, logAxis.from), placeOf(linearAxis, 0), placeOf(logAxis, logAxis.to)],
+    [0, 0.25, 1],
+  );
+  assert.deepEqual(
+    ticksOf(logAxis, 366).map(({ label }) => label),
+    ["−1 h", "+1 h", "−1 d", "+1 d"],
+  );
+  assert.ok(ticksOf(logAxis, 1000).length > 9);
+});

@@ -1,0 +1,71 @@
+/** Times, in the viewer's zone unless one is named. */
+import { duration } from "./figures.ts";
+
+const DAY_MS = 86_400_000;
+const styles = {
+  day: { year: "numeric", month: "numeric", day: "numeric" },
+  year: { year: "numeric" },
+  clock: { hour: "2-digit", minute: "2-digit", second: "2-digit" },
+  week: { weekday: "short", hour: "2-digit", minute: "2-digit" },
+  month: { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" },
+  full: {
+    day: "numeric",
+    month: "short",
+    year: "numeric",
+    hour: "2-digit",
+    minute: "2-digit",
+    second: "2-digit",
+  },
+  date: { day: "numeric", month: "long", year: "numeric" },
+  offset: { timeZoneName: "shortOffset" },
+} as const satisfies Record<string, Intl.DateTimeFormatOptions>;
+const formats = new Map<string, Intl.DateTimeFormat>();
+
+export function written(time: number, style: keyof typeof styles, timeZone?: string): string {
+  const key = `${style} ${timeZone}`;
+  const format =
+    formats.get(key) ??
+    new Intl.DateTimeFormat("en-GB", { ...styles[style], hourCycle: "h23", timeZone });
+  formats.set(key, format);
+  return format.format(time).replace(",", "");
+}
+
+/** With no more of the date than is needed beside `now`. */
+export function moment(time: number, now: number, zone?: string): string {
+  const isSame = (style: "day" | "year"): boolean =>
+    written(time, style, zone) === written(now, style, zone);
+  if (isSame("day")) return written(time, "clock", zone);
+  // A weekday of the past could be taken for the next one.
+  if (time > now && time - now < 6 * DAY_MS) return written(time, "week", zone);
+  return written(time, isSame("year") ? "month" : "full", zone);
+}
+
+/** "in 18 min", "5 s ago". */
+export function distance(time: number, now: number): string {
+  const ms = Math.round(Math.abs(time - now) / 1000) * 1000;
+  if (ms === 0) return "now";
+  return time > now ? `in ${duration(ms)}` : `${duration(ms)} ago`;
+}
+
+export const viewerZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+export function city(zone: string): string {
+  return (zone.split("/").at(-1) ?? zone).replaceAll("_", " ");
+}
+
+/** "UTC+1" */
+export function offsetOf(time: number, zone: string): string {
+  return written(time, "offset", zone)
+    .replace(/^.*GMT/, "UTC")
+    .replace(/\+0$/, "");
+}
+
+/** When the clocks of a zone are next put forward or back; undefined: not within a year. */
+export function nextClockChange(now: number, zone: string): number | undefined {
+  const differs = (time: number): boolean => offsetOf(time, zone) !== offsetOf(now, zone);
+  const weeks = Array.from({ length: 53 }, (_, week) => now + (week + 1) * 7 * DAY_MS);
+  let end = weeks.find(differs);
+  if (end === undefined) return undefined;
+  for (let step = 3.5 * DAY_MS; step > 30_000; step /= 2) if (differs(end - step)) end -= step;
+  return end;
+}

@@ -1,0 +1,67 @@
+/** Times and durations as people type them. */
+
+const lengths: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  min: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
+};
+/** The year 10000, beyond which dates are not written as usual. */
+const TIME_MAX = 253_402_300_800_000;
+
+export const timeForms = "now, in 10 min, 18:00 or 2030-01-31 12:00";
+
+/** "90s", "1 h 30 min"; undefined for anything else. */
+export function parseDuration(text: string): number | undefined {
+  if (text.trim() === "0") return 0;
+  let ms: number | undefined;
+  const rest = text.replaceAll(
+    /(\d{1,15}(?:\.\d{1,9})?) ?(ms|min|[smhdw])/gi,
+    (_, digits: string, unit: string) => {
+      ms = (ms ?? 0) + Number(digits) * (lengths[unit.toLowerCase()] ?? 0);
+      return "";
+    },
+  );
+  return rest.trim() === "" && ms !== undefined ? Math.round(ms) : undefined;
+}
+
+/** What parseDuration() reads back as exactly that. */
+export function exactDuration(ms: number): string {
+  const unit = ["d", "h", "min", "s"].find((each) => ms % (lengths[each] ?? 1) === 0) ?? "ms";
+  return ms === 0 ? "0" : `${ms / (lengths[unit] ?? 1)} ${unit}`;
+}
+
+/** One of `timeForms`, "-1h", "1 h ago" or Unix ms. A time of day is the next such, or the last. */
+export function parseTime(
+  typed: string,
+  now: number,
+  side: "next" | "last" = "next",
+): number | undefined {
+  const time = timeOf(typed.trim().toLowerCase(), now, side);
+  return time >= 0 && time < TIME_MAX ? time : undefined;
+}
+
+function timeOf(text: string, now: number, side: "next" | "last"): number {
+  if (text === "now") return now;
+  if (/^\d{12,15}$/.test(text)) return Number(text);
+  const ms = parseDuration(text.replace(/^(?:in |[+-])| ago$/, ""));
+  if (ms !== undefined) return /^-| ago$/.test(text) ? now - ms : now + ms;
+  const clock = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
+  if (clock === null) return dateOf(text);
+  const date = new Date(now);
+  date.setHours(Number(clock[1]), Number(clock[2]), Number(clock[3] ?? 0), 0);
+  if (side === "next" && date.getTime() <= now) date.setDate(date.getDate() + 1);
+  if (side === "last" && date.getTime() > now) date.setDate(date.getDate() - 1);
+  return date.getTime();
+}
+
+function dateOf(text: string): number {
+  const form = /^(\d{4}-\d\d-(\d\d))(?:[t ](\d\d:\d\d[\d:.]*) ?(z|[+-]\d\d:\d\d)?)?$/;
+  const [, day, ofMonth, clock = "00:00", zone = ""] = form.exec(text) ?? [];
+  // Date.parse() makes 2 March of 30 February.
+  if (new Date(`${day}T00:00Z`).getUTCDate() !== Number(ofMonth)) return Number.NaN;
+  return Date.parse(`${day}T${clock}${zone.toUpperCase()}`);
+}

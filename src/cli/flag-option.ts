@@ -1,0 +1,13 @@
+/** A setting as a flag of the command line. */
+import { Option } from "commander";
+import { declaration, environmentName } from "../server/config/declaration.ts";
+import type { Setting, SettingName } from "../server/config/declaration.ts";
+
+export function flagOption(name: SettingName): Option {
+  const { form, help, default: initial, unnamed }: Setting = declaration[name];
+  const isSwitch = form === "";
+  const value = unnamed === undefined ? `<${form}>` : `[${form}]`;
+  const flag = isSwitch ? `--${name} [boolean]` : `--${name} ${value}`;
+  const text = isSwitch ? help : `${help} [${initial}]`;
+  return new Option(flag, `${text} (${environmentName(name)})`);
+}

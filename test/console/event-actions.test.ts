@@ -1,0 +1,261 @@
+/** Each action of the console on events is done once, and its effect read from the database. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import type { Browser } from "playwright-core";
+import { becomes, consoleServer } from "./console-server.ts";
+import type { ConsoleServer } from "./console-server.ts";
+import { skip, startBrowser } from "./visitor.ts";
+
+const FAR = Date.UTC(2090, 0, 1);
+
+describe("the console and events", { skip }, () => {
+  let browser: Browser;
+  let own: ConsoleServer;
+  before(async () => (own = await consoleServer((browser = await startBrowser()))));
+  after(() => own.stop().finally(() => browser.close()));
+
+  const pending = async (topic: string) =>
+    (await own.db.events.listPending({ topic, limit: 1000 })).items;
+  const publish = (topic: string, count: number, at: number) => {
+    const meta = (n: number) => ({ region: n % 2 === 0 ? "eu" : "us" });
+    return own.db.events.publishBatch(
+      Array.from({ length: count }, (_, n) => ({
+        topic,
+        id: `e${n}`,
+        at: at + n,
+        payload: "x",
+        meta: meta(n),
+      })),
+    );
+  };
+
+  test("a newcomer comes to /, publishes an event and sees it fire", async () => {
+    const { visitor, server, db } = own;
+    await visitor.page.goto(server.url("/"));
+    await visitor.sees("No events yet");
+    await visitor.press("Publish an event");
+    await visitor.submit("Publish", {
+      Topic: "mail",
+      Id: "a/b ü",
+      Due: "soon",
+      Payload: "hello",
+      Tags: "to=ann",
+    });
+    await visitor.sees('"soon" is no time');
+    assert.deepEqual(await visitor.barriers(), []);
+    await visitor.complete("Publish", { Due: "in 2 s" });
+    await visitor.sees(/^Fired at/);
+    const event = await db.events.get("mail", "a/b ü");
+    assert.deepEqual([String(event?.payload), event?.meta], ["hello", { to: "ann" }]);
+    assert.equal(String(await visitor.download()), "hello");
+  });
+
+  test("by keyboard alone: find a topic, select events, move and cancel them", async () => {
+    const { visitor } = own;
+    const { keyboard } = visitor.page;
+    await publish("keys", 4, FAR);
+    await visitor.open("");
+    await visitor.key("/", "new event");
+    await visitor.page.getByRole("combobox").fill("key");
+    await visitor.page.getByRole("option", { name: "keys topic" }).waitFor();
+    for (const key of ["ArrowDown", "Enter"]) await keyboard.press(key);
+    await visitor.sees("e3");
+    for (const key of "jxjx") await keyboard.press(key);
+    await visitor.sees("2 selected");
+    await visitor.key("m", "move");
+    await visitor.page.getByLabel("New time").fill("2091-01-01 12:00");
+    await keyboard.press("Enter");
+    const times = async () => (await pending("keys")).map(({ id, at }) => [id, at]).sort();
+    const moved = Date.UTC(2091, 0, 1, 11);
+    await becomes(times, [
+      ["e0", moved],
+      ["e1", moved],
+      ["e2", FAR + 2],
+      ["e3", FAR + 3],
+    ]);
+    await visitor.open("topic?topic=keys");
+    await visitor.sees("e3");
+    for (const key of ["j", "Enter"]) await keyboard.press(key);
+    await visitor.key("j", "next event");
+    await visitor.page.getByRole("heading", { name: "e3" }).waitFor();
+    await visitor.sees(/^Due in/);
+    await visitor.key("Delete", "cancel");
+    await visitor.complete("Cancel 1 event");
+    await visitor.sees(/^Cancelled at/);
+    assert.equal((await pending("keys")).length, 3);
+    for (const key of "gd") await keyboard.press(key);
+    await visitor.sees("No dead letters");
+  });
+
+  test("all that match are counted, confirmed, and changed by a job", async () => {
+    const { visitor } = own;
+    await publish("bulk", 400, FAR);
+    const selectAll = async (filter: string): Promise<void> => {
+      await visitor.open(`topic?topic=bulk&filter=${filter}`);
+      await visitor.page
+        .getByRole("checkbox", { name: /^Select e/ })
+        .first()
+        .check();
+      await visitor.press("Select all that match");
+    };
+    await selectAll("region%3Deu");
+    assert.equal(
+      String(await visitor.download())
+        .trim()
+        .split("\n").length,
+      200,
+    );
+    await visitor.press("Cancel events…");
+    await visitor.submit("Cancel 200 events", { "Type 200": "20" });
+    await visitor.sees("Type 200 to go on");
+    await visitor.complete("Cancel 200 events", { "Type 200": "200" });
+    await becomes(
+      async () => [...new Set((await pending("bulk")).map(({ meta }) => meta["region"]))],
+      ["us"],
+    );
+    await selectAll("");
+    await visitor.press("Deliver now…");
+    await visitor.complete("Move 200 events", { "Type 200": "200" });
+    await becomes(() => pending("bulk"), []);
+  });
+
+  test("dragging over the axis chooses a span of time", async () => {
+    const { visitor, db } = own;
+    await db.events.publishBatch(
+      [2, 200].map((hours) => ({
+        topic: "axis",
+        id: `in-${hours}-h`,
+        in: hours * 3_600_000,
+        payload: "x",
+      })),
+    );
+    await visitor.open("topic?topic=axis");
+    await visitor.page.locator("path.due[d*=z]").last().waitFor();
+    await visitor.sees("in-200-h");
+    await visitor.until('document.querySelector(".lane path.due")?.getAttribute("d")');
+    const lane = visitor.page.locator(".lane");
+    const { width } = (await lane.boundingBox()) ?? assert.fail();
+    await lane.dragTo(lane, {
+      sourcePosition: { x: width * 0.65, y: 20 },
+      targetPosition: { x: width * 0.8, y: 20 },
+    });
+    await visitor.page.getByText("in-200-h").waitFor({ state: "detached" });
+    await visitor.sees("in-2-h");
+  });
+
+  test("a topic is paused, set and deleted, and the page tells who did it", async () => {
+    const { visitor, db } = own;
+    const topic = async () => (await db.events.listTopics()).find((each) => each.topic === "set");
+    await publish("set", 1, FAR);
+    await visitor.open("topic?topic=set&tab=settings");
+    await visitor.press("Pause delivery");
+    await becomes(async () => (await topic())?.paused, true);
+    await visitor.press("Resume delivery");
+    await becomes(async () => (await topic())?.paused, false);
+    await visitor.press("Edit…");
+    await visitor.complete("Save settings", { Attempts: "2", "Time to answer": "1 min 30 s" });
+    assert.deepEqual([(await topic())?.maxAttempts, (await topic())?.ackTimeoutMs], [2, 90_000]);
+    await visitor.sees(/paused the topic/);
+    await visitor.press("Delete topic…");
+    await visitor.complete("Delete the topic", { "Type set": "set" });
+    assert.equal(await topic(), undefined);
+  });
+
+  test("a group is paused, moved and forgotten", async () => {
+    const { visitor, db } = own;
+    const group = async () => (await db.events.listGroups("work"))[0];
+    const lag = async () => [...((await group())?.lag.values() ?? [])].reduce((a, b) => a + b, 0);
+    await publish("work", 5, 1);
+    await db.events.createGroup("g", "work");
+    await visitor.open("group?topic=work&group=g");
+    await visitor.sees("No worker is connected");
+    await visitor.key("p", "pause");
+    await becomes(async () => (await group())?.paused, true);
+    await visitor.press("Resume delivery");
+    await becomes(async () => (await group())?.paused, false);
+    await visitor.press("Move position…");
+    await visitor.page.getByLabel("Go on from").fill("now");
+    await visitor.sees("5 events will be skipped");
+    await visitor.complete("Move the position");
+    assert.equal(await lag(), 0);
+    await visitor.press("Forget group…");
+    await visitor.complete("Forget the group", { "Type g": "g" });
+    assert.equal(await group(), undefined);
+  });
+
+  test("dead letters go out again, at once or as planned, or are purged", async () => {
+    const { visitor, db } = own;
+    const dead = async () => (await db.events.listDeadLetters({ topic: "fail" })).items.length;
+    await db.events.configureTopic("fail", { maxAttempts: 1 });
+    await publish("fail", 12, 1);
+    const worker = db.events.work({ topic: "fail", group: "g", onFailure() {} }, ({ id }) => {
+      throw new Error(id.length === 2 ? `No user ${id.slice(1)}` : "Gone");
+    });
+    await becomes(dead, 12);
+    await worker.close();
+    await visitor.open("event?topic=fail&id=e0");
+    await visitor.key("r", "deliver again");
+    await becomes(dead, 11);
+    await visitor.open("dead-letters");
+    await visitor.key("r", "deliver again");
+    await visitor.press(/^Deliver only e\d$/);
+    await becomes(dead, 10);
+    await visitor.open("dead-letters");
+    await visitor.press("Deliver again…");
+    await visitor.complete("Deliver 8 events", { Start: "in 2 h", "Per second": "3" });
+    await visitor.sees(/0 of 8 events of fail, from .* on, 3 per second/);
+    for (const button of ["Pause job", "Resume job", "Stop job"]) await visitor.press(button);
+    await visitor.sees("The job is stopped");
+    assert.equal(await dead(), 10);
+    await visitor.press("Deliver again…");
+    await visitor.complete("Deliver 8 events");
+    await becomes(dead, 2);
+    await visitor.sees("2 events of g on fail");
+    await visitor.press("Purge…");
+    await visitor.complete("Purge 2 dead letters");
+    await becomes(dead, 0);
+    await visitor.open("activity");
+    await visitor.sees("Purged 2 dead letters of fail");
+  });
+
+  test("a schedule is made, run, paused, changed and deleted", async () => {
+    const { visitor, db } = own;
+    const schedule = async () => (await db.events.listSchedules("cron"))[0];
+    await visitor.open("schedules");
+    await visitor.press("New schedule");
+    await visitor.page.getByLabel("Cron line").fill("61 * * * *");
+    await visitor.page.getByRole("alert").filter({ hasText: "61" }).waitFor();
+    await visitor.complete("Save schedule", {
+      Topic: "cron",
+      Name: "leap",
+      "Cron line": "0 3 29 2 *",
+      Payload: "p",
+    });
+    const made = await schedule();
+    assert.deepEqual(
+      [made?.cron, made?.timeZone, String(made?.payload)],
+      ["0 3 29 2 *", "Europe/Berlin", "p"],
+    );
+    await visitor.follow("leap");
+    await visitor.press("Run now");
+    await becomes(
+      async () =>
+        (await db.events.listPartitions("cron")).some(({ lastOffset }) => lastOffset === 0),
+      true,
+    );
+    await visitor.page.getByRole("checkbox", { name: /leap/ }).check();
+    await visitor.press("Pause 1 schedule");
+    await becomes(async () => (await schedule())?.paused, true);
+    await visitor.press("Resume");
+    await becomes(async () => (await schedule())?.paused, false);
+    await visitor.press("Edit…");
+    await visitor.complete("Save schedule", { Zone: "Asia/Tokyo" });
+    assert.deepEqual(
+      [(await schedule())?.timeZone, String((await schedule())?.payload)],
+      ["Asia/Tokyo", "p"],
+    );
+    await visitor.press("Delete…");
+    await visitor.complete("Delete the schedule");
+    assert.equal(await schedule(), undefined);
+  });
+});

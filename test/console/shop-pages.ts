@@ -1,0 +1,52 @@
+/** Every page of the console on the shop's database, each with a text that shows it has come. */
+import { markup } from "./shop.ts";
+
+export interface ShopPage {
+  readonly path: string;
+  readonly shows: string | RegExp;
+  /** The name of its picture in the docs. */
+  readonly picture?: string;
+}
+
+const query = new URLSearchParams({
+  q: "SELECT mean(usage) FROM cpu\nWHERE $range\nGROUP BY time(2m), host",
+});
+const named = encodeURIComponent(markup);
+
+/** `deadId`: of a dead letter of the topic emails. */
+export function shopPages(deadId: string): readonly ShopPage[] {
+  return [
+    { path: "", shows: /mailer on emails is .* behind/, picture: "overview" },
+    { path: "topics", shows: "reminders" },
+    { path: "topic?topic=emails", shows: /user-\d+@example/, picture: "topic" },
+    { path: "topic?topic=emails&tab=waiting&axis=linear", shows: "to be retried" },
+    { path: "topic?topic=emails&tab=live", shows: /Fell due|Attempt \d/ },
+    { path: "topic?topic=emails&tab=settings", shows: "Time to answer" },
+    { path: "search?filter=region%3Deu", shows: /user-\d+@example/ },
+    { path: `event?topic=emails&id=${deadId}`, shows: /^Dead letter in mailer/, picture: "event" },
+    { path: `event?topic=exports&id=${named}`, shows: `${markup}=${markup}` },
+    { path: "event?topic=emails&id=welcome-1x", shows: "has no event with this id" },
+    { path: "groups", shows: "billing" },
+    {
+      path: "group?topic=emails&group=mailer",
+      shows: /Every answer is an error|wait for the next attempt/,
+    },
+    { path: "dead-letters", shows: /user-\d+@example/ },
+    {
+      path: "schedules?of=exports&name=partner-feed",
+      shows: "Berlin (yours)",
+      picture: "schedules",
+    },
+    { path: `series?db=telemetry#${query}`, shows: "cpu host=worker-1 mean", picture: "series" },
+    { path: `series?db=telemetry&view=table#${query}`, shows: "cpu host=api-1" },
+    { path: `keys?key=${named}`, shows: "Download" },
+    { path: "keys?prefix=customer:&key=customer:1", shows: "Customer 1" },
+    { path: "maps", shows: markup },
+    { path: "documents?bucket=customers&id=3", shows: '"name": "Customer 3"' },
+    { path: "documents?bucket=notes", shows: markup },
+    { path: "activity", shows: "Who did what" },
+    { path: "queries", shows: "There are none." },
+    { path: "users?user=default", shows: "May do everything" },
+    { path: "nodes", shows: "Event loop delay" },
+  ];
+}

@@ -1,0 +1,151 @@
+/** Headless Chromium at the console, as a person would use it: by roles, names and keys. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { chromium } from "playwright-core";
+import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
+import { findServer } from "../support/real-server.ts";
+
+const axeSource = readFileSync(
+  createRequire(import.meta.url).resolve("axe-core/axe.min.js"),
+  "utf8",
+);
+/** For a machine that is very busy; nothing waits this long when all is well. */
+const PATIENCE_MS = 90_000;
+
+export const desktop = { viewport: { width: 1360, height: 860 } } as const;
+export const phone = { viewport: { width: 390, height: 800 }, colorScheme: "dark" } as const;
+
+const program = findServer("chromium");
+/** For the options of a test. With CI=true a missing browser is a failure. */
+export const skip =
+  program === undefined && process.env["CI"] !== "true" && "chromium is not installed";
+
+export function startBrowser(): Promise<Browser> {
+  return chromium.launch({ executablePath: program ?? "chromium", timeout: PATIENCE_MS });
+}
+
+interface Finding {
+  readonly id: string;
+  readonly impact: string;
+  readonly nodes: readonly { readonly html: string }[];
+}
+
+export class Visitor {
+  readonly page: Page;
+  /** Violations of the content security policy, and errors that no part of a page has caught. */
+  readonly faults: string[] = [];
+  readonly #base: string;
+
+  private constructor(page: Page, base: string) {
+    this.page = page;
+    this.#base = base;
+  }
+
+  /** `base`: the address of the console, with its last slash. */
+  static async of(
+    browser: Browser,
+    base: string,
+    options: BrowserContextOptions = desktop,
+  ): Promise<Visitor> {
+    const context = await browser.newContext({ timezoneId: "Europe/Berlin", ...options });
+    context.setDefaultTimeout(PATIENCE_MS);
+    const visitor = new Visitor(await context.newPage(), base);
+    await context.exposeFunction("violated", (text: string) => visitor.faults.push(text));
+    await context.addInitScript(
+      'addEventListener("securitypolicyviolation", (e) => violated(e.violatedDirective))',
+    );
+    visitor.page.on("pageerror", ({ stack, message }) => visitor.faults.push(stack ?? message));
+    return visitor;
+  }
+
+  async open(path: string): Promise<void> {
+    // An address that differs only behind # would not be loaded.
+    if (path.includes("#")) await this.page.goto("about:blank");
+    await this.page.goto(this.#base + path);
+    await this.page.locator("h1").waitFor();
+  }
+
+  /** The open dialog, or else the page. */
+  async #front(): Promise<Locator> {
+    const dialog = this.page.getByRole("dialog");
+    return (await dialog.count()) > 0 ? dialog : this.page.locator("body");
+  }
+
+  /** Waits until the text is shown. */
+  async sees(text: string | RegExp): Promise<void> {
+    try {
+      await this.page.getByText(text).filter({ visible: true }).first().waitFor();
+    } catch {
+      assert.fail(
+        `${this.page.url()} does not show ${text}:\n${await this.page.locator("body").innerText()}`,
+      );
+    }
+  }
+
+  /** Playwright's own waitForFunction needs eval, which the page's policy refuses. */
+  async until(expression: string): Promise<void> {
+    for (let waited = 0; !(await this.page.evaluate(expression)); waited += 50) {
+      assert.ok(waited < PATIENCE_MS, `${this.page.url()}: never ${expression}`);
+      await this.page.waitForTimeout(50);
+    }
+  }
+
+  async press(name: string | RegExp): Promise<void> {
+    await (await this.#front()).getByRole("button", { name, exact: true }).first().click();
+  }
+
+  async follow(name: string | RegExp): Promise<void> {
+    await this.page.getByRole("link", { name, exact: true }).first().click();
+  }
+
+  /** Fills the dialog that is opening, by the labels of its fields, and presses its button. */
+  async submit(
+    action: string | RegExp,
+    fields: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
+    const dialog = this.page.getByRole("dialog");
+    for (const [label, text] of Object.entries(fields))
+      await dialog.getByLabel(label, { exact: true }).fill(text);
+    await dialog.getByRole("button", { name: action, exact: true }).click();
+  }
+
+  /** The same, and waits until it is done. */
+  async complete(...given: Parameters<Visitor["submit"]>): Promise<void> {
+    await this.submit(...given);
+    const dialog = this.page.getByRole("dialog");
+    await dialog
+      .waitFor({ state: "detached" })
+      .catch(async () => assert.fail(await dialog.innerText()));
+  }
+
+  /** Presses a key as soon as the foot of the page names it with these words. */
+  async key(key: string, label: string): Promise<void> {
+    await this.page.locator("footer li", { hasText: label }).first().waitFor();
+    await this.page.keyboard.press(key);
+  }
+
+  async download(): Promise<Buffer> {
+    const [file] = await Promise.all([this.page.waitForEvent("download"), this.press("Download")]);
+    return readFileSync(await file.path());
+  }
+
+  /** What axe calls serious or critical, and whether the page is wider than the screen. */
+  async barriers(): Promise<string[]> {
+    await this.page.evaluate(`window.axe || ${`(() => {${axeSource}\n})()`}, 0`);
+    // Rows of a table are alike, and judging the contrast of hundreds takes seconds.
+    const run =
+      'axe.run({ exclude: [["tbody > tr:nth-child(n+9)"]] }, { resultTypes: ["violations"] })';
+    const findings = await this.page.evaluate<Finding[]>(
+      `${run}.then((found) => found.violations)`,
+    );
+    const serious = findings.filter(({ impact }) => impact === "serious" || impact === "critical");
+    const excess = await this.page.evaluate<number>(
+      "document.documentElement.scrollWidth - innerWidth",
+    );
+    return [
+      ...serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
+      ...(excess > 0 ? [`${excess} px too wide`] : []),
+    ];
+  }
+}
