@@ -18,13 +18,44 @@ export function targetUrl(url: string): URL {
   }
 }
 
+export interface Login {
+  readonly user: string;
+  readonly password: string;
+}
+
+type GivenLogin = { readonly [Part in keyof Login]?: string | undefined };
+
+/**
+ * From flags, else from the URL; a password also from CRONOS_PASSWORD, which other users of the
+ * machine cannot see. A password alone is that of the user "default". Only for our own server.
+ */
+export function loginOf(
+  url: URL,
+  given: GivenLogin = {},
+  env: Readonly<Record<string, string | undefined>> = process.env,
+): Login | undefined {
+  const user = given.user ?? decoded(url.username);
+  const password = given.password ?? (decoded(url.password) || (env["CRONOS_PASSWORD"] ?? ""));
+  return user === "" && password === "" ? undefined : { user: user || "default", password };
+}
+
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    const text = "Invalid user or password in the URL: expected %25 for %";
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+}
+
 /** Throws INVALID_ARGUMENT. */
-export function httpTarget(url: string): HttpTarget {
-  const { origin, username, password } = targetUrl(url);
-  if (username === "") return { origin, authorization: {} };
-  const credentials = [username, password].map(decodeURIComponent).join(":");
-  const authorization = `Basic ${Buffer.from(credentials).toString("base64")}`;
-  return { origin, authorization: { authorization } };
+export function httpTarget(url: string, given?: GivenLogin): HttpTarget {
+  const target = targetUrl(url);
+  const { origin } = target;
+  const login = loginOf(target, given);
+  if (login === undefined) return { origin, authorization: {} };
+  const basic = Buffer.from(`${login.user}:${login.password}`).toString("base64");
+  return { origin, authorization: { authorization: `Basic ${basic}` } };
 }
 
 /** Why a server refused, from the body of its answer. */

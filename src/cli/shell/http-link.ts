@@ -7,6 +7,7 @@ import { Agent, request } from "node:http";
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { isError, systemCode } from "../../base/any-realm.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
+import type { Login } from "../http-target.ts";
 import { errorIn } from "../transfer/server-link.ts";
 import { NoConnection, Refusal, wrongUse } from "./failures.ts";
 
@@ -20,11 +21,6 @@ const SOCKETS_MAX = 8;
 /** Below what proxies allow an idle connection: one that closes as it is used loses a command. */
 const IDLE_MS_MAX = 4000;
 export const KEEP_ALIVE_MS = 15_000;
-
-export interface Login {
-  readonly user: string;
-  readonly password: string;
-}
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 

@@ -10,7 +10,7 @@ import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { NoConnection, Refusal, wrongUse } from "./failures.ts";
 import { apiPath } from "./http-link.ts";
-import type { Login } from "./http-link.ts";
+import type { Login } from "../http-target.ts";
 import { pushLine, replyLines } from "./reply-lines.ts";
 import { findResp } from "./resp-address.ts";
 import { RespConnection } from "./resp-connection.ts";

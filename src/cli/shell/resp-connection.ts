@@ -9,7 +9,7 @@ import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { NoConnection, Refusal, wrongUse } from "./failures.ts";
 import { CONNECT_MS_MAX, KEEP_ALIVE_MS, reasonOf } from "./http-link.ts";
-import type { Login } from "./http-link.ts";
+import type { Login } from "../http-target.ts";
 import { ReplyFrames } from "./reply-frames.ts";
 
 export interface RespAddress {

@@ -7,10 +7,11 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemCode } from "../../base/any-realm.ts";
 import { plainText } from "../../base/plain-text.ts";
+import { loginOf } from "../http-target.ts";
 import { Interrupted, ReadEnough, Refusal, wrongUse } from "./failures.ts";
 import type { Format } from "./formats.ts";
 import { HttpLink } from "./http-link.ts";
-import type { HttpRequest, Login, Query } from "./http-link.ts";
+import type { HttpRequest, Query } from "./http-link.ts";
 import { Keyboard } from "./keyboard.ts";
 import type { Machine } from "./machine.ts";
 import { safeLine } from "./safe-text.ts";
@@ -61,7 +62,9 @@ export class Session {
     this.machine = machine;
     this.options = options;
     this.link = new HttpLink(server);
-    this.link.login = loginOf(this.link.url, options, machine);
+    const { user, passwordFile } = options;
+    const password = passwordFile === undefined ? undefined : passwordIn(passwordFile);
+    this.link.login = loginOf(this.link.url, { user, password }, machine.env);
     this.keyboard = new Keyboard(machine, this.#interrupt);
     this.screen = new Screen(machine, this.keyboard);
     this.namespace = options.namespace;
@@ -173,25 +176,6 @@ export class Run implements View {
     this.screen.progress(undefined);
     const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Go on? [y/N] `);
     if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new Interrupted("Nothing was done");
-  }
-}
-
-/** As for imports, a password alone is that of the user "default". */
-function loginOf(url: URL, options: SessionOptions, { env }: Machine): Login | undefined {
-  const { passwordFile } = options;
-  const user = options.user ?? decoded(url.username);
-  const password =
-    passwordFile === undefined
-      ? decoded(url.password) || (env["CRONOS_PASSWORD"] ?? "")
-      : passwordIn(passwordFile);
-  return user === "" && password === "" ? undefined : { user: user || "default", password };
-}
-
-function decoded(part: string): string {
-  try {
-    return decodeURIComponent(part);
-  } catch {
-    throw wrongUse("Invalid user or password in the URL: expected %25 for %");
   }
 }
 

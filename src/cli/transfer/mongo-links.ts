@@ -2,7 +2,7 @@
 import { MongoClient } from "mongodb";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { targetUrl } from "../http-target.ts";
+import { loginOf, targetUrl } from "../http-target.ts";
 import { serverUrl } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 
@@ -27,12 +27,10 @@ export function openOwnMongo(given: MongoGiven): Promise<MongoClient> {
 }
 
 function ownUrl(given: MongoGiven): string {
-  const { user, password, mongo } = given;
+  const { mongo } = given;
   const http = targetUrl(serverUrl(given));
-  const secret = password === undefined ? http.password : encodeURIComponent(password);
-  const own = http.username === "" ? "default" : http.username;
-  const name = user === undefined ? own : encodeURIComponent(user);
-  const login = secret === "" ? "" : `${name}:${secret}@`;
+  const { user = "", password = "" } = loginOf(http, given) ?? {};
+  const login = password === "" ? "" : `${[user, password].map(encodeURIComponent).join(":")}@`;
   const tls = http.protocol === "https:" ? "&tls=true" : "";
   return `mongodb://${login}${mongo ?? `${http.hostname}:27017`}/?directConnection=true${tls}`;
 }

@@ -1,6 +1,6 @@
 /** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
 import { CronosError } from "../../base/errors.ts";
-import { shownTarget, targetUrl } from "../http-target.ts";
+import { shownTarget, loginOf, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespCommand, RespPlace } from "./resp-link.ts";
 import { serverUrl } from "./server-link.ts";
@@ -42,8 +42,8 @@ export async function openOwnResp(
 ): Promise<RespLink> {
   const http = targetUrl(serverUrl(given));
   const url = targetUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
-  const own = placeOf(http, 0);
-  const { user = own.user, password = own.password, namespace } = given;
+  const { user, password } = loginOf(http, given) ?? {};
+  const { namespace } = given;
   const isTls = http.protocol === "https:";
   const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });
   if (namespace === undefined) return link;

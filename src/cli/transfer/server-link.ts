@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { shownTarget, targetUrl } from "../http-target.ts";
+import { httpTarget, shownTarget } from "../http-target.ts";
 
 const TRIES_MAX = 6;
 const PAUSE_MS = 250;
@@ -36,17 +36,11 @@ export class ServerLink {
   readonly #headers: Readonly<Record<string, string>>;
 
   constructor(place: ServerPlace) {
-    const { user, password } = place;
     const url = serverUrl(place);
-    const target = targetUrl(url);
-    const [ownUser, ownPassword] = [target.username, target.password].map(decodeURIComponent);
-    const secret = password ?? ownPassword ?? "";
-    // A password alone is that of the user "default".
-    const name = user ?? (ownUser === "" && secret !== "" ? "default" : (ownUser ?? ""));
-    const basic = Buffer.from(`${name}:${secret}`).toString("base64");
-    this.#origin = target.origin;
+    const { origin, authorization } = httpTarget(url, place);
+    this.#origin = origin;
     this.#shown = shownTarget(url);
-    this.#headers = name === "" ? {} : { authorization: `Basic ${basic}` };
+    this.#headers = authorization;
   }
 
   /** The answer, whatever its status is, except when the server is busy or starts. */
