@@ -4,16 +4,18 @@
  *   node dist/test/upgrade/make-directory.js PROJECT ARCHIVE.tar.gz [VERSION]
  *
  * VERSION `first`: PROJECT is the first release, which has less to write; `series`: definitions
- * of time series alone; `documents` and `types`: those alone.
+ * of time series alone; `documents` and `types`: those alone; `operator`: what operators leave, and
+ * a backup beside it.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Engine } from "../../src/engine/engine.ts";
 import { write, writeLast, writeMore } from "./contents.ts";
 import { writeDocuments } from "./document-contents.ts";
+import { writeOperator } from "./operator-contents.ts";
 import { writeSeries } from "./series-contents.ts";
 import { writeTypes } from "./type-contents.ts";
 
@@ -29,12 +31,17 @@ if (directory === undefined) {
   const args = [fileURLToPath(import.meta.url), project, archive, version];
   const { signal } = spawnSync(process.execPath, args, { env, stdio: "inherit" });
   if (signal !== "SIGKILL") throw new Error("The directory was not written");
-  execFileSync("tar", ["czf", resolve(archive), "-C", parent, "data"]);
+  if (version === "operator") {
+    const backup = [resolve(project, "bin/cronosdb.js"), "backup", "data", "data.backup"];
+    execFileSync(process.execPath, backup, { cwd: parent });
+  }
+  execFileSync("tar", ["czf", resolve(archive), "-C", parent, ...readdirSync(parent)]);
   rmSync(parent, { recursive: true });
 } else {
   const db = await open(directory);
   // What is opened is the engine, with all of its members.
   if (version === "documents") await writeDocuments(db as unknown as Engine);
+  else if (version === "operator") await writeOperator(db as unknown as Engine);
   else if (version === "series") await writeSeries(db);
   else if (version === "types") await writeTypes(db);
   else await write(db);

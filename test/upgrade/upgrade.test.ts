@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,11 +13,13 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
-import { open as openEngine } from "../../src/engine/open.ts";
+import { open as openEngine, openWith } from "../../src/engine/open.ts";
 import { open } from "../../src/index.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { check, checkMore } from "./contents.ts";
 import { checkDocuments } from "./document-contents.ts";
+import { checkOperator } from "./operator-contents.ts";
 import { checkSeries } from "./series-contents.ts";
 import { checkOldTypes, checkTypes } from "./type-contents.ts";
 
@@ -74,5 +76,17 @@ test("fields have the types that they had", async (t) => {
     const db = await open(unpack(t, version), { sendPoints: async () => {} });
     await checkAll(db);
     await db.close();
+  }
+});
+
+test("what operators have left is there, also from a backup of format 1", async (t) => {
+  const path = unpack(t, "operator");
+  const [backup, restored] = [`${path}.backup`, `${path}-restored`];
+  const program = join(projectRoot, "bin/cronosdb.js");
+  execFileSync(process.execPath, [program, "restore", backup, restored], { stdio: "pipe" });
+  for (const each of [path, restored]) {
+    const engine = await openWith(new SimulatedClock(statSync(backup).mtimeMs + 1000), each, {});
+    await checkOperator(engine);
+    await engine.close();
   }
 });

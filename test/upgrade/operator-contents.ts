@@ -1,0 +1,47 @@
+/**
+ * What operators and their tools leave in a database: histories, jobs, webhooks, past runs, limits,
+ * sessions and changes. What is written once never changes: see contents.ts.
+ */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Engine } from "../../src/engine/engine.ts";
+
+const topic = "hooks";
+const caller = { namespace: "global", account: undefined };
+const url = "https://shop.example/hook";
+const FAR = Date.UTC(2090, 0, 1);
+const DAY_MS = 86_400_000;
+
+export async function writeOperator(engine: Engine): Promise<void> {
+  const { events, webhooks, limits, users } = engine;
+  const monitor = engine.monitors.of("global");
+  await events.configureTopic(topic, { maxAttempts: 1 });
+  const post = async () => ({ status: 500, text: "broken", retryAfter: undefined });
+  webhooks.start({ refusalOf: () => undefined, post });
+  await webhooks.put(caller, { topic, group: "shop" }, { url });
+  await events.publish({ topic, id: "dead", at: 1, payload: "x" });
+  while ((await monitor.deadLetters({})).items.length === 0) await sleep(10);
+  await monitor.startJob({ action: "retry", filter: { topic }, at: FAR });
+  await events.schedule({ topic: "leap", name: "day", cron: "0 3 29 2 *", payload: "x" });
+  await events.runSchedule("leap", "day");
+  await limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 7000 });
+  await users.changes.note({ name: "ann" }, { operation: "paused the topic" });
+  await engine.keys.set("token", (await users.logins.begin("default", undefined)).token);
+}
+
+/** The engine's clock shows the time of writing: much of this is kept only for days. */
+export async function checkOperator(engine: Engine): Promise<void> {
+  const { webhooks, limits, users, clock } = engine;
+  const monitor = engine.monitors.of("global");
+  assert.deepEqual(webhooks.list(caller).map((each) => each.url), [url]);
+  const life = await monitor.life(topic, "dead");
+  assert.match(JSON.stringify(life?.history), /broken/);
+  assert.deepEqual((await monitor.deadErrors({})).errors.map(({ count }) => count), [1]);
+  assert.deepEqual((await monitor.jobs()).map(({ action, at }) => [action, at]), [["retry", FAR]]);
+  const { schedules } = await monitor.runs({ from: clock.now() - DAY_MS, to: clock.now() });
+  assert.deepEqual(schedules[0]?.runs.map(({ outcome }) => outcome), ["ran"]);
+  assert.match(JSON.stringify(limits.list()), /"pendingEvents".*\b7000\b/);
+  const changes = await users.changes.list(() => true, { limit: 10 });
+  assert.equal(changes.find(({ user }) => user === "ann")?.operation, "paused the topic");
+  assert.equal(users.logins.find(String(await engine.keys.get("token")))?.user, "default");
+}
