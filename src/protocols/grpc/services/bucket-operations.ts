@@ -25,7 +25,7 @@ const commands: Readonly<Record<CallName, string>> = {
   findOneAndReplace: "bucket.findandmodify write document slow",
   findOneAndDelete: "bucket.findandmodify write document slow",
   createIndex: "bucket.index|create write document slow",
-  listIndexes: "bucket.index|list read document slow",
+  listIndexes: "bucket.index|list read document slow observe",
   dropIndex: "bucket.index|drop write document slow",
   drop: "bucket.purge write document slow",
 };
