@@ -32,6 +32,7 @@ interface JobRequest {
   readonly delayMs: number | undefined;
   readonly perSecond: number | undefined;
   readonly limit: number | undefined;
+  readonly asOf?: number;
 }
 
 export const retry: WordAction = (run, given) => change(run, given, "retry");
@@ -103,10 +104,7 @@ async function dryRun(run: Run, request: JobRequest): Promise<JobAnswer> {
 
 /** What has come while the user read the question is not what the answer was about. */
 function heldTo(request: JobRequest, { createdAt, matched }: JobAnswer): JobRequest {
-  const { action, filter } = request;
-  if (action === "cancel" || action === "move") return { ...request, limit: matched };
-  const to = Math.min(filter.to ?? Infinity, createdAt + 1);
-  return { ...request, filter: { ...filter, to }, limit: matched };
+  return { ...request, asOf: createdAt, limit: matched };
 }
 
 function proposalOf({ zone }: Run, request: JobRequest, count: JobAnswer): string {

@@ -133,12 +133,18 @@ function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepp
   return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
 }
 
+/** What is published, or dies, after this time is left alone. */
+function newestOf({ createdAt, asOf = Infinity }: JobRow): number {
+  return Math.min(createdAt, asOf);
+}
+
 function eventsStep(
   { shard, model }: MonitorParts,
   topic: Topic,
   { job, taken }: Stepping,
 ): Stepped {
-  const { action, filter, at = 0, createdAt, events: cursor = [0] } = job;
+  const { action, filter, at = 0, events: cursor = [0] } = job;
+  const newest = newestOf(job);
   const states = filter.states ?? unfinishedStates;
   const scan = eventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
@@ -147,7 +153,7 @@ function eventsStep(
     const { bytes, start, end } = event;
     // One that this job has moved may be met again.
     const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
-    if (isThere || event.createdAt > createdAt) return true;
+    if (isThere || event.createdAt > newest) return true;
     if (!taken.add(bytes.subarray(start, end), bytes)) return false;
     places.push(event);
     return true;
@@ -171,10 +177,10 @@ function eventsStep(
 
 function lettersStep(parts: MonitorParts, topic: Topic, { job, taken }: Stepping): Stepped {
   const { shard, model, clock } = parts;
-  const { action, filter, createdAt, letters: cursor } = job;
+  const { action, filter, letters: cursor } = job;
   const groups = groupsOf(model, [topic], filter);
   requireIndexed(groups);
-  const to = Math.min(filter.to ?? Infinity, createdAt + 1);
+  const to = Math.min(filter.to ?? Infinity, newestOf(job) + 1);
   const letters: FoundLetter[] = [];
   const take = (letter: FoundLetter): boolean => {
     const { event } = letter.failed;

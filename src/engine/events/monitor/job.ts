@@ -42,6 +42,8 @@ export interface JobRequest {
   readonly perSecond?: number | undefined;
   /** It ends after so many events. */
   readonly limit?: number | undefined;
+  /** As `createdAt`, but earlier: that of the dry run whose count somebody has agreed to. */
+  readonly asOf?: number | undefined;
 }
 
 export interface Job extends JobRequest {

@@ -149,3 +149,15 @@ test("a job whose filter does not suit its action is refused", async (t) => {
   for (const [request, message] of wrong)
     await assert.rejects(monitorOf(db).startJob(request), message);
 });
+
+test("a job that is held to its dry run leaves alone what has come since", async (t) => {
+  const db = await EngineFixture.start(t);
+  const publish = (id: string) => db.events.publish({ topic, id, at: T0 + HOUR_MS, payload: "x" });
+  await publish("counted");
+  const request = { action: "cancel", filter: { topic } } as const;
+  const { createdAt: asOf } = await monitorOf(db).startJob({ ...request, dryRun: true });
+  await db.advance(10);
+  await publish("new");
+  assert.deepEqual((await monitorOf(db).startJob({ ...request, asOf })).sample, ["counted"]);
+  assert.deepEqual((await db.events.listPending({ topic })).items.map(({ id }) => id), ["new"]);
+});

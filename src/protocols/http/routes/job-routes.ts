@@ -40,6 +40,9 @@ const requestFields = {
   dryRun: optional(boolean({ description: "Only counts them" })),
   perSecond: optional(number({ description: "Default: as fast as possible", minimum: 0.001 })),
   limit: optional(integer({ description: "It ends after so many events", minimum: 1 })),
+  asOf: optional(
+    integer({ description: "The createdAt of a dry run: later events are left alone", minimum: 0 }),
+  ),
 };
 
 const JobBody = object(
@@ -136,6 +139,6 @@ function jobJson(job: Job): object {
   const { states, skipsPayloads: _, ...rest } = job.filter;
   const filter = { ...rest, state: states?.join(",") };
   const { scanned, matched, sample, error } = job;
-  const asked = { action, filter, dryRun, at, perSecond, limit };
+  const asked = { action, filter, dryRun, at, perSecond, limit, asOf: job.asOf };
   return { id, ...asked, state, user, createdAt, endedAt, scanned, matched, sample, error };
 }
