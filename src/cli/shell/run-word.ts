@@ -26,7 +26,9 @@ export async function runWord(
     if (error.status === 400) throw wrongUse(error.message);
     if (error.status !== 404) throw error;
     const meant = await meantName(run, given).catch(() => undefined);
-    throw new Refusal(error.message + (suggestion(meant) || redisHint(word, typed)), error.status);
+    // The server's own hint goes on with advice for programs.
+    const message = meant === undefined ? error.message : error.message.split(": did you mean")[0];
+    throw new Refusal(message + (suggestion(meant) || redisHint(word, typed)), error.status);
   }
 }
 

@@ -146,7 +146,7 @@ export const words: readonly Word[] = [
     clauses: [...ofLetters, "all", ...ofJobs],
     hasTags: true,
     isChange: true,
-    example: 'retry emails mailer error "SMTP*" at 18:00 rate 10/s',
+    example: 'retry emails mailer error "*SMTP*" at 18:00 rate 10/s',
     load: async () => (await changes()).retry,
   },
   {

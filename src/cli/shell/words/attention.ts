@@ -1,4 +1,5 @@
 /** What `status` has learnt of a server, and the rules by which some of it needs attention. */
+import type { WebhookInfo } from "../../../engine/events/webhooks/webhook.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import type { ErrorAnswer, GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
@@ -15,6 +16,8 @@ const FULL_SHARE = 0.9;
 export interface Findings {
   readonly readiness: { readonly ready: boolean; readonly reason?: string };
   readonly server?: ServerStatus | undefined;
+  readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
+  readonly webhooks?: readonly Pick<WebhookInfo, "topic" | "group" | "status">[] | undefined;
   readonly topics?: readonly TopicAnswer[] | undefined;
   readonly groups?: readonly GroupAnswer[] | undefined;
   readonly schedules?: readonly ScheduleAnswer[] | undefined;
@@ -24,12 +27,8 @@ export interface Findings {
 
 /** A sentence for each thing, the gravest kind first. */
 export function attentionOf(findings: Findings, now: number): string[] {
-  const { readiness, server, groups = [], schedules = [], limits = [], errors = [] } = findings;
-  const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
-  const disk = server?.disk;
-  if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
-    lines.push(`The disk has only ${sizeText(disk.freeBytes)} free`);
-  }
+  const { groups = [], schedules = [], limits = [], errors = [] } = findings;
+  const lines = ofServer(findings);
   const ageOf = ({ oldestDueAt = now }: GroupAnswer): number => now - oldestDueAt;
   const late = groups.filter((group) => ageOf(group) > LATE_MS);
   for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
@@ -52,6 +51,19 @@ export function attentionOf(findings: Findings, now: number): string[] {
     if (now - lastAt > RECENT_MS) continue;
     const last = `the last ${spanText(now - lastAt)} ago`;
     lines.push(`${counted(count, "dead letter")} in ${topic}, ${last}: ${pattern}`);
+  }
+  return lines;
+}
+
+function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): string[] {
+  const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
+  const disk = server?.disk;
+  if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
+    lines.push(`The disk has only ${sizeText(disk.freeBytes)} free`);
+  }
+  for (const { name, role } of nodes) if (role === "gone") lines.push(`Node ${name} is gone`);
+  for (const { group, topic, status } of webhooks) {
+    if (status !== "running") lines.push(`The webhook of ${group} of ${topic} is ${status}`);
   }
   return lines;
 }

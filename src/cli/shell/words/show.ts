@@ -62,7 +62,9 @@ function factsOf(life: LifeAnswer, zone: Zone): (readonly [string, string])[] {
   const rest = isCut ? `… of ${sizeText(Buffer.byteLength(payload))}; --json has all` : "";
   const groups = life.groups.map(({ group, state, failures = 0, nextAt, lastError }) => {
     const failed = failures === 0 ? "" : ` after ${counted(failures, "failure")}`;
-    const next = textIf(nextAt, (time) => `, again at ${momentText(time, zone)}`);
+    const next = textIf(nextAt, (time) => {
+      return `, ${time > Date.now() ? "again at" : "due again since"} ${momentText(time, zone)}`;
+    });
     return [
       `in ${group}`,
       state + failed + next + textIf(lastError, (text) => `: ${text}`),

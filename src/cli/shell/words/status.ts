@@ -68,16 +68,19 @@ async function readFindings(run: Run): Promise<Findings> {
       throw error;
     });
   };
-  // One first: a wrong password is not to be tried six times.
+  // One first: a wrong password is not to be tried eight times.
   const server = await ifTold(run.get<ServerStatus>(apiPath`server`));
-  const [topics, groups, schedules, limits, errors] = await Promise.all([
+  const [topics, groups, schedules, limits, errors, cluster, hooks] = await Promise.all([
     ifTold(readTopics(run)),
     ifTold(readGroups(run)),
     ifTold(readSchedules(run)),
     ifTold(readLimits(run)),
     ifTold(readErrors(run)),
+    ifTold(run.get<Pick<Findings, "nodes">>(apiPath`cluster`)),
+    ifTold(run.get<Pick<Findings, "webhooks">>(apiPath`webhooks`)),
   ]);
-  return { readiness, server, topics, groups, schedules, limits, errors };
+  const [nodes, webhooks] = [cluster?.nodes, hooks?.webhooks];
+  return { readiness, server, nodes, webhooks, topics, groups, schedules, limits, errors };
 }
 
 /** The limits that have refused most, and then those that are nearest to it. */
