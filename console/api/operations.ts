@@ -153,8 +153,8 @@ export interface Operations {
   listWebhooks: { given: Record<string, never>; answer: { webhooks: readonly S.Webhook[] } };
   startJob: { given: { body: { action: "cancel" | "move" | "retry" | "purge" | "delete-keys";
     filter: S.JobFilter; dryRun?: boolean | undefined; perSecond?: number | undefined;
-    limit?: number | undefined; at?: number | string | undefined; delayMs?: number | undefined } };
-    answer: S.Job };
+    limit?: number | undefined; asOf?: number | undefined; at?: number | string | undefined;
+    delayMs?: number | undefined } }; answer: S.Job };
   listJobs: { given: Record<string, never>; answer: { jobs: readonly S.Job[] } };
   getJob: { given: { id: string }; answer: S.Job };
   pauseJob: { given: { id: string }; answer: S.Job };

@@ -100,7 +100,7 @@ export interface Webhook { topic: string; group: string; url: string; secret?: s
 
 export interface Job { id: number; action: "cancel" | "move" | "retry" | "purge" | "delete-keys";
     filter: JobFilter; dryRun?: boolean | undefined; perSecond?: number | undefined;
-    limit?: number | undefined; at?: number | undefined;
+    limit?: number | undefined; asOf?: number | undefined; at?: number | undefined;
     state: "running" | "paused" | "done" | "stopped" | "failed"; user: string; createdAt: number;
     endedAt?: number | undefined; scanned: number; matched: number; sample: readonly string[];
     error?: string | undefined }

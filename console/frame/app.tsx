@@ -56,12 +56,15 @@ function skip(event: Event): void {
   document.querySelector("main")?.focus();
 }
 
+let hasShownPage = false;
+
 function Content() {
   const main = useRef<HTMLElement>(null);
   const [fault, reset] = useErrorBoundary();
   useEffect(() => {
     // So that a screen reader tells of the new page, and Tab goes on in it.
-    if (history.state !== null) main.current?.focus({ preventScroll: true });
+    if (hasShownPage) main.current?.focus({ preventScroll: true });
+    hasShownPage = true;
     return close;
   }, []);
   const named = screens.get(page.value);

@@ -61,6 +61,8 @@ export function Finder() {
 function useFound(text: string): Found[] {
   const topics = useAnswer("listTopics", {}, Infinity).value?.topics ?? [];
   const groups = useAnswer("listGroups", {}, Infinity).value?.groups ?? [];
+  const buckets = useAnswer("listBuckets", {}, Infinity).value?.buckets ?? [];
+  const schedules = useAnswer("listSchedules", { limit: 200 }, Infinity).value?.schedules ?? [];
   const screens = allowedScreens().map(([name, { title }]): Found => ["screen", title, link(name)]);
   if (text === "") return screens;
   const names = [
@@ -71,6 +73,12 @@ function useFound(text: string): Found[] {
       group,
       link("group", { topic, group }),
     ]),
+    ...schedules.map(({ topic, name }): Found => [
+      `schedule of ${topic}`,
+      name,
+      link("schedules", { search: name, of: topic, name }),
+    ]),
+    ...buckets.map(({ name: bucket }): Found => ["bucket", bucket, link("documents", { bucket })]),
   ];
   const searches: readonly (Found | false)[] = [
     may("searchEvents") && ["event with this id", text, link("search", { id: text })],

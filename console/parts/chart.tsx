@@ -115,7 +115,7 @@ function optionsOf({ lines, height, isDuration }: ChartProps, kept: Kept): uPlot
       ...series,
     ],
     axes: [
-      { ...axis, grid: { show: false }, space: 90, size: 28, values: timeTicks },
+      { ...axis, grid: { show: false }, space: 64, size: 28, values: timeTicks },
       {
         ...axis,
         grid: { stroke: colour("rule"), width: 1 },

@@ -61,6 +61,7 @@ export function Dialog({ title, children, action, isDanger, confirm, onSubmit }:
   return (
     <Modal title={title}>
       <form
+        onInput={() => (error.value = undefined)}
         onSubmit={(event) => {
           event.preventDefault();
           void submit(event.currentTarget);

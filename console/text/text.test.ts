@@ -164,3 +164,15 @@ test("the axis has room for the next minute and the next month, and ticks that f
   );
   assert.ok(ticksOf(logAxis, 1000).length > 9);
 });
+
+test("a time of day may have a day before it, and am or pm behind it", () => {
+  const noon = new Date(2030, 0, 31, 12).getTime();
+  assert.deepEqual(
+    ["6pm", "12 am", "tomorrow 9:00", "today 9am", "13pm", "9"].map((text) =>
+      parseTime(text, noon),
+    ),
+    [6, 12, 21, -3]
+      .map((hours): number | undefined => noon + hours * 3_600_000)
+      .concat(undefined, undefined),
+  );
+});

@@ -49,12 +49,17 @@ function timeOf(text: string, now: number, side: "next" | "last"): number {
   if (/^\d{12,15}$/.test(text)) return Number(text);
   const ms = parseDuration(text.replace(/^(?:in |[+-])| ago$/, ""));
   if (ms !== undefined) return /^-| ago$/.test(text) ? now - ms : now + ms;
-  const clock = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
-  if (clock === null) return dateOf(text);
+  const [, day, hour, minute, second = 0, half] =
+    /^(?:(yesterday|today|tomorrow) )?(\d\d?)(?::([0-5]\d)(?::([0-5]\d))?)? ?([ap]m)?$/.exec(
+      text,
+    ) ?? [];
+  if ((minute ?? half) === undefined || Number(hour) > (half ? 12 : 23)) return dateOf(text);
   const date = new Date(now);
-  date.setHours(Number(clock[1]), Number(clock[2]), Number(clock[3] ?? 0), 0);
-  if (side === "next" && date.getTime() <= now) date.setDate(date.getDate() + 1);
-  if (side === "last" && date.getTime() > now) date.setDate(date.getDate() - 1);
+  if (day) date.setDate(date.getDate() + ["yesterday", "today", "tomorrow"].indexOf(day) - 1);
+  const hours = half ? (Number(hour) % 12) + (half === "pm" ? 12 : 0) : Number(hour);
+  date.setHours(hours, Number(minute ?? 0), Number(second), 0);
+  if (!day && side === "next" && date.getTime() <= now) date.setDate(date.getDate() + 1);
+  if (!day && side === "last" && date.getTime() > now) date.setDate(date.getDate() - 1);
   return date.getTime();
 }
 

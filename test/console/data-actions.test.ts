@@ -186,7 +186,7 @@ describe("the console and data", { skip }, () => {
     await visitor.sees("Yes.");
     const old = await ann();
     await visitor.press("New password…");
-    await visitor.complete("Set the password", { Password: "second" });
+    await visitor.complete("Set the password", { Password: "second", "Once more": "second" });
     assert.notDeepEqual((await ann())?.["passwords"], old?.["passwords"]);
     await visitor.press("Switch off");
     await becomes(async () => (await ann())?.["flags"], ["off"]);

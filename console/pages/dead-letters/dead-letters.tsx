@@ -46,7 +46,7 @@ export function DeadLetters() {
           onChange={(name) => replace(link("dead-letters", { topic: name }))}
         />
       </Head>
-      <OpenJobs topic={topic} />
+      <OpenJobs topic={topic} actions={["retry", "purge"]} />
       <DeadErrors topic={topic} />
     </>
   );
@@ -173,15 +173,8 @@ function Letters({ error }: { readonly error: DeadLetterError }) {
 function NoneLeft({ topic }: { readonly topic: string | undefined }) {
   const { value: rates } = useRates(topic === undefined ? {} : { topic }, 7 * 86_400_000);
   const bin = rates?.died.findLastIndex((rate) => rate > 0) ?? -1;
-  return (
-    <Empty>
-      No dead letters.
-      {rates && bin >= 0 && (
-        <>
-          {" "}
-          The last one came after <Time at={rates.from + bin * rates.stepMs} />.
-        </>
-      )}
-    </Empty>
-  );
+  // A bin is more than an hour, so only whole days are told.
+  const days = rates && Math.floor(((rates.died.length - 1 - bin) * rates.stepMs) / 86_400_000);
+  const last = days ? `${plural(days, "day")} ago` : "within the last day";
+  return <Empty>No dead letters.{bin >= 0 && ` The last one came ${last}.`}</Empty>;
 }

@@ -60,14 +60,15 @@ export function Documents() {
 
 function Bucket({ bucket }: { readonly bucket: string }) {
   const figure = useAnswer("getBucket", { bucket }, 10_000).value?.documents;
-  const isIndexes = param("tab") === "indexes";
+  const mayRead = may("postFind");
+  const isIndexes = !mayRead || param("tab") === "indexes";
   const tabs = [
     { title: "Documents", figure, href: link("documents", { bucket }), isOpen: !isIndexes },
     { title: "Indexes", href: link("documents", { bucket, tab: "indexes" }), isOpen: isIndexes },
   ];
   return (
     <>
-      <Tabs label="Views of the bucket" tabs={tabs} />
+      <Tabs label="Views of the bucket" tabs={tabs.slice(mayRead ? 0 : 1)} />
       {isIndexes ? <Indexes bucket={bucket} /> : <DocumentList bucket={bucket} />}
     </>
   );

@@ -42,7 +42,12 @@ export function sentences(life: EventHistory, now: number): string[] {
     ];
   const order = ["dead", "retrying", "running", "ready", "pending", "acknowledged"];
   const sorted = groups.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state));
-  return sorted.slice(0, 5).map((group) => sentenceOf(group, dueAt, now));
+  return sorted.slice(0, 5).map((inGroup) => {
+    const last = history.findLast(({ group }) => group === inGroup.group);
+    return last?.kind === "purged"
+      ? `Purged from the dead letters of ${inGroup.group}.`
+      : sentenceOf(inGroup, dueAt, now);
+  });
 }
 
 function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
@@ -56,6 +61,7 @@ function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
   if (state !== "retrying")
     return `Fired at ${moment(dueAt, now)}, and waits for a worker of ${group}.`;
   const next = nextAt > now ? `is tried again ${distance(nextAt, now)}` : "waits for a worker";
+  if (failures === 0) return `Goes out again in ${group}, and ${next}.`;
   return `Has failed in ${group} (${attempts}), and ${next}.`;
 }
 

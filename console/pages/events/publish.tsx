@@ -51,7 +51,7 @@ function Publish({ topic }: Props) {
       <TopicField topic={topic} />
       <Field label="Id" name="id" initial={madeUp} isRequired />
       <TimeField label="Due" name="at" initial="in 10 s" isRequired />
-      <Field label="Payload" name="payload" rows={4} />
+      <Field label="Payload" name="payload" rows={4} initial="{}" isRequired />
       <Field label="Tags" name="tags" hint="Such as region=eu customer=7" />
     </Dialog>
   );

@@ -164,7 +164,11 @@ function Why({ group }: Props) {
       .join(", ");
   return (
     <Section title="Why">
-      <p class="state">{reason({ group, pace, now: now(), isTopicPaused, error })}</p>
+      <p class="state">
+        {webhook !== undefined && webhook.status !== "running"
+          ? `Its webhook is ${webhook.status}.`
+          : reason({ group, pace, now: now(), isTopicPaused, error })}
+      </p>
       {error !== undefined && !!pace?.failed && <Code kind="error">{error}</Code>}
       <Facts
         facts={[

@@ -77,7 +77,7 @@ export function Groups() {
   const title = !groups?.length
     ? "Groups"
     : late === 0
-      ? "All groups keep up"
+      ? "No group is a minute behind"
       : `${plural(late, "group is", "groups are")} behind`;
   return (
     <>

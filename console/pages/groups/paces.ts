@@ -1,4 +1,4 @@
-/** How fast groups work now, from the differences between the answers of the last half minute. */
+/** How fast groups work now, from the differences between the answers of the last minute. */
 import { useMemo } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Group, Topic } from "../../api/schemas.ts";
@@ -7,7 +7,9 @@ import type { Poll } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import type { Pace } from "./diagnosis.ts";
 
-const WINDOW_MS = 30_000;
+const WINDOW_MS = 60_000;
+/** A rate is told after so long, or so many events: one event more must not double it. */
+const [SURE_MS, SURE_EVENTS] = [12_000, 10];
 
 export interface PacedGroup extends Group {
   readonly pace: Pace | undefined;
@@ -62,12 +64,19 @@ function paced(
     // Totals begin again with the server.
     const rate = (name: keyof Pace): number =>
       Math.max(after[name] - (before?.[name] ?? 0), 0) / ((time - (first?.time ?? 0)) / 1000);
-    const pace = before && {
-      fired: rate("fired"),
-      acknowledged: rate("acknowledged"),
-      failed: rate("failed"),
-      died: rate("died"),
-    };
+    const isSure =
+      time - (first?.time ?? time) >= SURE_MS ||
+      after.acknowledged + after.failed - ((before?.acknowledged ?? 0) + (before?.failed ?? 0)) >=
+        SURE_EVENTS;
+    const pace =
+      before === undefined || !isSure
+        ? undefined
+        : {
+            fired: rate("fired"),
+            acknowledged: rate("acknowledged"),
+            failed: rate("failed"),
+            died: rate("died"),
+          };
     return { ...group, pace, isTopicPaused: byName.get(group.topic)?.paused ?? false };
   });
 }

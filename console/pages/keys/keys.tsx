@@ -34,7 +34,7 @@ const columns: readonly Column<Row>[] = [
     cell: ({ name, item }) =>
       item ? (
         <a class="mono plain" href={here({ key: name })}>
-          {name}
+          {name || "(empty)"}
         </a>
       ) : (
         <a class="mono" href={link("keys", { prefix: name })}>
@@ -77,7 +77,8 @@ export function Keys() {
   });
   // A whole key that is typed comes first, and opens by itself.
   const key =
-    param("key") ?? pages.state.value.items.find(({ item }) => item?.key === prefix)?.name;
+    param("key") ??
+    pages.state.value.items.find(({ item }) => prefix !== "" && item?.key === prefix)?.name;
   const remove = (
     <JobDialog
       title={`Delete all that begin with ${prefix}`}
@@ -104,7 +105,7 @@ export function Keys() {
           </Button>
         )}
       </Head>
-      <OpenJobs />
+      <OpenJobs actions={["delete-keys"]} />
       <div class="columns">
         <div>
           <Filter label="Keys that begin with" name="prefix" resets={{ key: undefined }} />

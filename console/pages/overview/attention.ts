@@ -1,5 +1,5 @@
 /** What needs attention, from a few rules. The worst comes first. */
-import type { DeadLetterError, Group, StoredSchedule } from "../../api/schemas.ts";
+import type { DeadLetterError, Group, StoredSchedule, Webhook } from "../../api/schemas.ts";
 import { count, duration, plural, size, sum } from "../../text/figures.ts";
 import { moment } from "../../text/times.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
@@ -11,6 +11,8 @@ export interface Signs {
   /** Why the server should get no traffic. */
   readonly notReady?: string | undefined;
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
+  readonly webhooks?: readonly Pick<Webhook, "topic" | "group" | "status">[] | undefined;
   readonly groups: readonly Pick<
     Group,
     "topic" | "group" | "oldestDueAt" | "waiting" | "paused" | "memberCount"
@@ -20,7 +22,8 @@ export interface Signs {
 }
 
 export interface Concern {
-  readonly kind: "Not ready" | "Disk" | "Late" | "Paused" | "Failing" | "Schedule";
+  readonly kind:
+    "Not ready" | "Disk" | "Node" | "Webhook" | "Late" | "Paused" | "Failing" | "Schedule";
   readonly text: string;
   /** Users' own words. */
   readonly quote?: string;
@@ -29,7 +32,7 @@ export interface Concern {
 }
 
 export function concerns(signs: Signs): Concern[] {
-  const { notReady, disk } = signs;
+  const { notReady, disk, nodes = [], webhooks = [] } = signs;
   const ofServer: Concern[] = [];
   if (notReady !== undefined) ofServer.push({ kind: "Not ready", text: notReady, page: "nodes" });
   if (disk !== undefined && disk.freeBytes < disk.totalBytes / 10) {
@@ -38,6 +41,13 @@ export function concerns(signs: Signs): Concern[] {
       text: `${size(disk.freeBytes)} of ${size(disk.totalBytes)} are free.`,
       page: "nodes",
     });
+  }
+  for (const { name } of nodes.filter(({ role }) => role === "gone")) {
+    ofServer.push({ kind: "Node", text: `${name} is gone.`, page: "nodes" });
+  }
+  for (const { topic, group, status } of webhooks.filter((each) => each.status !== "running")) {
+    const text = `${group} on ${topic} is ${status}.`;
+    ofServer.push({ kind: "Webhook", text, page: "group", params: { topic, group } });
   }
   return [...ofServer, ...late(signs), ...failing(signs), ...lateSchedules(signs)];
 }
@@ -83,11 +93,16 @@ function failing({ errors, now }: Signs): Concern[] {
   });
 }
 
+const troubles: Readonly<Record<string, string>> = {
+  late: "was late with",
+  missed: "has missed",
+  skipped: "is not done with an earlier run, and has skipped",
+};
+
 function lateSchedules({ schedules, now }: Signs): Concern[] {
   return schedules.flatMap(({ topic, name, lastRun }) => {
-    if (lastRun?.outcome !== "late" && lastRun?.outcome !== "missed") return [];
-    if (now - lastRun.at > 24 * HOUR_MS) return [];
-    const what = lastRun.outcome === "late" ? "was late with" : "has missed";
+    const what = troubles[lastRun?.outcome ?? ""];
+    if (lastRun === undefined || what === undefined || now - lastRun.at > 24 * HOUR_MS) return [];
     const text = `${name} on ${topic} ${what} its run of ${moment(lastRun.at, now)}.`;
     return [
       { kind: "Schedule", text, page: "schedules", params: { search: name, of: topic, name } },

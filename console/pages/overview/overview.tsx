@@ -1,6 +1,8 @@
 /** Is anything wrong, and what comes next? */
+import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
+import { Button } from "../../parts/button.tsx";
 import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
 import { go, link } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
@@ -15,7 +17,7 @@ import type { Concern } from "./attention.ts";
 import { Figures, useRates } from "./figures.tsx";
 import { Peaks } from "./peaks.tsx";
 
-const LINES_MAX = 5;
+const [LINES_FIRST, LINES_MAX] = [5, 200];
 
 export function Overview() {
   const topics = useAnswer("listTopics", {});
@@ -29,7 +31,7 @@ export function Overview() {
       <Head title={title} name="Overview">
         <PublishButton isPrimary={isEmpty} />
       </Head>
-      <Concerns all={all?.slice(0, LINES_MAX) ?? []} />
+      <Concerns all={all ?? []} />
       <Loaded poll={topics}>
         {(value) =>
           isEmpty ? (
@@ -56,11 +58,21 @@ function useConcerns(): Concern[] | undefined {
   const errors = useAnswer("listDeadLetterErrors", {}, 4000);
   const schedules = useAnswer("listSchedules", { limit: 200 }, 30_000).value?.schedules ?? [];
   const disk = useAnswer("getServer", {}, 10_000).value?.disk;
+  const nodes = useAnswer("getCluster", {}, 10_000).value?.nodes;
+  const webhooks = useAnswer("listWebhooks", {}, 30_000).value?.webhooks;
   const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
   if (!readiness?.reason && [groups, errors].some(({ load, value }) => load && value === undefined))
     return undefined;
   const known = { groups: groups.value?.groups ?? [], errors: errors.value?.errors ?? [] };
-  return concerns({ ...known, now: now(), notReady: readiness?.reason, disk, schedules });
+  return concerns({
+    ...known,
+    now: now(),
+    notReady: readiness?.reason,
+    disk,
+    nodes,
+    webhooks,
+    schedules,
+  });
 }
 
 async function reasonOfNotReady(
@@ -74,9 +86,11 @@ async function reasonOfNotReady(
 }
 
 function Concerns({ all }: { readonly all: readonly Concern[] }) {
-  const hrefs = all.map(({ page, params }) => link(page, params));
+  const most = useSignal<number>(LINES_FIRST);
+  const shown = all.slice(0, most.value);
+  const hrefs = shown.map(({ page, params }) => link(page, params));
   useShortcuts(
-    hrefs.map((href, at) => ({
+    hrefs.slice(0, LINES_FIRST).map((href, at) => ({
       key: `${at + 1}`,
       label: `open line ${at + 1}`,
       run: () => go(href),
@@ -86,7 +100,7 @@ function Concerns({ all }: { readonly all: readonly Concern[] }) {
   if (all.length === 0) return null;
   return (
     <ul class="concerns">
-      {all.map(({ kind, text, quote, page }, at) => (
+      {shown.map(({ kind, text, quote, page }, at) => (
         <li data-row>
           <b class="bad">{kind}</b>
           <span>
@@ -95,6 +109,13 @@ function Concerns({ all }: { readonly all: readonly Concern[] }) {
           <a href={hrefs[at] ?? ""}>Open {page.replace("-", " ")}</a>
         </li>
       ))}
+      {all.length > shown.length && most.value < LINES_MAX && (
+        <li>
+          <Button kind="link" onClick={() => (most.value = LINES_MAX)}>
+            Show more
+          </Button>
+        </li>
+      )}
     </ul>
   );
 }

@@ -12,6 +12,8 @@ import { may } from "../../state/session.ts";
 import { about, plural, sum } from "../../text/figures.ts";
 
 const [QUARTER_MS, BINS, SHOWN] = [900_000, 96, 4];
+/** More would cost the server too much for a page that stays open. */
+const TOPICS_MAX = 200;
 
 interface Peak {
   readonly from: number;
@@ -48,27 +50,30 @@ const columns: readonly Column<Peak>[] = [
 ];
 
 export function Peaks() {
-  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 30_000);
+  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 20_000);
   return (
     <Section title="Next peaks">
       <Loaded poll={poll}>
-        {(peaks) =>
-          peaks.length > 0 ? (
-            <Table label="Next peaks" columns={columns} rows={peaks} />
-          ) : (
-            <Empty>No peak in the next 24 hours.</Empty>
-          )
-        }
+        {({ peaks, note }) => (
+          <>
+            {peaks.length > 0 ? (
+              <Table label="Next peaks" columns={columns} rows={peaks} />
+            ) : (
+              <Empty>No peak in the next 24 hours.</Empty>
+            )}
+            {note && <p class="dim">{note}</p>}
+          </>
+        )}
       </Loaded>
     </Section>
   );
 }
 
-async function loadPeaks(signal: AbortSignal): Promise<Peak[]> {
+async function loadPeaks(signal: AbortSignal): Promise<{ peaks: Peak[]; note: string }> {
   const from = Math.ceil(now() / QUARTER_MS) * QUARTER_MS;
-  const { bins, topics }: Timeline = await call(
+  const { bins, topics, next, complete }: Timeline = await call(
     "getTimeline",
-    { from, to: from + BINS * QUARTER_MS, bins: BINS },
+    { from, to: from + BINS * QUARTER_MS, bins: BINS, limit: TOPICS_MAX },
     signal,
   );
   const mean = sum(bins.map(({ due }) => due)) / BINS;
@@ -76,9 +81,11 @@ async function loadPeaks(signal: AbortSignal): Promise<Peak[]> {
     const topic = topics.toSorted((a, b) => (b.due[at] ?? 0) - (a.due[at] ?? 0))[0]?.topic ?? "";
     return { from: bin.from, to: bin.to, due: bin.due, factor: bin.due / mean, topic };
   });
-  return all
+  const peaks = all
     .filter(({ due }) => due > 0)
     .sort((a, b) => b.due - a.due)
     .slice(0, SHOWN)
     .sort((a, b) => a.from - b.from);
+  if (next !== undefined) return { peaks, note: `Only of the first ${topics.length} topics.` };
+  return { peaks, note: complete ? "" : "The server is still counting." };
 }

@@ -1,14 +1,17 @@
 /** When a cron line runs next, as the server computes it: in its zone, the viewer's, and UTC. */
+import { useEffect } from "preact/hooks";
 import type { Given } from "../../api/call.ts";
 import { Empty, Loaded } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { now } from "../../state/clock.ts";
+import { now, tick } from "../../state/clock.ts";
 import { useAnswer } from "../../state/poll.ts";
 import { city, nextClockChange, viewerZone, written } from "../../text/times.ts";
 
 export function NextRuns(line: Given<"previewSchedule"> & { readonly timeZone: string }) {
   const poll = useAnswer("previewSchedule", { ...line, count: 5 }, 30_000);
+  const isPast = (poll.value?.instants[0] ?? Infinity) < tick.value;
+  useEffect(() => void (isPast && poll.refresh()), [isPast, poll.value]);
   const columns = [...new Set([line.timeZone, viewerZone, "UTC"])].map(
     (zone, at): Column<number> => ({
       title: zone === viewerZone ? `${city(zone)} (yours)` : city(zone),

@@ -17,6 +17,11 @@ export const missedNames = {
   skip: "They are left out",
 } as const;
 
+const overlaps = [
+  ["allow", "The next one comes"],
+  ["skip", "The next one is skipped"],
+] as const;
+
 interface Props {
   readonly topic: string | undefined;
   readonly old?: StoredSchedule;
@@ -38,16 +43,20 @@ export function ScheduleForm({ topic, old }: Props) {
         `${where.topic} has a schedule ${where.name}: edit that one, or choose another name`,
       );
     }
-    const payload = payloadBase64 === undefined ? { payload: form("payload") } : { payloadBase64 };
+    // A text area changes line ends.
+    const isSame = form("payload") === old?.payload?.replaceAll(/\r\n?/g, "\n");
+    const text = isSame ? old?.payload : form("payload");
+    const payload = payloadBase64 === undefined ? { payload: text } : { payloadBase64 };
     const typed = {
       cron: cron.value,
       timeZone: zone.value,
       meta: parseTags(form("tags")),
       missed: form("missed") as StoredSchedule["missed"],
+      overlap: form("overlap") as StoredSchedule["overlap"],
     };
     await call("putSchedule", {
       ...where,
-      body: { priority, startAt, endAt, jitterMs, overlap, ...payload, ...typed },
+      body: { priority, startAt, endAt, jitterMs, ...payload, ...typed },
     });
     return `Saved ${where.name}`;
   };
@@ -80,6 +89,7 @@ export function ScheduleForm({ topic, old }: Props) {
         initial={old?.missed}
         options={Object.entries(missedNames)}
       />
+      <Field label="While a run is not done" name="overlap" initial={overlap} options={overlaps} />
       {payloadBase64 === undefined && (
         <Field label="Payload" name="payload" rows={3} initial={old?.payload} />
       )}

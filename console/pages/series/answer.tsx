@@ -30,7 +30,7 @@ export function QueryAnswer({
   const { series, rows, cut, messages } = answer;
   const lines = useMemo(() => linesOf(series), [outcome]);
   const views = [
-    ...(lines.length > 0 ? [["chart", "Chart"] as const] : []),
+    ...(lines.some(({ times }) => times.length > 1) ? [["chart", "Chart"] as const] : []),
     ["table", "Table"],
     ["json", "JSON"],
   ] as const;

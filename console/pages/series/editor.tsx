@@ -2,7 +2,7 @@
  * The editor of queries. It is in a shadow root: there CodeMirror sets its styles as objects, while
  * in the document it would write a style element, which the content security policy refuses.
  */
-import { acceptCompletion, autocompletion } from "@codemirror/autocomplete";
+import { acceptCompletion, autocompletion, closeCompletion } from "@codemirror/autocomplete";
 import { history, historyKeymap } from "@codemirror/commands";
 import { StateEffect, StateField } from "@codemirror/state";
 import { Decoration, EditorView, keymap, placeholder } from "@codemirror/view";
@@ -110,7 +110,8 @@ export function Editor({ text, errorAt, onRun }: Props) {
       text.value = recent[recent.indexOf(text.value) + step] ?? text.value;
       return true;
     };
-    const submit = (): boolean => {
+    const submit = (editor: EditorView): boolean => {
+      closeCompletion(editor);
       run.current();
       return true;
     };

@@ -9,6 +9,12 @@ export interface Rows extends Series {
   readonly values: (readonly Value[])[];
 }
 
+export interface Streamed {
+  /** Rows before this time go. */
+  readonly from: number;
+  readonly hasWindows: boolean;
+}
+
 export class Gathered {
   readonly #series = new Map<string, Rows>();
   readonly messages = new Set<string>();
@@ -29,16 +35,17 @@ export class Gathered {
     }
   }
 
-  /** Of a stream: a window that comes again takes the place of its row; rows before `from` go. */
-  update(result: Result, from: number): void {
+  /** Of a stream. A window that comes again takes the place of its row; points may share a time. */
+  update(result: Result, { from, hasWindows }: Streamed): void {
     for (const { into, values } of this.#partsOf(result)) {
-      const byTime = new Map([...into.values, ...values].map((row) => [Number(row[0]), row]));
-      const kept = [...byTime]
-        .filter(([time]) => time >= from)
-        .sort(([a], [b]) => a - b)
-        .slice(-ROWS_MAX / SERIES_MAX);
+      const replaced = new Set(hasWindows ? values.map(([time]) => time) : []);
+      const all = [...into.values.filter(([time]) => !replaced.has(time)), ...values]
+        .filter(([time]) => Number(time) >= from)
+        .sort(([a], [b]) => Number(a) - Number(b));
+      const kept = all.slice(Math.max(all.length - into.values.length - (ROWS_MAX - this.rows), 0));
       this.rows += kept.length - into.values.length;
-      into.values.splice(0, Infinity, ...kept.map(([, row]) => row));
+      into.values.length = 0;
+      for (const row of kept) into.values.push(row);
     }
   }
 

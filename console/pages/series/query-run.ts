@@ -4,6 +4,7 @@ import { results } from "../../api/influxql.ts";
 import type { Result } from "../../api/series-answers.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
 import { Gathered } from "./gathered.ts";
+import type { Streamed } from "./gathered.ts";
 import { errorPosition } from "./statement.ts";
 import type { Expanded } from "./statement.ts";
 
@@ -50,9 +51,9 @@ export class QueryRun {
   }
 
   /** Adds what a stream has sent. */
-  update(sent: readonly Result[], from: number): void {
+  update(sent: readonly Result[], streamed: Streamed): void {
     const { answer = new Gathered(), tookMs } = this.outcome.peek();
-    for (const result of sent) answer.update(result, from);
+    for (const result of sent) answer.update(result, streamed);
     const failure = sent.find(({ error }) => error !== undefined)?.error;
     this.outcome.value = { answer, tookMs, ...(failure && { error: new ApiError("", failure) }) };
   }

@@ -104,13 +104,18 @@ test("an answer is put together from chunks, and cut after 50 series", () => {
         },
       ],
     },
-    2,
+    { from: 2, hasWindows: true },
   );
   assert.deepEqual(linesOf(answer.series)[0], {
     label: "m host=0 v",
     times: [2, 3],
     values: [9, 3],
   });
+  answer.update(part(0, 3), { from: 2, hasWindows: false });
+  assert.deepEqual(
+    answer.series[0]?.values.map(([time]) => time),
+    [2, 3, 3],
+  );
 });
 
 test("a line has at most 1,000 points, and its spikes", () => {

@@ -99,7 +99,8 @@ export function SeriesPage() {
       isLive && outcome.answer
         ? (signal) => stream({ text: expanded(linked, true).text, database, signal })
         : undefined,
-    take: (sent) => run.update(sent, span().from),
+    take: (sent) =>
+      run.update(sent, { from: span().from, hasWindows: /\btime\s*\(/i.test(linked) }),
   });
   const options = [
     ...new Set([...names, ...(maySeries("admin") ? ["_server"] : []), database ?? ""]),

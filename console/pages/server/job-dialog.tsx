@@ -34,10 +34,11 @@ export function JobDialog({ title, verb, noun, job, more, isDanger = false, chil
   const pace = useSignal("");
   const { state, matched = 0, scanned = 0, sample = [] } = preview ?? {};
   const start = async (form: Form): Promise<string> => {
-    // No more than was counted: what has come since was not agreed to.
+    // What has come since the count was not agreed to.
     const body = {
       ...job,
       ...more?.(form),
+      asOf: preview?.createdAt,
       limit: matched,
       perSecond: typedNumber("Per second", pace.value),
     };

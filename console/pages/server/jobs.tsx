@@ -37,11 +37,19 @@ export function jobText(job: Job): string {
   return `${doing} ${share} ${where}${begin}${pace}`;
 }
 
-/** Those of a topic, or all. */
-export function OpenJobs({ topic }: { readonly topic?: string | undefined }) {
+interface Props {
+  readonly topic?: string | undefined;
+  readonly actions?: readonly Job["action"][];
+}
+
+/** Those of a topic, of some actions, or all. */
+export function OpenJobs({ topic, actions }: Props) {
   const all = useAnswer("listJobs", {}, 3000).value?.jobs ?? [];
   const jobs = all.filter(
-    (job) => isOpen(job) && (topic === undefined || job.filter.topic === topic),
+    (job) =>
+      isOpen(job) &&
+      (topic === undefined || job.filter.topic === topic) &&
+      (actions?.includes(job.action) ?? true),
   );
   const before = useRef(jobs.length);
   useEffect(() => {
@@ -62,7 +70,7 @@ export function OpenJobs({ topic }: { readonly topic?: string | undefined }) {
           <span>
             {jobText(job)}.{" "}
             <span class="dim">
-              By {job.user || "default"}, <Time at={job.createdAt} />
+              Started by user {job.user || "default"}, <Time at={job.createdAt} />
             </span>
           </span>
           {may(`startJob:${job.action}`) && <Controls job={job} />}

@@ -103,7 +103,7 @@ function StandingQueries() {
     5000,
   );
   return (
-    <Section title="Continuous queries, streams, subscriptions and bindings">
+    <Section title="Standing queries of time series">
       <Loaded poll={poll}>
         {(all) =>
           all.length === 0 ? (

@@ -3,7 +3,16 @@ import type { Topic } from "../../api/schemas.ts";
 import type { Column } from "../../parts/table.tsx";
 import { Age, None } from "../../parts/time.tsx";
 import { link } from "../../state/address.ts";
+import { now } from "../../state/clock.ts";
 import { count } from "../../text/figures.ts";
+import { LATE_MS } from "../groups/diagnosis.ts";
+
+/** Late ones, then those with dead letters, and else by name. */
+export function worstFirst(a: Topic, b: Topic): number {
+  const trouble = ({ groups, oldestDueAt = Infinity, dead }: Topic): number =>
+    groups && now() - oldestDueAt > LATE_MS ? 2 : dead ? 1 : 0;
+  return trouble(b) - trouble(a) || (a.topic < b.topic ? -1 : 1);
+}
 
 export const topicColumn: Column<Topic> = {
   title: "Topic",
@@ -22,7 +31,8 @@ export const standingColumns: readonly Column<Topic>[] = [
   {
     title: "Oldest",
     kind: "number",
-    cell: ({ groups, oldestDueAt }) => (groups ? <Age at={oldestDueAt} /> : <None />),
+    cell: ({ groups, waiting, oldestDueAt }) =>
+      groups || !waiting ? <Age at={oldestDueAt} /> : <span class="dim">no group</span>,
   },
   { title: "Due later", kind: "number", cell: ({ pending }) => count(pending) },
   {

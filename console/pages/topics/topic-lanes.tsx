@@ -10,7 +10,7 @@ import { NO_ANSWER } from "../../api/request.ts";
 import { go, here, link, param } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { count } from "../../text/figures.ts";
-import { standingColumns, topicColumn } from "./topic-columns.tsx";
+import { standingColumns, topicColumn, worstFirst } from "./topic-columns.tsx";
 import type { Poll } from "../../state/poll.ts";
 
 const ROWS = 20;
@@ -62,7 +62,7 @@ export function TopicLanes({
         label="Topics"
         kind="lanes"
         columns={columns}
-        rows={rows}
+        rows={rows.toSorted(worstFirst)}
         keyOf={({ topic }) => topic}
       />
       {timeline?.complete === false && <p class="dim">The server is still counting.</p>}

@@ -1,5 +1,6 @@
 /** One topic: what is due when, and which events? */
 import type { ComponentChildren } from "preact";
+import { useMemo } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
 import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
@@ -76,7 +77,9 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
     ["schedules", "Schedules", undefined, () => <ScheduleList topic={name} />],
     ["settings", "Settings", undefined, () => <Settings topic={topic} />],
   ] as const;
-  const [openKey, , , content] = tabs.find(([key]) => key === param("tab")) ?? tabs[0];
+  // Chosen once: the tab must not change under the reader.
+  const first = useMemo(() => (pending === 0 && waiting ? "waiting" : "due"), []);
+  const [openKey, , , content] = tabs.find(([key]) => key === (param("tab") ?? first)) ?? tabs[0];
   const kept = { topic: name, filter: param("filter"), axis: param("axis") };
   const shown = tabs.filter(([key]) => key !== "live" || may("watchTopic"));
   return (
@@ -88,7 +91,7 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
             title,
             figure,
             isOpen: key === openKey,
-            href: link("topic", { ...kept, tab: key === "due" ? undefined : key }),
+            href: link("topic", { ...kept, tab: key }),
           };
         })}
       />

@@ -10,7 +10,7 @@ import { useAnswer } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { count, plural } from "../../text/figures.ts";
 import { PublishButton } from "../events/publish.tsx";
-import { standingColumns, topicColumn } from "./topic-columns.tsx";
+import { standingColumns, topicColumn, worstFirst } from "./topic-columns.tsx";
 
 const columns: readonly Column<Topic>[] = [
   { ...topicColumn, kind: "wide" },
@@ -36,7 +36,9 @@ export function Topics() {
       <Filter label="Find a topic" name="filter" />
       <Loaded poll={poll}>
         {({ topics }) => {
-          const rows = topics.filter(({ topic }) => isFound(param("filter"), topic));
+          const rows = topics
+            .filter(({ topic }) => isFound(param("filter"), topic))
+            .sort(worstFirst);
           if (rows.length > 0)
             return (
               <Table label="Topics" columns={columns} rows={rows} keyOf={({ topic }) => topic} />

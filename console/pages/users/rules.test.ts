@@ -13,7 +13,7 @@ test("a user's rules are told in words, and passwords are left out", () => {
   );
   assert.equal(
     inWords(ann.rules),
-    "May read, run SET but not run ACL LOG on shop:*, log:* (to read) in global",
+    "May read, run SET but may not run ACL LOG on shop:*, log:* (to read) in global",
   );
   assert.equal(
     inWords(parseUser("user default on nopass ~* &* resetnamespaces ns:* +@all").rules),

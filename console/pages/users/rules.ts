@@ -13,11 +13,11 @@ const categories: Readonly<Record<string, string>> = {
   read: "read",
   write: "write",
   event: "work with events",
-  observe: "look without payloads",
+  observe: "see figures and lists",
   payloads: "see payloads",
   pubsub: "use channels",
   admin: "administer",
-  dangerous: "do dangerous things",
+  dangerous: "run dangerous commands",
   connection: "manage connections",
   transaction: "use transactions",
 };
@@ -48,7 +48,7 @@ export function inWords(rules: readonly string[]): string {
   const namespaces = after(/^ns:/);
   const parts = [
     `May ${allowed.join(", ")}`,
-    denied.length > 0 && `but not ${denied.join(" or ")}`,
+    denied.length > 0 && `but may not ${denied.join(" or ")}`,
     !keys.includes("*") && (keys.length === 0 ? "on no key or topic" : `on ${keys.join(", ")}`),
     !namespaces.includes("*") && `in ${namespaces.join(", ") || "no namespace"}`,
     selectors > 0 && "and what its selectors allow",

@@ -21,8 +21,8 @@ export interface User extends UserRules {
 
 const roles = [
   ["+@observe ~*", "Look, without payloads"],
-  ["+@observe +@payloads +@read ~*", "Read everything"],
-  ["+@all -@dangerous ~* &*", "Read and write"],
+  ["+@observe +@payloads +@read ~*", "Read events, keys and documents"],
+  ["+@all -@dangerous +@observe ~* &*", "Read and write them"],
   ["+@all ~* &* allnamespaces", "Everything"],
 ] as const;
 
@@ -103,7 +103,9 @@ function Actions({ user }: { readonly user: User }) {
 }
 
 function NewPassword({ name }: { readonly name: string }) {
+  const isOwn = name === session.value?.user;
   const save = async (form: Form): Promise<string> => {
+    if (form("password") !== form("again")) throw new Error("The two passwords differ");
     await setUser(name, ["resetpass", `>${form("password")}`]);
     return `${name} has a new password`;
   };
@@ -114,8 +116,9 @@ function NewPassword({ name }: { readonly name: string }) {
         name="password"
         password="new-password"
         isRequired
-        hint="Programs that use the old one are shut out"
+        hint={`Programs that use the old one are shut out${isOwn ? ", and you log in again" : ""}`}
       />
+      <Field label="Once more" name="again" password="new-password" isRequired />
     </Dialog>
   );
 }
@@ -186,7 +189,13 @@ export function NewUser() {
     <Dialog title="New user" action="Make the user" onSubmit={create}>
       <Field label="Name" name="name" isRequired />
       <Field label="Password" name="password" password="new-password" isRequired />
-      <Field label="Role" name="role" text={rules} options={roles} />
+      <Field
+        label="Role"
+        name="role"
+        text={rules}
+        options={roles}
+        hint="Time series have grants: GRANT READ ON db TO name"
+      />
       <Field
         label="Rules"
         name="rules"
