@@ -3,11 +3,15 @@
  * database.
  */
 import type { Log } from "../log/log.ts";
+import { FollowingShard } from "../shard/following-shard.ts";
+import type { Shard } from "../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
+import { databaseId } from "./database-id.ts";
 import type { EngineSettings } from "./settings.ts";
 
 export interface AdminParts {
   readonly log: Log;
+  readonly shard: Shard;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
   /** Writes everything to the base tree and trims the log after it. */
   flush(): Promise<void>;
@@ -29,6 +33,12 @@ export class AdminService implements AdminApi {
   get wheel(): AdminApi["wheel"] {
     const { tickMs, wheelSize } = this.#parts.settings;
     return { tickMs, slots: wheelSize };
+  }
+
+  databaseId(): string | undefined {
+    const { shard } = this.#parts;
+    if (shard instanceof FollowingShard) shard.refresh();
+    return databaseId(shard.tip);
   }
 
   async logStatus(): Promise<LogStatus> {

@@ -192,7 +192,7 @@ export class Engine implements Database, StatsSource {
     this.limits = this.#openLimits();
     if (!(shard instanceof FollowingShard)) this.#startWork();
     this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
-    this.admin = new AdminService({ ...parts, flush: () => running.shard.flush() });
+    this.admin = new AdminService({ ...parts, shard: this.#keysShard, flush: () => shard.flush() });
   }
 
   /** What only a leader does. */

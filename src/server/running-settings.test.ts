@@ -97,3 +97,9 @@ test("settingText() can be read again as the same value", () => {
     }
   }
 });
+
+test("reload() refuses a backup-dir that is a file", () => {
+  const { settings, reload } = running({});
+  assert.throws(() => reload({ "backup-dir": process.execPath }), /No setting .* is a file$/);
+  assert.equal(settings.config.backups, undefined);
+});

@@ -7,6 +7,7 @@
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Reloaded } from "../protocols/http/server-control.ts";
+import { checkBackupDirectory } from "./config/backup-directory.ts";
 import { declaration, settingNames } from "./config/declaration.ts";
 import type { Setting, SettingName, SettingValues } from "./config/declaration.ts";
 import { readSettings } from "./config/read-settings.ts";
@@ -86,6 +87,9 @@ export class RunningSettings {
       const kept = Object.fromEntries(left.map((name) => [name, this.#values[name]]));
       const values = Object.freeze({ ...wanted, ...kept });
       const config = serverConfig(values);
+      const directory = config.backups?.directory;
+      const isMoved = directory !== undefined && directory !== this.#config.backups?.directory;
+      if (isMoved) checkBackupDirectory(directory);
       if (config.tls !== undefined) this.#parts.reloadTls?.(config.tls);
       [this.#values, this.#config] = [values, config];
       return left;

@@ -8,6 +8,8 @@ import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
 const hour = 3_600_000;
+const databaseId = () => "a1";
+const quiet = { info: () => {}, warn: () => {} };
 
 async function* backup(): AsyncGenerator<Uint8Array, void> {
   const encoder = new BlockEncoder();
@@ -20,7 +22,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const errors: string[] = [];
-  const log = { info: () => {}, error: (_: object, text: string) => void errors.push(text) };
+  const log = { ...quiet, error: (_: object, text: string) => void errors.push(text) };
   const state = { isBroken: false };
   const create = async () => {
     if (state.isBroken) throw new Error("no cable");
@@ -28,7 +30,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   };
   const schedule = { directory: "backups", intervalMs: hour, keep: 2 };
   const start = (): ScheduledBackups => {
-    const backups = new ScheduledBackups(schedule, { disk, clock, log, create });
+    const backups = new ScheduledBackups(schedule, { disk, clock, log, create, databaseId });
     backups.start();
     return backups;
   };
@@ -36,7 +38,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
     await clock.advance(ms);
     for (let turns = 0; turns < 100; turns++) await new Promise((done) => setImmediate(done));
   };
-  const name = (time: string): string => `cronosdb-2026-01-01T${time}Z.backup`;
+  const name = (time: string): string => `cronosdb-2026-01-01T${time}Z-a1.backup`;
 
   const first = start();
   await pass(0);
@@ -69,7 +71,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
 test("ScheduledBackups.change() goes on with another schedule, or with none", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
-  const log = { info: () => {}, error: (_: object, text: string) => assert.fail(text) };
+  const log = { ...quiet, error: (_: object, text: string) => assert.fail(text) };
   const pass = async (ms: number): Promise<void> => {
     for (const step of [0, ms]) {
       await clock.advance(step);
@@ -79,7 +81,7 @@ test("ScheduledBackups.change() goes on with another schedule, or with none", as
   const counts = async () => [(await disk.list("a")).length, (await disk.list("b")).length];
   const schedule = { directory: "a", intervalMs: hour, keep: 9 };
   const create = async () => backup();
-  const backups = new ScheduledBackups(schedule, { disk, clock, log, create });
+  const backups = new ScheduledBackups(schedule, { disk, clock, log, create, databaseId });
   backups.start();
   await pass(1);
   backups.change({ ...schedule, directory: "never" });
@@ -94,4 +96,42 @@ test("ScheduledBackups.change() goes on with another schedule, or with none", as
   assert.deepEqual(await counts(), [1, 2]);
   assert.equal(backups.counts.lastSuccess, undefined);
   await backups.stop();
+});
+
+test("ScheduledBackups counts and removes only its database's backups of the past", async () => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
+  const lines: string[] = [];
+  const tell = (details: object, text: string) => {
+    lines.push(`${text.slice(0, 27)}: ${Object.values(details).join(" ")}`);
+  };
+  const others = [
+    "cronosdb-2025-12-31T23-58-00Z.backup",
+    "cronosdb-2025-12-31T23-59-00Z-b2.backup",
+    "cronosdb-2025-12-31T23-59-30Z-b2.backup.part",
+    "cronosdb-2027-06-01T00-00-00Z-a1.backup",
+  ];
+  const old = "cronosdb-2025-12-30T00-00-00Z-a1.backup";
+  await disk.makeDirectory("b");
+  for (const name of [old, ...others]) {
+    await (await disk.open(`b/${name}`, { mode: "write" })).close();
+  }
+  // A node of a new cluster does not know the id at once.
+  const ids = [undefined, "a1"];
+  const log = { info: tell, warn: tell, error: tell };
+  const parts = { disk, clock, log, create: async () => backup(), databaseId: () => ids.shift() };
+  const backups = new ScheduledBackups({ directory: "b", intervalMs: hour, keep: 1 }, parts);
+  backups.start();
+  for (const ms of [1000, 1]) {
+    await clock.advance(ms);
+    for (let turns = 0; turns < 100; turns++) await new Promise((done) => setImmediate(done));
+  }
+  await backups.stop();
+  const made = "cronosdb-2026-01-01T00-00-01Z-a1.backup";
+  assert.deepEqual(await disk.list("b"), [...others, made].sort());
+  assert.deepEqual(lines, [
+    "Backups of another database: b 3",
+    `Backup made: b/${made} 0`,
+    `Old backup removed: b/${old}`,
+  ]);
 });

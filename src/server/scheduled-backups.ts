@@ -6,11 +6,17 @@
  *                                                    └── failed ──> waiting, for less time
  *
  * The files have the time in their names, so a new start goes on where the last one was.
+ *
+ * Only backups of this database from the past count, and only they are removed. Another database's
+ * may be all that is left of it. With a time in the future, it is not known which clock was wrong.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
+import { inDirectory } from "../engine/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
+import { backupFiles, backupName } from "./backup-names.ts";
+import type { BackupFile } from "./backup-names.ts";
 
 export interface BackupSchedule {
   readonly directory: string;
@@ -24,8 +30,11 @@ export interface ScheduledBackupParts {
   readonly clock: Clock;
   readonly log: {
     info(details: object, text: string): void;
+    warn(details: object, text: string): void;
     error(details: object, text: string): void;
   };
+  /** Undefined: not known now, on a node that has no rows yet or changes its role. */
+  readonly databaseId: () => string | undefined;
   readonly create: () => Promise<AsyncIterable<Uint8Array>>;
 }
 
@@ -40,7 +49,8 @@ export interface BackupCounts {
 
 /** After a failure it is tried again, unless the next one is due before. */
 const RETRY_MS = 5 * 60_000;
-const namePattern = /^cronosdb-(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d)Z\.backup(\.part)?$/;
+/** Between two looks for the id of the database. */
+const ID_WAIT_MS = 1000;
 
 export class ScheduledBackups {
   #schedule: BackupSchedule;
@@ -89,53 +99,61 @@ export class ScheduledBackups {
 
   async #plan(): Promise<void> {
     const { directory, intervalMs } = this.#schedule;
-    const { disk, clock } = this.#parts;
+    const { clock, log, databaseId } = this.#parts;
     try {
-      await disk.makeDirectory(directory);
-      const lastSuccess = (await this.#files()).at(-1)?.time;
+      const id = databaseId();
+      if (id === undefined) return this.#wait(clock.now() + ID_WAIT_MS, () => this.#plan());
+      const files = (await this.#files()).filter(({ isPart }) => !isPart);
+      const own = ownFiles(files, id, clock.now());
+      if (own.length < files.length) {
+        const text =
+          "Backups of another database, of an earlier version or with a time in the future " +
+          "are neither counted nor removed";
+        log.warn({ directory, files: files.length - own.length }, text);
+      }
+      const lastSuccess = own.at(-1)?.time;
       this.#counts = { ...this.#counts, lastSuccess };
-      // The clock may have been ahead when the last one was made.
-      const next = lastSuccess === undefined ? 0 : Math.min(lastSuccess, clock.now()) + intervalMs;
-      this.#wait(next);
+      this.#wait(lastSuccess === undefined ? 0 : lastSuccess + intervalMs, () => this.#make(id));
     } catch (error) {
-      this.#failed(error);
+      this.#failed(error, () => this.#plan());
     }
   }
 
-  #wait(until: number): void {
+  #wait(until: number, next: () => Promise<void>): void {
     if (this.#isStopped) return;
     this.#timer = this.#parts.clock.at(until, () => {
-      this.#running = this.#make();
+      this.#running = next();
     });
   }
 
-  async #make(): Promise<void> {
-    const { directory, intervalMs } = this.#schedule;
+  async #make(id: string): Promise<void> {
+    const { directory, intervalMs, keep } = this.#schedule;
     const { disk, clock, log, create } = this.#parts;
     const time = clock.now();
-    const shown = new Date(time).toISOString().slice(0, 19).replaceAll(":", "-");
-    const name = `cronosdb-${shown}Z.backup`;
+    const name = backupName(time, id);
     try {
-      await disk.makeDirectory(directory);
-      await this.#removeParts();
+      // What a server left that was killed.
+      const parts = (await this.#files()).filter((file) => file.isPart && file.databaseId === id);
+      await this.#remove(parts, "Unfinished backup removed");
       const chunks = this.#untilStopped(await create());
       const place = { directory, name, partName: `${name}.part` };
       const { bytes } = await saveBackup(chunks, place, disk);
       this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes };
       log.info({ file: `${directory}/${name}`, bytes }, "Backup made");
-      await this.#removeOld();
-      this.#wait(time + intervalMs);
+      const own = ownFiles(await this.#files(), id, time);
+      await this.#remove(own.slice(0, -keep), "Old backup removed");
+      this.#wait(time + intervalMs, () => this.#make(id));
     } catch (error) {
-      if (!this.#isStopped) this.#failed(error);
+      if (!this.#isStopped) this.#failed(error, () => this.#make(id));
     }
   }
 
-  #failed(error: unknown): void {
+  #failed(error: unknown, again: () => Promise<void>): void {
     const { directory, intervalMs } = this.#schedule;
     const { clock, log } = this.#parts;
     this.#counts = { ...this.#counts, errors: this.#counts.errors + 1 };
     log.error({ directory }, `Backup failed: ${toCronosError(error).message}`);
-    this.#wait(clock.now() + Math.min(RETRY_MS, intervalMs));
+    this.#wait(clock.now() + Math.min(RETRY_MS, intervalMs), again);
   }
 
   async *#untilStopped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
@@ -145,31 +163,26 @@ export class ScheduledBackups {
     }
   }
 
-  /** Whole backups, oldest first. */
-  async #files(): Promise<{ readonly name: string; readonly time: number }[]> {
-    const names = await this.#parts.disk.list(this.#schedule.directory);
-    const files = names.flatMap((name) => {
-      const [, day, hour, minute, second, part] = namePattern.exec(name) ?? [];
-      if (day === undefined || part !== undefined) return [];
-      return [{ name, time: Date.parse(`${day}T${hour}:${minute}:${second}Z`) }];
-    });
-    return files.sort((a, b) => a.time - b.time);
-  }
-
-  async #removeOld(): Promise<void> {
-    const { directory, keep } = this.#schedule;
-    const files = await this.#files();
-    for (const { name } of files.slice(0, Math.max(0, files.length - keep))) {
-      await this.#parts.disk.remove(`${directory}/${name}`);
-    }
-  }
-
-  /** What a server left that was killed. */
-  async #removeParts(): Promise<void> {
+  /** Oldest first. Creates the directory if it is missing. */
+  async #files(): Promise<BackupFile[]> {
     const { directory } = this.#schedule;
-    for (const name of await this.#parts.disk.list(directory)) {
-      const [, , , , , part] = namePattern.exec(name) ?? [];
-      if (part !== undefined) await this.#parts.disk.remove(`${directory}/${name}`);
+    const { disk } = this.#parts;
+    await inDirectory(directory, disk.makeDirectory(directory));
+    return backupFiles(await disk.list(directory));
+  }
+
+  async #remove(files: readonly BackupFile[], text: string): Promise<void> {
+    for (const { name } of files) {
+      const file = `${this.#schedule.directory}/${name}`;
+      await this.#parts.disk.remove(file);
+      this.#parts.log.info({ file }, text);
     }
   }
+}
+
+/** The whole backups of a database up to a time. */
+function ownFiles(files: readonly BackupFile[], id: string, until: number): BackupFile[] {
+  return files.filter(({ isPart, databaseId, time }) => {
+    return !isPart && databaseId === id && time <= until;
+  });
 }

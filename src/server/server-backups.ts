@@ -5,6 +5,7 @@ import type { BackupEnd } from "../engine/backup/increment.ts";
 import { paced } from "../engine/backup/paced.ts";
 import type { OpenNode } from "../engine/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
+import { isInside } from "./config/backup-directory.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./scheduled-backups.ts";
 
@@ -13,10 +14,11 @@ type Node = Promise<Pick<OpenNode, "holdLog">>;
 
 export class ServerBackups {
   readonly #dataDir: string;
-  readonly #parts: Omit<ScheduledBackupParts, "create">;
+  readonly #parts: Omit<ScheduledBackupParts, "create" | "databaseId">;
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
   #scheduled: ScheduledBackups | undefined;
+  #databaseId: () => string | undefined = () => undefined;
   #isStopped = false;
 
   /** `node`: of a cluster, if the server is one. */
@@ -40,13 +42,23 @@ export class ServerBackups {
     return paced(createNodeBackup(dataDir, { ...parts, holdLog }, since), parts.clock);
   };
 
+  /** The database is open; on a node of a cluster again for each role. */
+  opened(databaseId: () => string | undefined): void {
+    this.#databaseId = databaseId;
+  }
+
   /** Makes backups by this schedule from now on, or none. The same one again changes nothing. */
   follow(schedule: BackupSchedule | undefined): void {
     if (this.#isStopped || isDeepStrictEqual(schedule, this.#schedule)) return;
     this.#schedule = schedule;
+    if (schedule !== undefined && isInside(schedule.directory, this.#dataDir)) {
+      const text = "backup-dir is in data-dir: the backups would be lost with the database";
+      this.#parts.log.warn({ directory: schedule.directory }, text);
+    }
     if (this.#scheduled !== undefined) return this.#scheduled.change(schedule);
     if (schedule === undefined) return;
-    this.#scheduled = new ScheduledBackups(schedule, { ...this.#parts, create: this.create });
+    const own = { create: this.create, databaseId: () => this.#databaseId() };
+    this.#scheduled = new ScheduledBackups(schedule, { ...this.#parts, ...own });
     this.#scheduled.start();
   }
 

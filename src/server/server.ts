@@ -69,7 +69,7 @@ export interface ServerEngine extends StatsSource {
   readonly documents: Documents;
   /** Topics whose events write documents. */
   readonly documentBindings?: DocumentBindings;
-  readonly admin?: AdminApi;
+  readonly admin?: AdminApi & { databaseId(): string | undefined };
   readonly monitors?: Pick<Monitors, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
   /** Keys, ordered maps and namespaces. */
@@ -380,7 +380,11 @@ export class Server {
 
   #startBackups(): void {
     const isJoining = this.#parts.node?.leader?.("http").hasRows === false;
-    if (!isJoining) this.#backups.follow(this.#config.backups);
+    if (isJoining) return;
+    this.#backups.opened(() => {
+      return this.#state === "ready" ? this.#engine.admin?.databaseId() : undefined;
+    });
+    this.#backups.follow(this.#config.backups);
   }
 
   #notReady(): string | undefined {

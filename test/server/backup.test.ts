@@ -41,7 +41,7 @@ test("a backup of a running server holds all that was answered before", async (t
   assert.equal(remote.code, 0, remote.stderr);
   await checkFile(file, `${file}-copy`);
   const [own = ""] = await readdir(`${dataDir}-own`);
-  assert.match(own, /^cronosdb-20.*Z\.backup$/);
+  assert.match(own, /^cronosdb-20.*Z-[\da-f]{12}\.backup$/);
   const metrics = await (await fetch(`http://${http}/metrics`)).text();
   assert.match(metrics, /^cronosdb_backup_last_success_timestamp_seconds \d+/m);
   const newer = await runCommand(["backup", http, `${file}-3`, "--since", file]);

@@ -452,7 +452,7 @@ export const declaration = {
   "backup-interval": {
     form: "duration",
     default: "24h",
-    help: "Time from one backup in backup-dir to the next",
+    help: "Time from one backup in backup-dir to the next, at least 1m",
     check: duration(60_000, year),
     reload: "yes",
   },

@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { checkBackupDirectory, isInside } from "./backup-directory.ts";
+
+test("checkBackupDirectory() takes what can be made, and no path through a file", () => {
+  checkBackupDirectory(`${tmpdir()}/not/there/yet`);
+  for (const path of [process.execPath, `${process.execPath}/below`]) {
+    assert.throws(() => checkBackupDirectory(path), /Invalid backup-dir .* is a file$/);
+  }
+});
+
+test("isInside() compares whole names", () => {
+  const paths = ["data", "./data/", "data/b", "data-b", "data/../b"];
+  const inside = paths.filter((path) => isInside(path, "data"));
+  assert.deepEqual(inside, ["data", "./data/", "data/b"]);
+});
