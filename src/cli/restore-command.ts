@@ -51,7 +51,7 @@ async function restore(
   ]);
   const names = backups.join(", ");
   try {
-    const done = to === undefined ? checkFiles(backups) : restoreFiles(backups, { to, at });
+    const done = to === undefined ? checkFiles(backups, at) : restoreFiles(backups, { to, at });
     const { bytes, last, until } = await done;
     const what = `${megabytes(bytes)}, up to record ${last.index}, as of ${shownTime(until)}`;
     const did = to === undefined ? `Verified ${names}` : `Restored ${names} to ${to}`;

@@ -35,6 +35,7 @@ import { enterCluster } from "./enter-cluster.ts";
 import { settleRows } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import type { EngineSettings } from "./settings.ts";
+import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
 
 /** What the owner of the database says of it. */
 export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
@@ -90,6 +91,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     for (const closer of closers.toReversed()) await closer();
   };
   try {
+    await refuseUnfinishedCopy(disk, path);
     const base = await openFileTree(disk, `${path}/store`, { warn });
     closers.push(() => base.close());
     const connection = await connectPatiently(() => connectNode(place), options);

@@ -33,6 +33,7 @@ import type { EngineSettings } from "./settings.ts";
 import type { SendPoints } from "./series/standing/subscription-sender.ts";
 import { recoveryReport } from "./recovery-report.ts";
 import { engineSettings } from "./settings.ts";
+import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
 
 /** How open() opens a database. */
 export interface OpenOptions {
@@ -122,6 +123,7 @@ export async function openDirectory(
   const unlock = await inDirectory(path, disk.lockDirectory(path, reporting(options).warn));
   try {
     await closeToOthers(disk, path, reporting(options).warn);
+    await refuseUnfinishedCopy(disk, path);
     await refuseWithoutLog(disk, path);
     const logDirectory = await openLogDirectory(disk, path);
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);

@@ -65,7 +65,7 @@ test("backupData() leaves nothing of a copy that failed", async (t) => {
   };
   const [dataDir, to] = [`${parent}/data`, `${parent}/copy`];
   await assert.rejects(backupData({ dataDir, to }, { ...parts, copyTree, empty }), /broken/);
-  assert.deepEqual(emptied, ["store"]);
+  assert.deepEqual(emptied, ["restoring", "store"]);
   await mkdir(to);
   await writeFile(`${to}/mine`, "");
   await assert.rejects(backupData({ dataDir, to }, { ...parts, empty }), hasCode("ALREADY_EXISTS"));

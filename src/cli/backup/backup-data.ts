@@ -11,7 +11,7 @@
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
-import { newDirectory } from "../../engine/backup/new-directory.ts";
+import { beginCopy, finishCopy, unfinishedLog } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -47,11 +47,14 @@ export async function backupData(
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await newDirectory(disk, to);
+  await beginCopy(disk, to);
   try {
-    if (directory !== undefined) return await copyData({ dataDir, directory, to }, parts);
     const copyRows = () => copyStore({ dataDir, to }, parts);
-    return await backupNode({ dataDir, to }, { ...parts, copyRows });
+    const last = await (directory === undefined
+      ? backupNode({ dataDir, to }, { ...parts, copyRows })
+      : copyData({ dataDir, directory, to }, parts));
+    await finishCopy(disk, to);
+    return last;
   } catch (error) {
     // The directory was empty before. If emptying it fails too, the first error matters more.
     await parts.empty?.(to).catch(() => {});
@@ -75,10 +78,8 @@ async function copyData(
   try {
     await log.follow();
     const applied = await copyStore({ dataDir, to }, parts);
-    // Last, since a directory without a log does not open.
-    await disk.makeDirectory(`${to}/records`);
-    const last = await log.copy(`${to}/records`, applied);
-    await disk.syncDirectory(`${to}/records`);
+    const last = await log.copy(unfinishedLog(to), applied);
+    await disk.syncDirectory(unfinishedLog(to));
     return last;
   } finally {
     await log.close();

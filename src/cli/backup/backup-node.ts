@@ -3,6 +3,7 @@
  * copy stands alone; its log begins where that of the node ended.
  */
 import { notStopped, whereStopped } from "../../cluster/stopped-node.ts";
+import { unfinishedLog } from "../../engine/backup/unfinished-copy.ts";
 import { beginLog } from "../../log/segments/begin-log.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
@@ -25,6 +26,6 @@ export async function backupNode(
   const stopped = await whereStopped(disk, dataDir);
   const { position } = stopped;
   if (applied !== position.index || before.position.index !== applied) throw notStopped(dataDir);
-  await beginLog(disk, { directory: `${to}/records`, before: position, random });
+  await beginLog(disk, { directory: unfinishedLog(to), before: position, random });
   return applied;
 }

@@ -1,7 +1,7 @@
 /** Removes what a failed copy has left. */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { LOST_AND_FOUND } from "../../engine/backup/new-directory.ts";
+import { LOST_AND_FOUND } from "../../engine/backup/unfinished-copy.ts";
 
 export async function emptyDirectory(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {

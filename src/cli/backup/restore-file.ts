@@ -1,16 +1,18 @@
 /** Restores or verifies backups in one file each. */
 import { readBackups } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary, NamedBackup } from "../../engine/backup/read-backup.ts";
-import { restoreBackup } from "../../engine/backup/restore-backup.ts";
+import { checkCovered, restoreBackup } from "../../engine/backup/restore-backup.ts";
 import type { RestoreOptions } from "../../engine/backup/restore-backup.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { emptyDirectory } from "./empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 
-/** Verifies them and writes nothing. */
-export async function checkFiles(paths: readonly string[]): Promise<BackupSummary> {
-  return readBackups(await openAll(paths));
+/** Verifies them, and that they cover the moment `at`; writes nothing. */
+export async function checkFiles(paths: readonly string[], at?: number): Promise<BackupSummary> {
+  const summary = await readBackups(await openAll(paths));
+  if (at !== undefined) checkCovered(at, summary);
+  return summary;
 }
 
 export async function restoreFiles(

@@ -5,6 +5,7 @@
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
+import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -43,6 +44,7 @@ export interface InspectParts {
  */
 export async function inspectData(dataDir: string, parts: InspectParts): Promise<DataReport> {
   const { disk } = parts;
+  await refuseUnfinishedCopy(disk, dataDir);
   const found = await findLogDirectory(disk, dataDir);
   const directory = found ?? `${dataDir}/records`;
   if (found === undefined && !(await disk.exists(`${dataDir}/store`))) {

@@ -17,6 +17,7 @@ import { epoch } from "../../base/ids.ts";
 import { engineSettings } from "../../engine/settings.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
+import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
@@ -58,6 +59,7 @@ export async function repairData(
   { acceptLoss = false }: { readonly acceptLoss?: boolean } = {},
 ): Promise<RepairReport> {
   const { disk } = parts;
+  await refuseUnfinishedCopy(disk, dataDir);
   const hasStore = await disk.exists(`${dataDir}/store/base.mdb`);
   if (!hasStore && (await findLogDirectory(disk, dataDir)) === undefined) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });

@@ -78,9 +78,10 @@ async function* newerBlocks(
     const { index } = since;
     const [first = 0] = segments.indexes;
     if (first > index + 1) throw logTooShort(first, since);
-    for await (const block of logBlocks(segments, parts, { after: index, needed: index })) {
+    // Nothing is needed: a log that ends before the other backup is not damaged, but another one.
+    for await (const block of logBlocks(segments, parts, { after: index, needed: 0 })) {
       if (block.kind === "log") checkContinued(block.before, since);
-      yield block;
+      yield block.kind === "log" ? { ...block, needed: index } : block;
     }
   } finally {
     await segments.close();

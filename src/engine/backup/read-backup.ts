@@ -142,13 +142,15 @@ class BackupReader {
       throw this.#damaged("it has no end");
     }
     const isIncrement = this.#files === 0 && before.index > 0;
-    return { bytes: this.#bytes, last, from: this.#from, until, isIncrement };
+    const from = last.index === 0 ? until : this.#from;
+    return { bytes: this.#bytes, last, from, until, isIncrement };
   }
 
   async #takeRecords(records: RecordStream, bytes: Uint8Array): Promise<void> {
     for (const record of records.add(bytes)) {
       this.#last = positionAfter(record);
-      if (record.record.index <= this.#needed) this.#from = record.record.time;
+      // Before its first record there was no database.
+      if (record.record.index <= Math.max(this.#needed, 1)) this.#from = record.record.time;
       await this.#receiver?.record(record);
     }
   }
@@ -166,6 +168,7 @@ class BackupReader {
     const { name, last } = previous;
     if (!isIncrement) throw refused(`is of everything: name it before ${name}, or alone`);
     if (before.index === last.index && before.chain === last.chain) return;
+    if (before.index === last.index) throw refused(`is of another database or state than ${name}`);
     throw refused(`goes on behind record ${before.index}, but ${name} ends with ${last.index}`);
   }
 

@@ -58,6 +58,12 @@ test("restoreBackup() writes a database that opens, or leaves nothing", async (t
   assert.deepEqual(await readBackup({ name: "x", chunks: once(bytes) }), summary);
   assert.deepEqual(await readdir(`${parent}/copy`), ["records", "store"]);
   await assert.rejects(restore(bytes, "copy"), hasCode("ALREADY_EXISTS"));
+  await writeFile(`${parent}/file`, "");
+  await assert.rejects(restore(bytes, "file"), { code: "ALREADY_EXISTS", message: /is a file/ });
+  // Nothing was flushed: the log begins with the database, and so does the range.
+  const early = { to: `${parent}/early`, at: Date.UTC(2020, 0, 1) };
+  const restoring = restoreBackup([{ name: "x", chunks: once(bytes) }], early, parts);
+  await assert.rejects(restoring, /the backups cover 20/);
   const restored = await open(`${parent}/copy`);
   assert.equal(String(await restored.keys.get("a")), "b");
   await restored.close();
@@ -92,6 +98,7 @@ test("restoreBackup() restores any moment that a backup and those behind it cove
   await db.close();
   const other = { ...second, chain: second.chain ^ 1 };
   await assert.rejects(copy(other), /is of another database/);
+  await assert.rejects(copy({ ...second, index: second.index + 100 }), /is of another database/);
 
   const restore = async (names: string, at?: number) => {
     const to = `${parent}/copy`;
@@ -117,6 +124,24 @@ test("restoreBackup() restores any moment that a backup and those behind it cove
   await assert.rejects(restore("1"), /name those before it, too/);
   await assert.rejects(restore("02"), /f2 goes on behind record \d+, but f0 ends with \d+/);
   await assert.rejects(restore("00"), /is of everything/);
+});
+
+test("what an interrupted restore has left is known as that", async (t) => {
+  const parent = await directory(t);
+  const db = await open(`${parent}/data`);
+  await db.admin.compact();
+  const bytes = await collected(await createBackup(`${parent}/data`, parts));
+  await db.close();
+  const { empty: _, ...leaving } = parts;
+  for (const end of [20, bytes.length >> 1, bytes.length - 1]) {
+    const to = `${parent}/${end}`;
+    const restore = () => {
+      return restoreBackup([{ name: "x", chunks: once(bytes.subarray(0, end)) }], { to }, leaving);
+    };
+    await assert.rejects(restore(), hasCode("CORRUPTION"));
+    await assert.rejects(open(to), /restore or backup that was not finished/);
+    await assert.rejects(restore(), /restore or backup that was not finished/);
+  }
 });
 
 test("createBackup() refuses what is no database, and a node that runs", async (t) => {

@@ -5,8 +5,7 @@
  *   restoring/       the log, until everything is verified and on disk; then it is renamed to
  *   records/
  *
- * A directory with a store but without a log does not open, so an interrupted restore is not taken
- * for a database.
+ * restoring/ is made first, so an interrupted restore is known as one (unfinished-copy.ts).
  */
 import { crc32 } from "node:zlib";
 import { must } from "../../base/assert.ts";
@@ -19,9 +18,9 @@ import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { AppendedFile } from "./appended-file.ts";
-import { newDirectory } from "./new-directory.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
+import { beginCopy, finishCopy, unfinishedLog } from "./unfinished-copy.ts";
 
 export interface RestoreParts {
   readonly disk: Disk;
@@ -47,7 +46,7 @@ export async function restoreBackup(
   parts: RestoreParts,
 ): Promise<BackupSummary> {
   const { disk } = parts;
-  await newDirectory(disk, to);
+  await beginCopy(disk, to);
   const directory = new RestoredDirectory({ to, at }, parts);
   try {
     const summary = await readBackups(backups, directory);
@@ -62,7 +61,8 @@ export async function restoreBackup(
   }
 }
 
-function checkCovered(at: number, { from, until }: BackupSummary): void {
+/** Throws OUT_OF_RANGE unless the state of this moment can be restored. */
+export function checkCovered(at: number, { from, until }: BackupSummary): void {
   if (at >= from && at <= until) return;
   const range = `the backups cover ${shownTime(from)} to ${shownTime(until)}`;
   throw new CronosError("OUT_OF_RANGE", `Cannot restore the state of ${shownTime(at)}: ${range}`);
@@ -125,8 +125,7 @@ class RestoredDirectory implements BackupReceiver {
     const { disk } = this.#parts;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
-    const directory = `${this.#to}/restoring`;
-    await disk.makeDirectory(directory);
+    const directory = unfinishedLog(this.#to);
     this.#log = await CopiedLog.begin({ ...this.#parts, directory }, before);
   }
 
@@ -141,13 +140,11 @@ class RestoredDirectory implements BackupReceiver {
     const log = must(this.#log);
     await log.finish();
     this.#log = undefined;
-    await readLogBack(disk, `${this.#to}/restoring`, log.head);
+    await readLogBack(disk, unfinishedLog(this.#to), log.head);
     await this.#removeOldRuns();
     await disk.syncDirectory(`${this.#to}/store/runs`);
     await disk.syncDirectory(`${this.#to}/store`);
-    await disk.syncDirectory(this.#to);
-    await disk.rename(`${this.#to}/restoring`, `${this.#to}/records`);
-    await disk.syncDirectory(this.#to);
+    await finishCopy(disk, this.#to);
     return log.head;
   }
 

@@ -48,7 +48,10 @@ export class HeldRecords {
     this.#range = range;
   }
 
-  /** The record at `after`; known when the first bytes are there, or there are none. */
+  /**
+   * The record at `after`, or the last one of a log that ends before. Known when the first bytes
+   * are there, or there are none.
+   */
   get before(): LogPosition {
     return must(this.#before ?? this.#position);
   }
@@ -60,7 +63,7 @@ export class HeldRecords {
 
   /** The bytes of the records, headers and bodies, in pieces that end where a record does. */
   async *bytes(): AsyncGenerator<Uint8Array, void> {
-    const { after } = this.#range;
+    const { after, target } = this.#range;
     let firstIndex = this.#segments.indexes.findLast((index) => index <= after + 1);
     if (firstIndex === undefined) throw this.#missing();
     for (;;) {
@@ -68,7 +71,7 @@ export class HeldRecords {
       if (next === undefined) break;
       firstIndex = next;
     }
-    if ((this.#position?.index ?? 0) < after) throw this.#missing();
+    if ((this.#position?.index ?? -1) < Math.min(after, target)) throw this.#missing();
   }
 
   /** Returns the first index of the segment to go on with; undefined: this is the end. */

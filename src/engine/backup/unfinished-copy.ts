@@ -1,0 +1,50 @@
+/**
+ * The directory to which a database is restored or copied. restoring/ is the first thing in it, and
+ * gets the log; it is renamed to records/ when everything is on disk. So what a killed process has
+ * left is taken neither for a database nor for one that has lost files.
+ */
+import { systemCode } from "../../base/any-realm.ts";
+import { CronosError } from "../../base/errors.ts";
+import { findLogDirectory } from "../../log/segments/log-directory.ts";
+import type { Disk } from "../../ports/disk.ts";
+import { inDirectory } from "../data-directory.ts";
+
+/** A new disk has it. */
+export const LOST_AND_FOUND = "lost+found";
+
+export function unfinishedLog(path: string): string {
+  return `${path}/restoring`;
+}
+
+/** Creates the directory if it is missing. Throws ALREADY_EXISTS unless it is empty. */
+export async function beginCopy(disk: Disk, path: string): Promise<void> {
+  const made = disk.makeDirectory(path).catch((error: unknown) => {
+    if (systemCode(error) !== "EEXIST") throw error;
+    const text = `${path} is a file: the last argument must be a new or empty directory`;
+    throw new CronosError("ALREADY_EXISTS", text);
+  });
+  await inDirectory(path, made);
+  await refuseUnfinishedCopy(disk, path);
+  if ((await disk.list(path)).some((name) => name !== LOST_AND_FOUND)) {
+    throw new CronosError("ALREADY_EXISTS", `Directory ${path} is not empty: name a new one`);
+  }
+  await disk.makeDirectory(unfinishedLog(path));
+}
+
+/** The store and the log are on disk. */
+export async function finishCopy(disk: Disk, path: string): Promise<void> {
+  await disk.syncDirectory(path);
+  await disk.rename(unfinishedLog(path), `${path}/records`);
+  await disk.syncDirectory(path);
+}
+
+/** Throws INVALID_ARGUMENT for a copy that was begun and not finished. */
+export async function refuseUnfinishedCopy(disk: Disk, path: string): Promise<void> {
+  if (!(await disk.exists(unfinishedLog(path)))) return;
+  // Earlier versions let such remains be repaired, and used from then on.
+  if ((await findLogDirectory(disk, path)) !== undefined) return;
+  if (await disk.exists(`${path}/node`)) return;
+  const state = `Directory ${path} has a restore or backup that was not finished`;
+  const way = "unless that still runs, delete what is in it and run the command again";
+  throw new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { path } });
+}
