@@ -145,3 +145,25 @@ test("quotas of a database refuse new series, and points once it is full", async
   await measured((bytes) => bytes === 0);
   engine.limits.admitPoints({}, "d", lines);
 });
+
+test("a quota of pending events refuses to move due events to a later time", async (t) => {
+  const { engine, team, limit, used } = await setUp(t);
+  const { events } = team;
+  await events.createGroup("g", "t");
+  await events.publishBatch(["a", "b", "c"].map((id) => ({ topic: "t", id, at: 1, payload: kb })));
+  await limit({ pendingEvents: 1, storageBytes: 1 });
+  const at = Date.now() + 3_600_000;
+  const move = (ids: string[], to = at) => events.rescheduleEvents({ topic: "t", ids }, to);
+  await assert.rejects(move(["a", "b"]), refused);
+  const monitor = engine.monitors.of("team");
+  const { id } = await monitor.startJob({ action: "move", filter: { topic: "t" }, at });
+  while ((await monitor.job(id)).state === "running") await new Promise(setImmediate);
+  assert.match((await monitor.job(id)).error ?? "", /at most 1 pending events/);
+  const ready = await monitor.search({ topic: "t", states: ["ready"] });
+  assert.deepEqual([used(), ready.items.length], [0, 3]);
+
+  // What adds no pending event passes.
+  const moves = [await move(["a"]), await move(["a"], at + 1), await move(["b"], 1)];
+  assert.deepEqual([used(), moves.map(({ changed }) => changed)], [1, [1, 1, 1]]);
+  await assert.rejects(move(["c"]), refused);
+});

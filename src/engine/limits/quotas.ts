@@ -3,7 +3,7 @@
  * models, so that no way of writing gets around them; each is there only while a subject needs it.
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
- *   events                          every publish of a client (topic-counts.ts)
+ *   events                          every publish and move of a client (topic-counts.ts)
  *   points                          before a write, by what was measured last (point-bytes.ts)
  *   series                          every new one
  *
@@ -165,7 +165,7 @@ export class Quotas {
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
 
-  #checkEvents({ namespaceId, pending, bytes }: StoredEvents): void {
+  #checkEvents({ namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
     this.#followNamespaces();
     const uses = this.#owners?.ofNamespace(namespaceId) ?? [];
     for (const { topics } of uses) topics.add(pending, bytes);
@@ -174,7 +174,7 @@ export class Quotas {
       const max = subject.max.pendingEvents ?? Infinity;
       if (pending > 0 && (topics.pending > max || topics.isOld)) topics.count();
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
-      this.#checkStorage(use, 0);
+      if (!isMoved) this.#checkStorage(use, 0);
     }
   }
 

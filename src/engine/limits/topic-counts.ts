@@ -7,7 +7,7 @@ import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
-/** Schedules publish, and events are moved, without a word. */
+/** Schedules publish without a word. */
 const OLD_MS = 1_000;
 /** So many partitions are counted whenever somebody asks; for more, each 100 cost a ms of rest. */
 const FEW_PARTITIONS = 1_000;

@@ -79,6 +79,8 @@ export interface StoredEvents {
   /** Those that are not due yet. */
   readonly pending: number;
   readonly bytes: number;
+  /** They were there, and due: they take no more space. */
+  readonly isMoved?: boolean;
 }
 
 export class EventsModel implements DerivedState {
@@ -97,7 +99,7 @@ export class EventsModel implements DerivedState {
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
   onTopicCreated: () => void = () => {};
-  /** Called in the operation that publishes events of a client; may throw to undo it. */
+  /** Called in the operation that publishes or moves events of a client; may throw to undo it. */
   onStored: ((events: StoredEvents) => void) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -409,8 +411,10 @@ export class EventsModel implements DerivedState {
     list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
     // They were valid when they were first published, maybe under older rules.
     list.error.fill(0);
-    const how = { namespaceId: namespaceOf(topic), knownIds: "replace" } as const;
-    const outcome = this.#publisher.publish(tx, list, how);
+    const namespaceId = namespaceOf(topic);
+    const outcome = this.#publisher.publish(tx, list, { namespaceId, knownIds: "replace" });
+    const { pending } = outcome;
+    if (pending > 0) this.onStored?.({ namespaceId, pending, bytes: 0, isMoved: true });
     return events.map((_, i) => outcome.offset[i] as number);
   }
 

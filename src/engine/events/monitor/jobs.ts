@@ -190,7 +190,8 @@ export class Jobs {
     const row = this.#rows.get(id);
     if (row === undefined || isOver(row) || !this.#isStarted) return;
     const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
-    if (isPassing && error.code !== "NOT_FOUND") return;
+    // A quota may never have room for a whole step, and nobody would learn why the job waits.
+    if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
     const endedAt = this.#parts.clock.now();
     await this.#save({ ...row, state: "failed", error: error.message, endedAt });
   }
