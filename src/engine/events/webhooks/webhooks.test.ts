@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { caller, failureOf } from "../../../../test/support/recorded-spans.ts";
 import { RecordedSpans, traceparentOf } from "../../../../test/support/recorded-spans.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -209,4 +210,21 @@ test("where the server traces, a post is a span of that trace", async (t) => {
   assert.equal(receiver.posts[0]?.headers["traceparent"], traceparentOf(post));
   assert.equal(failureOf(post), "503");
   assert.doesNotMatch(spans.text, /token|hook/);
+});
+
+test("the log names each webhook that is stopped, once", async (t) => {
+  const lines: string[] = [];
+  const { engine } = await memoryEngine(undefined, (line) => lines.push(line));
+  t.after(() => engine.close());
+  const allow = (host: string) => engine.webhooks.start(Object.assign(new Receiver(), { host }));
+  allow("a.example");
+  for (const group of ["g", "h"]) await engine.webhooks.put(everybody, { ...name, group }, { url });
+  const stopped = ["g", "h"].map((group) => {
+    const title = `Webhook of group ${group} of t in namespace global`;
+    return `${title} is stopped: a.example is not allowed`;
+  });
+  for (const host of ["b.example", "c.example"]) allow(host);
+  assert.deepEqual(lines.splice(0), stopped);
+  for (const host of ["a.example", "b.example"]) allow(host);
+  assert.deepEqual(lines, stopped);
 });

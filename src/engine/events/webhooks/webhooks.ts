@@ -39,6 +39,7 @@ export interface WebhooksParts {
   readonly model: EventsModel;
   readonly users: Users;
   readonly warnings: RareWarnings;
+  readonly warn: (message: string) => void;
   readonly eventsOf: (namespace: string) => EventsApi;
   readonly namespaceName: (id: number) => string | undefined;
   /** Throws NOT_FOUND. */
@@ -67,6 +68,8 @@ export class Webhooks {
   /** By the id of the group and the text of the row. */
   readonly #running = new Map<string, EventWorker>();
   readonly #ending = new Set<Promise<void>>();
+  /** What the log has said of those that are stopped: each is named, and once. */
+  #toldStopped = new Set<string>();
   /** Undefined: none runs. */
   #outbound: Outbound | undefined;
   #isLooking = false;
@@ -217,12 +220,15 @@ export class Webhooks {
     const outbound = this.#outbound;
     if (outbound === undefined) return;
     const wanted = new Map<string, Stored>();
+    const stopped = new Set<string>();
     for (const stored of this.#stored()) {
       const { group, namespace, row } = stored;
       const refusal = this.#refusalOf(stored);
       if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
-      else this.#warn(group, `is stopped: ${refusal}`);
+      else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);
     }
+    for (const text of stopped) if (!this.#toldStopped.has(text)) this.#parts.warn(text);
+    this.#toldStopped = stopped;
     for (const key of this.#running.keys()) if (!wanted.has(key)) this.#end(key);
     for (const [key, stored] of wanted) {
       if (!this.#running.has(key)) this.#running.set(key, this.#work(stored, outbound));
@@ -248,7 +254,11 @@ export class Webhooks {
     this.#ending.add(ended);
   }
 
-  #warn({ name, topic }: Group, what: string): void {
-    this.#parts.warnings.tell("webhooks", `Webhook of group ${name} of ${topic.name} ${what}`);
+  #warn(group: Group, what: string): void {
+    this.#parts.warnings.tell("webhooks", `${titleOf(group)} ${what}`);
   }
+}
+
+function titleOf({ name, topic }: Group): string {
+  return `Webhook of group ${name} of ${topic.name}`;
 }
