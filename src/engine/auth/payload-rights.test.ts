@@ -50,3 +50,17 @@ test("payloads are shown, and found by text, only to those who may see them", as
   const job = { action: "cancel", filter: { topic, text: "sec" }, dryRun: true } as const;
   assert.equal((await monitors.of("global", users.find("ann")).startJob(job)).matched, 0);
 });
+
+test("the text that a job looks for in payloads is shown only with them", async (t) => {
+  const db = await EngineFixture.start(t);
+  const { users, monitors } = db.engine;
+  await db.publish("later", T0 + 60_000, { payload: "secret" });
+  const request = { action: "cancel", filter: { topic, text: "secret" } } as const;
+  const { id } = await monitors.of("global").startJob(request);
+  for (const [rule, text] of [["-@payloads", "(hidden)"], ["+@payloads", "secret"]] as const) {
+    await users.change("ann", ["reset", "~*", "+@observe", rule], names);
+    const monitor = monitors.of("global", users.find("ann"));
+    const jobs = [...(await monitor.jobs()), await monitor.job(id)];
+    assert.deepEqual(jobs.map(({ filter }) => filter.text), [text, text]);
+  }
+});

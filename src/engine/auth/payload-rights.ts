@@ -19,6 +19,9 @@ export function observing(command: string): readonly string[] {
 /** In the place of a payload that is not shown. Encoders know it by its identity. */
 export const hiddenPayload = new Uint8Array(0);
 
+/** In the place of a text that somebody has looked for in payloads. */
+export const hiddenText = "(hidden)";
+
 const commands = new Map<string, RequestedCommand>();
 
 /** Whether the answers of an operation of EventsApi have the payloads of a topic. */

@@ -52,4 +52,6 @@ test("changes over all protocols are listed, for those who may know of them", as
   assert.deepEqual(await listed(admin, `after=${next}`), all.slice(0, 2));
   await admin.command("NAMESPACE", "CREATE", "team");
   assert.deepEqual(await listed(admin, "namespace=team"), [all[0], all[5], all[6]]);
+  await admin.ask("POST /api/v1/jobs", { action: "cancel", filter: { topic: "a", text: "pay" } });
+  assert.match(String((await listed(ann)).at(-1)), /action cancel, text \(hidden\)$/);
 });

@@ -2,6 +2,7 @@
 import type { FastifyRequest } from "fastify";
 import type { Deed, Doer } from "../../engine/auth/change-log.ts";
 import { fieldsText, notedEvents } from "../../engine/auth/noted-events.ts";
+import { hiddenText } from "../../engine/auth/payload-rights.ts";
 import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import type { Job } from "../../engine/events/monitor/job.ts";
@@ -20,7 +21,8 @@ function jobDeed(verb: string, states: readonly Job["state"][] | undefined): Wor
     const { id, action, dryRun, state, filter: { topic, group, ...filter } } = answer as Job;
     if (dryRun === true || states?.includes(state) === false) return false;
     const ids = filter.id === undefined ? undefined : [filter.id];
-    const detail = fieldsText({ job: id, action, ...filter });
+    // All who see the topic read this, also those who may not see payloads.
+    const detail = fieldsText({ job: id, action, ...filter, text: filter.text && hiddenText });
     return { operation: `${verb} job`, topic, group, ids, detail };
   };
 }

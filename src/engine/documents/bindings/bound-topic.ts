@@ -19,6 +19,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Session } from "../../sessions/session.ts";
+import { failureText } from "./failure-text.ts";
 import type { WriteEvent } from "./write-event.ts";
 
 /** Events that are delivered and not written yet. */
@@ -184,9 +185,9 @@ export class BoundTopic {
   #fail(delivery: Delivery, thrown: unknown): void {
     if (!delivery.isOut || delivery.isSettling || this.#isStopped) return;
     const { model, warn } = this.#options;
-    const { kind, message } = toCronosError(thrown);
-    const isItsOwn = kind === "request" || isCronosError(thrown, "TIMEOUT");
-    const outcome = { ok: false, error: message } as const;
+    const failure = toCronosError(thrown);
+    const isItsOwn = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
+    const outcome = { ok: false, error: failureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
     model.consumers.settle(delivery, isItsOwn ? outcome : postponed).catch((error: unknown) => {
       // It is delivered again when its time is up.

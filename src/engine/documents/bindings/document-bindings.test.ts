@@ -55,8 +55,24 @@ test("due events are inserted; what is refused becomes a dead letter with the re
   assert.equal((await until(2)).length, 2);
   const errors = new Map((await deadLetters(2)).map(({ id, lastError }) => [id, lastError]));
   assert.match(errors.get("same") ?? "", /^E11000 duplicate key/);
-  assert.match(errors.get("text") ?? "", /^Payload of event "text" must be JSON/);
+  assert.match(errors.get("text") ?? "", /^Payload of event "text" must be a JSON object/);
   await engine.close();
+});
+
+test("the reason of a dead letter has nothing of its payload", async () => {
+  const { engine, bind, publish, deadLetters } = await fixture();
+  await bind({ topic: "t" });
+  const update = documentOf({ $inc: { n: "$$event.payload._id" } });
+  await bind({ topic: "t", filter: documentOf({ _id: 1 }), update, isUpsert: true }, "adds");
+  const payloads = [{ _id: "SECRET" }, { _id: "SECRET" }, { _id: { $oid: "SECRET" } }];
+  for (const [n, payload] of payloads.entries()) await publish(`e${n}`, payload);
+  await publish("e3", { _id: { $SECRET: 1 } });
+  const errors = (await deadLetters(6)).map(({ lastError }) => lastError);
+  await engine.close();
+  assert.equal(errors.length, 6);
+  assert.doesNotMatch(errors.join(), /SECRET/);
+  assert.ok(errors.includes("E11000 duplicate key error: index _id_ has the value already"));
+  assert.ok(errors.includes("Document cannot be written: TypeMismatch (code 14)"));
 });
 
 test("due events change documents by their values", async () => {

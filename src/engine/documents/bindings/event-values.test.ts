@@ -40,7 +40,7 @@ test("updateFor() leaves out what the event does not have", () => {
   const pipeline = [documentOf({ $set: { a: "$$event.id" } })];
   assert.equal(updateFor(pipeline, values), pipeline);
   const sly = documentOf({ $push: { a: "$$event.payload.sly" } });
-  assert.throws(() => updateFor(sly, values), /names that start with "\$": it has \$gt/);
+  assert.throws(() => updateFor(sly, values), /names that start with "\$"$/);
 });
 
 test("payloads are documents, other values, text or bytes", () => {
@@ -49,7 +49,7 @@ test("payloads are documents, other values, text or bytes", () => {
   assert.equal(payloadOf("no json"), "no json");
   assert.deepEqual(payloadOf(Uint8Array.of(255)), new Binary(0, Buffer.of(255)));
   assert.deepEqual(payloadDocument(event('{"a":1}')), documentOf({ a: 1 }));
-  assert.throws(() => payloadDocument(event("[]")), /Payload of event "e1" must be an object/);
+  assert.throws(() => payloadDocument(event("[]")), /Payload of event "e1" must be a JSON object/);
   assert.throws(() => payloadDocument(event(Uint8Array.of(255))), /it is not UTF-8/);
   assert.equal(eventVariable(event("1", { partition_key: "k" })).get("key"), "k");
   assert.deepEqual([...eventVariable(event("1")).keys()], [...eventFields.keys()]);

@@ -11,11 +11,12 @@
  *   in an update   a field without a value is left out
  */
 import { isUtf8 } from "node:buffer";
-import { CronosError } from "../../../base/errors.ts";
+import type { CronosError } from "../../../base/errors.ts";
 import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended-json.ts";
 import { Binary, BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
+import { unwritable } from "./failure-text.ts";
 
 /** Decides the partition of an event, if it has such a tag. */
 const KEY_TAG = "partition_key";
@@ -26,7 +27,11 @@ const plainBinary = 0;
 export function payloadDocument({ payload, id }: DecodedEvent): BsonDocument {
   const text = textOf(payload);
   if (text === undefined) throw unreadable(id, "it is not UTF-8");
-  return parseExtendedDocument(text, { what: `Payload of event ${JSON.stringify(id)}` });
+  try {
+    return parseExtendedDocument(text);
+  } catch {
+    throw unreadable(id, /^\s*\{/.test(text) ? "it is no valid Extended JSON" : "it is none");
+  }
 }
 
 /** The value of the variable $$event. */
@@ -90,8 +95,7 @@ function textOf(payload: Uint8Array): string | undefined {
 }
 
 function unreadable(id: string, state: string): CronosError {
-  const text = `Payload of event ${JSON.stringify(id)} must be a JSON object: ${state}`;
-  return new CronosError("INVALID_ARGUMENT", text);
+  return unwritable(`Payload of event ${JSON.stringify(id)} must be a JSON object: ${state}`);
 }
 
 /** The filter with the values of an event. Throws INVALID_ARGUMENT if the event lacks one. */
@@ -159,8 +163,7 @@ function filledValue(value: BsonValue, values: EventValues): BsonValue | undefin
 function withoutOperators(value: BsonValue | undefined, path: string): BsonValue | undefined {
   const [first = ""] = isDocument(value) ? value.keys() : [];
   if (!first.startsWith("$")) return value;
-  const text = `$$event.${path} must not have names that start with "$": it has ${first}`;
-  throw new CronosError("INVALID_ARGUMENT", text);
+  throw unwritable(`$$event.${path} must not have names that start with "$"`);
 }
 
 /** "payload.size" of the text "$$event.payload.size". */
@@ -171,5 +174,5 @@ function pathIn(value: BsonValue): string | undefined {
 function neededAt(values: EventValues, path: string): BsonValue {
   const value = values(path);
   if (value !== undefined) return value;
-  throw new CronosError("INVALID_ARGUMENT", `Event has no $$event.${path}, which the filter needs`);
+  throw unwritable(`Event has no $$event.${path}, which the filter needs`);
 }

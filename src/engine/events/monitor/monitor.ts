@@ -16,7 +16,7 @@ import type { TimeAxis } from "../../../models/events/monitor/time-bins.ts";
 import { scheduleKey } from "../../../models/events/topics/rows.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import { deleteKeysRequest, listKeysRequest } from "../../auth/key-requests.ts";
-import { asShown, showsPayloads } from "../../auth/payload-rights.ts";
+import { asShown, hiddenText, showsPayloads } from "../../auth/payload-rights.ts";
 import type { WithPayload } from "../../auth/payload-rights.ts";
 import type { Users } from "../../auth/users.ts";
 import { rescheduleTo } from "../event-queries.ts";
@@ -227,13 +227,13 @@ export class Monitor {
   jobs(): Promise<readonly Job[]> {
     this.#requireJobs();
     const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
-    return this.#durable(shown.toReversed());
+    return this.#durable(shown.toReversed().map((job) => this.#shownJob(job)));
   }
 
   async job(id: number): Promise<Job> {
     this.#requireJobs();
     const job = this.#parts.jobs.find(id);
-    if (job !== undefined && this.#shows(job)) return this.#durable(job);
+    if (job !== undefined && this.#shows(job)) return this.#durable(this.#shownJob(job));
     throw new CronosError("NOT_FOUND", `Job ${id} does not exist`, { details: { job: id } });
   }
 
@@ -262,6 +262,13 @@ export class Monitor {
     if (topic !== undefined) return viewer.may("replay", topic);
     const { ranges = [] } = deleteKeysRequest(prefix, viewer.namespace);
     return viewer.allows({ ...listKeysRequest(viewer.namespace), ranges });
+  }
+
+  /** The text that a job looks for in payloads tells what is in them. */
+  #shownJob(job: Job): Job {
+    const { topic = "", text, skipsPayloads = false } = job.filter;
+    if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return job;
+    return { ...job, filter: { ...job.filter, text: hiddenText } };
   }
 
   /** A search for text must not tell what is in payloads that are not shown. */

@@ -11,6 +11,7 @@ import type { Access } from "../../auth/access.ts";
 import { ruleOf } from "../../auth/event-operations.ts";
 import { requireAccess } from "../../auth/gate.ts";
 import { binary, requestFor, requireEvents } from "../../auth/guarded-events.ts";
+import { showsPayloads } from "../../auth/payload-rights.ts";
 import type { Account } from "../../auth/users.ts";
 import type { EventsApi } from "../events-api.ts";
 
@@ -89,6 +90,11 @@ export class Viewer {
   sees(name: keyof EventsApi, topic: string): boolean {
     const { account } = this.#parts;
     return account === undefined || account.access.mayShow(binary(topic), ruleOf(name, []));
+  }
+
+  /** Whether the payloads of the topic are shown in searches. */
+  seesPayloads(topic: string): boolean {
+    return this.access === undefined || showsPayloads(this.access, "replay", topic);
   }
 
   find(name: string): Topic | undefined {
