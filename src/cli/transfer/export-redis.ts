@@ -40,7 +40,7 @@ export async function exportRedis(
 
 /** CronosDB scans in the order of the keys, so each comes once. */
 async function* keysOf(from: RespLink, tally: TransferTally): AsyncGenerator<RedisKey, void> {
-  for await (const { keys } of readRedis(from, Date.now)) {
+  for await (const { keys } of readRedis(from, { now: Date.now })) {
     for await (const key of keys) {
       if ("kind" in key) tally.refuse(`Key ${String(key.key)}`, "its type changed meanwhile");
       else yield key;

@@ -60,7 +60,10 @@ async function* scanned(
     if (Number(number) !== wanted) onOther(Number(number));
   }
   const part = `scan of ${/^run_id:(\w+)/m.exec(about)?.[1] ?? "a server"}`;
-  for await (const { keys, cursor } of readRedis(from, Date.now, checkpoint.markOf(part))) {
+  // Redis and Valkey count such hashes under these names.
+  const hasExpiringFields = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(about);
+  const scan = { now: Date.now, from: checkpoint.markOf(part), hasExpiringFields };
+  for await (const { keys, cursor } of readRedis(from, scan)) {
     yield { onStored: () => checkpoint.reach(part, cursor) };
     yield* keys;
   }

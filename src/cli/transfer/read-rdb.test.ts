@@ -54,3 +54,40 @@ test("readRdb() refuses a dump that is cut or changed, and what is none", async 
   await assert.rejects(read(dump.subarray(0, 200)), /The dump cannot be read: it ends too early/);
   await assert.rejects(read(Buffer.from("id,name\n1,Ann")), /no dump of Redis: it must begin with/);
 });
+
+/** Of Redis 8.8: the stream has a producer, and an entry that was given back. */
+const newDump = Buffer.from(
+  `
+UkVESVMwMDE0+glyZWRpcy12ZXIFOC44LjD6CnJlZGlzLWJpdHPAQPoFY3RpbWXClvIua/oIdXNlZC1tZW3CWEwPAPoI
+YW9mLWJhc2XAAP4A+wUAGQJoZZzEkTt0AgAAHR0AAAAGAIFhAgEB9JzEkTt0AgAACYFiAgIBAAH/HANpbnMBAQAAAwFi
+GwF4ARAAAAAAAAAAAQAAAAAAAAABwzM5ETkAAAAUAAMBAAEBAYFhAgABAiAKQAwABCAJAAHgAAkL9JqcY6+iAQAACd//
+IBcCBAH/A4EAAAGir2OcmwABAQAAAwEBZwIBAgIAAAAAAAAAAQAAAAAAAAABAAAAAAAAAAABAAAAAAAAAAIAAAAAAAAA
+AZucY6+iAQAAAQEBY5ucY6+iAQAAm5xjr6IBAAABAAAAAAAAAAIAAAAAAAAAAQEAAAAAAAAAAQAAAAAAAAABQGRAZAEC
+cDEBAmkxgQAAAaKvY5ybAAEAAAFrAXYcA2FycgQAAAMBYQEBAQAAAAAAAAACAgAAAAAAAAxAAwAVYSBsb25nZXIgc3Ry
+aW5nIHZhbHVl/8LNAW+ClIVq`,
+  "base64",
+);
+
+/** Of Valkey 9.1. */
+const valkeyDump = Buffer.from(
+  `
+VkFMS0VZMDgw+gp2YWxrZXktdmVyBTkuMS4w+gpyZWRpcy1iaXRzwED6BWN0aW1lwpbyLmv6CHVzZWQtbWVtwtDuDwD6
+CGFvZi1iYXNlwAD+APsDABYCaGUCAWHAAcvEkTt0AgAAAWLAAv//////////EAFoDAwAAAACAIFhAgEB/wABawF2//cY
+MnkpuN8b`,
+  "base64",
+);
+
+test("readRdb() passes over the types of Redis 8.8 and of Valkey 9", async () => {
+  const both = { he: "a hash with fields that expire", k: "v" };
+  const others = { ins: "an array", arr: "an array", x: "a stream" };
+  assert.deepEqual(await read(newDump), { ...both, ...others });
+  assert.deepEqual(await read(valkeyDump), { ...both, h: "a,1" });
+});
+
+test("readRdb() names a key of an unknown type, and the way around it", async () => {
+  // Redis has a type 24, and Valkey has not.
+  for (const start of ["REDIS0099\x63", "VALKEY099\x18"]) {
+    const message = /the key new has the type \d+, which is unknown.* import from there: redis:/;
+    await assert.rejects(read(Buffer.from(`${start}\x03new`, "latin1")), message);
+  }
+});

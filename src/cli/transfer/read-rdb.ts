@@ -1,14 +1,22 @@
 /**
- * Reads the strings and hashes of a dump of Redis (dump.rdb), of versions 2.6 to 8. Other types are
- * passed over and told.
+ * Reads the strings and hashes of a dump of Redis (dump.rdb), of versions 2.6 to 8.8, or of
+ * Valkey up to 9.1. Other types are passed over and told. Values do not say how long they are, so
+ * nothing can be read behind one of an unknown type.
  */
 import { CronosError } from "../../base/errors.ts";
 import { listpackEntries, ziplistEntries } from "./packed-lists.ts";
 import { damaged, RdbBytes } from "./rdb-bytes.ts";
+import { EXPIRING_FIELDS, shownKey } from "./redis-keys.ts";
 import type { RedisKeys } from "./redis-keys.ts";
 
 /** Fields that are given at a time. */
 const FIELDS = 1000;
+
+/** Codes from here on are no types of values. */
+const OPCODE_MIN = 0xf0;
+/** Valkey and Redis give the types behind this one different meanings. */
+const SHARED_TYPE_MAX = 21;
+const VALKEY_EXPIRING_HASH = 22;
 
 const opcodes = {
   slot: 0xf4,
@@ -36,10 +44,12 @@ export async function* readRdb(
   { wanted, onOther }: RdbDatabase,
 ): RedisKeys {
   const from = new RdbBytes(parts);
-  if ((await from.bytes(9)).toString("latin1", 0, 5) !== "REDIS") {
+  const start = (await from.bytes(9)).toString("latin1");
+  const isValkey = start.startsWith("VALKEY");
+  if (!isValkey && !start.startsWith("REDIS")) {
     throw new CronosError(
       "INVALID_ARGUMENT",
-      "The file is no dump of Redis: it must begin with REDIS",
+      "The file is no dump of Redis: it must begin with REDIS or VALKEY",
     );
   }
   let expiresAt: number | undefined;
@@ -51,12 +61,13 @@ export async function* readRdb(
     else if (code === opcodes.expirySeconds)
       expiresAt = (await from.bytes(4)).readUInt32LE() * 1000;
     else if (code === opcodes.database) database = await from.length();
-    else if (code >= opcodes.slot) await skipNote(from, code);
+    else if (code >= OPCODE_MIN) await skipNote(from, code);
     else {
       const key = await from.text();
       const isWanted = database === wanted;
       if (!isWanted) onOther(database);
-      for await (const read of readValue(from, code)) {
+      for await (const read of readValue(from, code, isValkey)) {
+        if (read === undefined) throw unknown(`the key ${shownKey(key)} has the type ${code}`);
         if (!isWanted) continue;
         if (typeof read === "string") yield { key, kind: read };
         else yield { key, expiresAt, ...read };
@@ -74,7 +85,12 @@ async function skipNote(from: RdbBytes, code: number): Promise<void> {
   else if (code === opcodes.sizes) await skipLengths(from, 2);
   else if (code === opcodes.slot) await skipLengths(from, 3);
   else if (code === opcodes.moduleData) await skipModule(from);
-  else throw damaged(`it has the unknown part ${code}`);
+  else throw unknown(`it has a part of the type ${code}`);
+}
+
+function unknown(what: string): CronosError {
+  const how = "load it into a server, and import from there: redis://host:6379";
+  return damaged(`${what}, which is unknown. If a newer version wrote it, ${how}`);
 }
 
 interface ValuePart {
@@ -82,15 +98,17 @@ interface ValuePart {
   readonly isMore?: boolean;
 }
 
-/** The value, in parts if it is large; or what it is instead of a string or hash. */
+/** The value, in parts if it is large; or what it is instead. Undefined: that is unknown. */
 async function* readValue(
   from: RdbBytes,
   type: number,
-): AsyncGenerator<ValuePart | string, void, undefined> {
+  isValkey: boolean,
+): AsyncGenerator<ValuePart | string | undefined, void, undefined> {
   if (type === 0) yield { value: await from.text() };
   else if (type === 4) yield* readHash(from);
   else if (type === 13) yield { value: ziplistEntries(await from.text()) };
   else if (type === 16) yield { value: listpackEntries(await from.text()) };
+  else if (isValkey && type > SHARED_TYPE_MAX) yield await skipValkeyValue(from, type);
   else yield await skipValue(from, type);
 }
 
@@ -106,7 +124,7 @@ async function* readHash(from: RdbBytes): AsyncGenerator<ValuePart, void, undefi
 }
 
 /** Reads a value that CronosDB has no type for, and says what it is. */
-async function skipValue(from: RdbBytes, type: number): Promise<string> {
+async function skipValue(from: RdbBytes, type: number): Promise<string | undefined> {
   switch (type) {
     case 1:
     case 14:
@@ -136,6 +154,8 @@ async function skipValue(from: RdbBytes, type: number): Promise<string> {
     case 15:
     case 19:
     case 21:
+    case 26:
+    case 27:
       await skipStream(from, type);
       return "a stream";
     case 18:
@@ -150,13 +170,37 @@ async function skipValue(from: RdbBytes, type: number): Promise<string> {
         await from.length();
         await skipTexts(from, 2);
       }
-      return "a hash with fields that expire";
+      return EXPIRING_FIELDS;
     case 25:
       await from.bytes(8);
       await from.text();
-      return "a hash with fields that expire";
+      return EXPIRING_FIELDS;
+    case 28:
+      await skipArray(from);
+      return "an array";
     default:
-      throw damaged(`it has a value of the unknown type ${type}`);
+      return undefined;
+  }
+}
+
+async function skipValkeyValue(from: RdbBytes, type: number): Promise<string | undefined> {
+  if (type !== VALKEY_EXPIRING_HASH) return undefined;
+  for (let count = await from.length(); count > 0; count--) {
+    await skipTexts(from, 2);
+    await from.bytes(8);
+  }
+  return EXPIRING_FIELDS;
+}
+
+async function skipArray(from: RdbBytes): Promise<void> {
+  const count = await from.length();
+  const hasCursor = (await from.length()) === 1;
+  if (hasCursor) await from.length();
+  for (let left = count; left > 0; left--) {
+    await from.length();
+    // Behind the index is the form: 1 and 2 are numbers, 0 and 3 texts.
+    const form = await from.length();
+    await (form === 1 || form === 2 ? from.bytes(8) : from.text());
   }
 }
 
@@ -205,8 +249,26 @@ async function skipStream(from: RdbBytes, type: number): Promise<void> {
     }
     for (let consumers = await from.length(); consumers > 0; consumers--) {
       await from.text();
-      await from.bytes(type === 21 ? 16 : 8);
+      await from.bytes(type >= 21 ? 16 : 8);
       await from.bytes(16 * (await from.length()));
     }
+    // The ids of entries that consumers gave back.
+    if (type >= 27) await from.bytes(16 * (await from.length()));
   }
+  if (type >= 26) await skipProducers(from);
+}
+
+/** What a stream keeps to know an entry that is added twice. */
+async function skipProducers(from: RdbBytes): Promise<void> {
+  // How long it is kept, and how much.
+  await skipLengths(from, 2);
+  for (let producers = await from.length(); producers > 0; producers--) {
+    await from.text();
+    for (let entries = await from.length(); entries > 0; entries--) {
+      await from.text();
+      await skipLengths(from, 2);
+    }
+  }
+  // How many entries were added, and how many came twice.
+  await skipLengths(from, 2);
 }

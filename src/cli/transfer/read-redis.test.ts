@@ -7,15 +7,21 @@ import type { RespCommand, RespLink, RespReply } from "./resp-link.ts";
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));
 
 /** What is read of a server that gives these replies. */
-async function read(replies: Readonly<Record<string, RespReply>>): Promise<string[]> {
-  const replyTo = (command: RespCommand) => replies[command.slice(0, 3).join(" ")] ?? null;
+async function read(
+  replies: Readonly<Record<string, RespReply>>,
+  hasExpiringFields = false,
+): Promise<string[]> {
+  const replyTo = (command: RespCommand) => {
+    return replies[command.join(" ")] ?? replies[command.slice(0, 3).join(" ")] ?? null;
+  };
   const link: Pick<RespLink, "ask" | "run" | "refusal"> = {
     ask: async (command) => replyTo(command),
     run: async (commands) => commands.map(replyTo),
     refusal: ({ message }) => assert.fail(message),
   };
   const found: string[] = [];
-  for await (const { cursor, keys } of readRedis(link as RespLink, () => 1_000, "7")) {
+  const scan = { now: () => 1_000, from: "7", hasExpiringFields };
+  for await (const { cursor, keys } of readRedis(link as RespLink, scan)) {
     for await (const key of keys) {
       const rest = "kind" in key ? [key.kind] : [key.value, key.expiresAt, key.isMore];
       found.push([cursor, key.key, ...rest].join(" ").trim());
@@ -30,6 +36,7 @@ test("readRedis() begins a hash with its first fields, and leaves out what is go
     "TYPE gone": "none",
     "TYPE h": "hash",
     "PTTL h": 5,
+    "PEXPIRETIME h": new RespError("ERR unknown command"),
     "HSCAN h 0": ["1", []],
     "HSCAN h 1": ["2", texts("a", "1")],
     "HSCAN h 2": ["0", texts("b", "2")],
@@ -43,4 +50,28 @@ test("readRedis() begins a hash with its first fields, and leaves out what is go
 test("readRedis() fails with a key that the user may not read", async () => {
   const replies = { "SCAN 7 COUNT": ["0", texts("k")], "TYPE k": new RespError("NOPERM") };
   await assert.rejects(read(replies), /NOPERM/);
+});
+
+test("readRedis() takes the time of an expiry from the server", async () => {
+  const key = { "TYPE k": "string", "PTTL k": 5, "PEXPIRETIME k": 77, "GET k": Buffer.from("v") };
+  assert.deepEqual(await read({ "SCAN 7 COUNT": ["0", texts("k")], ...key }), ["7 k v 77"]);
+});
+
+test("readRedis() gives no part of a hash in which any field expires", async () => {
+  const replies = {
+    "SCAN 7 COUNT": ["0", texts("large", "plain", "small")],
+    ...Object.fromEntries(["large", "plain", "small"].map((key) => [`TYPE ${key}`, "hash"])),
+    ...Object.fromEntries(["large", "plain", "small"].map((key) => [`PTTL ${key}`, -1])),
+    "HSCAN large 0": ["1", texts("a", "1")],
+    "HSCAN large 1": ["0", texts("b", "2")],
+    "HTTL large FIELDS 1 a": [-1],
+    "HTTL large FIELDS 1 b": [60],
+    "HSCAN plain 0": ["0", texts("a", "1")],
+    "HTTL plain FIELDS 1 a": [-1],
+    "HSCAN small 0": ["0", texts("a", "1", "b", "2")],
+    "HTTL small FIELDS 2 a b": [-1, 0],
+  };
+  const kind = "a hash with fields that expire";
+  const expected = [`7 large ${kind}`, "7 plain a,1  false", `7 small ${kind}`];
+  assert.deepEqual(await read(replies, true), expected);
 });

@@ -1,7 +1,8 @@
 /** Reads all keys of a running Redis server, some hundred at a time. */
-import type { OtherKey, RedisKey, RedisKeys } from "./redis-keys.ts";
+import { EXPIRING_FIELDS } from "./redis-keys.ts";
+import type { RedisKey, RedisKeys } from "./redis-keys.ts";
 import { RespError } from "./resp-link.ts";
-import type { RespLink, RespReply } from "./resp-link.ts";
+import type { RespCommand, RespLink, RespReply } from "./resp-link.ts";
 
 const KEYS = 500;
 const FIELDS = 1000;
@@ -11,6 +12,7 @@ const kinds: Readonly<Record<string, string>> = {
   set: "a set",
   zset: "a sorted set",
   stream: "a stream",
+  array: "an array",
 };
 
 export interface KeysPage {
@@ -20,53 +22,124 @@ export interface KeysPage {
   readonly keys: RedisKeys;
 }
 
+export interface KeysScan {
+  readonly now: () => number;
+  /** The cursor to begin at. */
+  readonly from?: string | undefined;
+  /** Whether hashes must be searched for fields that expire. */
+  readonly hasExpiringFields?: boolean;
+}
+
 export async function* readRedis(
   link: RespLink,
-  now: () => number,
-  from = "0",
+  scan: KeysScan,
 ): AsyncGenerator<KeysPage, void, undefined> {
-  let cursor = from;
+  let cursor = scan.from ?? "0";
   do {
     const page = (await link.ask(["SCAN", cursor, "COUNT", KEYS])) as readonly RespReply[];
-    yield { cursor, keys: readKeys(link, page[1] as readonly Buffer[], now) };
+    yield { cursor, keys: readKeys(link, page[1] as readonly Buffer[], scan) };
     cursor = String(page[0]);
   } while (cursor !== "0");
 }
 
-async function* readKeys(link: RespLink, keys: readonly Buffer[], now: () => number): RedisKeys {
-  const facts = await link.run(
+async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
+  const askedAt = scan.now();
+  // A key that may not be read must not pass for one of an unknown type.
+  const facts = await allReplies(
+    link,
     keys.flatMap((key) => [
       ["TYPE", key],
       ["PTTL", key],
     ]),
   );
-  // A key that may not be read must not pass for one of an unknown type.
-  const refusal = facts.find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) throw link.refusal(refusal);
   const types = keys.map((_, at) => String(facts[at * 2]));
+  const times = await expiryTimes(link, keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0));
   const values = await link.run(
     keys.map((key, at) => {
       if (types[at] === "string") return ["GET", key];
       return types[at] === "hash" ? ["HSCAN", key, "0", "COUNT", FIELDS] : ["TYPE", key];
     }),
   );
+  const hashes = keys.flatMap((key, at) => {
+    const first = values[at];
+    return scan.hasExpiringFields === true && Array.isArray(first) ? [{ key, first }] : [];
+  });
+  const expiring = await withExpiringFields(link, hashes);
   for (const [at, key] of keys.entries()) {
     const [type = "", value = null, left] = [types[at], values[at], Number(facts[at * 2 + 1])];
     // It has expired or was deleted meanwhile.
     if (type === "none" || value === null || left === -2) continue;
-    const expiresAt = left >= 0 ? now() + left : undefined;
+    const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;
     if (type === "string" && Buffer.isBuffer(value)) yield { key, value, expiresAt };
+    else if (expiring.has(key)) yield { key, kind: EXPIRING_FIELDS };
     else if (type === "hash" && Array.isArray(value)) {
-      yield* readHash(link, { key, expiresAt }, value as readonly RespReply[]);
+      yield* readHash(link, { key, first: value }, expiresAt);
     } else yield { key, kind: kinds[type] ?? `of the type ${type}` };
   }
 }
 
+/** Throws the first refusal. */
+async function allReplies(
+  link: RespLink,
+  commands: readonly RespCommand[],
+): Promise<readonly RespReply[]> {
+  const replies = commands.length === 0 ? [] : await link.run(commands);
+  const refusal = replies.find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw link.refusal(refusal);
+  return replies;
+}
+
+/** To the millisecond. Servers before Redis 7 tell only how much time is left, and give none. */
+async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map<Buffer, number>> {
+  const times = new Map<Buffer, number>();
+  const replies = keys.length === 0 ? [] : await link.run(keys.map((key) => ["PEXPIRETIME", key]));
+  for (const [at, key] of keys.entries()) {
+    const time = replies[at];
+    if (typeof time === "number" && time >= 0) times.set(key, time);
+  }
+  return times;
+}
+
+interface BegunHash {
+  readonly key: Buffer;
+  /** The first reply of HSCAN. */
+  readonly first: readonly RespReply[];
+}
+
+/** Large hashes are read for this to their end, before any part of them is copied. */
+async function withExpiringFields(
+  link: RespLink,
+  hashes: readonly BegunHash[],
+): Promise<ReadonlySet<Buffer>> {
+  const found = new Set<Buffer>();
+  let parts: RedisKey[] = [];
+  const search = async (): Promise<void> => {
+    const commands = parts.map(({ key, value }) => {
+      const names = (value as readonly Buffer[]).filter((_, at) => at % 2 === 0);
+      return ["HTTL", key, "FIELDS", names.length, ...names];
+    });
+    const replies = await allReplies(link, commands);
+    for (const [at, { key }] of parts.entries()) {
+      if ((replies[at] as readonly number[]).some((left) => left >= 0)) found.add(key);
+    }
+    parts = [];
+  };
+  for (const hash of hashes) {
+    for await (const part of readHash(link, hash, undefined)) {
+      parts.push(part);
+      if (part.isMore === true) await search();
+      if (found.has(hash.key)) break;
+    }
+  }
+  await search();
+  return found;
+}
+
 async function* readHash(
   link: RespLink,
-  { key, expiresAt }: Omit<RedisKey, "value">,
-  first: readonly RespReply[],
-): AsyncGenerator<RedisKey | OtherKey, void, undefined> {
+  { key, first }: BegunHash,
+  expiresAt: number | undefined,
+): AsyncGenerator<RedisKey, void, undefined> {
   let page = first;
   for (let isMore = false; ; ) {
     const value = page[1] as readonly Buffer[];

@@ -17,4 +17,13 @@ export interface OtherKey {
   readonly kind: string;
 }
 
+export const EXPIRING_FIELDS = "a hash with fields that expire";
+
 export type RedisKeys = AsyncIterable<RedisKey | OtherKey>;
+
+const SHOWN_MAX = 100;
+
+export function shownKey(key: Buffer): string {
+  const text = key.toString("utf8");
+  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
+}

@@ -1,5 +1,6 @@
 /** Writes keys to a server that speaks the Redis protocol. Those that exist are overwritten. */
 import { OneAhead } from "./one-ahead.ts";
+import { shownKey } from "./redis-keys.ts";
 import type { OtherKey, RedisKey } from "./redis-keys.ts";
 import { RespError } from "./resp-link.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
@@ -7,7 +8,6 @@ import type { TransferTally } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
-const SHOWN_MAX = 100;
 
 /** Among the keys: is told when those before it are stored. */
 export interface KeysMark {
@@ -80,9 +80,4 @@ function commandsOf({ key, value, expiresAt, isMore }: RedisKey): RespCommand[] 
 function sizeOf({ key, value }: RedisKey): number {
   const parts = Buffer.isBuffer(value) ? [value] : (value as readonly Buffer[]);
   return parts.reduce((sum, part) => sum + part.length, key.length);
-}
-
-function shownKey(key: Buffer): string {
-  const text = key.toString("utf8");
-  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }
