@@ -9,7 +9,7 @@ import { PointSink } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { PointsPlace } from "./read-points.ts";
 import { ask, chosenDatabases, databases, policyStatement } from "./series-schema.ts";
-import { quotedName, valuesOf } from "./series-schema.ts";
+import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -87,7 +87,7 @@ async function copyPolicies(copy: InfluxCopy, database: string): Promise<string[
   const names = policies.map(([name = ""]) => name);
   if (isDryRun) return names;
   const isNew = !(await databases(to)).includes(database);
-  if (isNew) await ask(to, `CREATE DATABASE ${on}`);
+  if (isNew) await ask(to, databaseStatement(database, policies));
   const known = await valuesOf(to, `SHOW RETENTION POLICIES ON ${on}`);
   for (const policy of policies) {
     const isKnown = known.some(([each]) => each === policy[0]);

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { copyInflux } from "./copy-influx.ts";
 import { runExport } from "./run-export.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
 import type { QueryPlace } from "./export-series.ts";
@@ -36,7 +38,10 @@ test("exportPoints() writes what an import makes the same database of", async ()
     yield Buffer.from(text);
   }
   await new LineFile(to, { isDryRun: false }, tally).write(parts());
-  assert.equal(tally.summary(), "Continuous query q of home\n6 points written\n");
+  assert.match(
+    tally.summary(),
+    /^Continuous query q of home\nhome.a b,c has texts with line ends.*\n6 points written\n$/,
+  );
   const questions = ["SELECT * FROM autogen./.*/", "SELECT * FROM m", "SHOW RETENTION POLICIES"];
   for (const q of [...questions, "SHOW FIELD KEYS", "SHOW CONTINUOUS QUERIES"]) {
     assert.equal(await target.post(ask(q), ""), await source.post(ask(q), ""));
@@ -58,5 +63,35 @@ test("exportPoints() writes what an import makes the same database of", async ()
   );
   await assert.rejects(read("SELECT f FROM /.*/ WHERE", "csv"), /answers error parsing query/);
   await assert.rejects(runExport("-", { format: "csv" }, tally), /Say --bucket name, or --query/);
+  await Promise.all([source.server.close(), target.server.close()]);
+});
+
+test("a copy and an export add no policy to those of the source", async () => {
+  const [source, target] = [await influxServer(), await influxServer()];
+  const place = { host: "127.0.0.1", port: 0 };
+  const from = new ServerLink({ server: await source.server.listen(place) });
+  const to = new ServerLink({ server: await target.server.listen(place) });
+  const ask = (q: string) => `/query?q=${encodeURIComponent(q)}`;
+  const show = ask("SHOW RETENTION POLICIES ON home");
+  await source.post(ask('CREATE DATABASE home WITH DURATION 30d NAME "a month"'), "");
+  const database = "home";
+  await summaryOf((tally) => copyInflux({ from, to, database, isDryRun: false }, tally));
+  assert.equal(await target.post(show, ""), await source.post(show, ""));
+  let text = "";
+  const write = async (part: string): Promise<void> => void (text += part);
+  await summaryOf((tally) => exportPoints({ link: from, database }, write, tally));
+  async function* parts(): AsyncGenerator<Buffer> {
+    yield Buffer.from(text);
+  }
+  const importFile = () => {
+    return summaryOf((tally) => new LineFile(to, { isDryRun: false }, tally).write(parts()));
+  };
+  await target.post(ask("DROP DATABASE home"), "");
+  await importFile();
+  await importFile();
+  assert.equal(await target.post(show, ""), await source.post(show, ""));
+  await target.post(ask("DROP DATABASE home; CREATE DATABASE home"), "");
+  await importFile();
+  assert.match(await target.post(show, ""), /"autogen".*false\],\["a month","720h0m0s".*true/);
   await Promise.all([source.server.close(), target.server.close()]);
 });

@@ -6,11 +6,14 @@ import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
 import { chosenDatabases, fieldTypes, policyStatement } from "./series-schema.ts";
-import { quotedName, valuesOf } from "./series-schema.ts";
+import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
+
+const LINE_ENDS =
+  "has texts with line ends, which influx -import changes: export to http://host:8086 instead";
 
 /** Policies, continuous queries and points, in the form of `influx_inspect export`. */
 export async function exportPoints(
@@ -25,9 +28,9 @@ export async function exportPoints(
   }
   await write("# DDL\n");
   for (const [database, policies] of policiesOf) {
-    await write(`CREATE DATABASE ${quotedName(database)}\n`);
+    await write(`${databaseStatement(database, policies)}\n`);
     for (const policy of policies) {
-      // Every database has it.
+      // It came with the database.
       const verb = policy[0] === "autogen" ? "ALTER" : "CREATE";
       // An import must not change that of a database that is there, for no reason.
       if (verb === "ALTER" && policy[1] === "0s" && policy[2] === "168h0m0s") continue;
@@ -48,6 +51,8 @@ export async function exportPoints(
       for (const [measurement = ""] of measurements) {
         for await (const lines of readPoints(link, { database, policy, measurement })) {
           if (lines.length > 0) await write(`${lines.join("\n")}\n`);
+          const hasLineEnds = lines.some((line) => /[\r\n]/.test(line));
+          if (hasLineEnds) tally.note(`${database}.${measurement} ${LINE_ENDS}`);
           tally.wrote(lines.length);
         }
       }

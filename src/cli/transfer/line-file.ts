@@ -132,7 +132,7 @@ export class LineFile {
     if (/^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement)) {
       return void this.#queries.push({ text: statement, place: `Line ${this.#line - 1}` });
     }
-    const [, given = "", policy = ""] = withPolicy.exec(statement) ?? [];
+    const [, given = "", durations, policy = ""] = withPolicy.exec(statement) ?? [];
     if (given === "") return void (await ask(this.#link, statement));
     const database = given.startsWith('"') ? (JSON.parse(given) as string) : given;
     if (!(await databases(this.#link)).includes(database)) {
@@ -141,7 +141,7 @@ export class LineFile {
     const [table] = await ask(this.#link, `SHOW RETENTION POLICIES ON ${given}`);
     const names = (table?.values ?? []).map(([name]) => quotedName(String(name)));
     if (names.includes(policy.startsWith('"') ? policy : quotedName(policy))) return;
-    const rest = "DURATION INF REPLICATION 1";
+    const rest = durations === undefined ? "DURATION INF REPLICATION 1" : `${durations} DEFAULT`;
     await ask(this.#link, `CREATE RETENTION POLICY ${policy} ON ${given} ${rest}`);
   }
 
@@ -152,7 +152,12 @@ export class LineFile {
 }
 
 const directive = /^# (DDL|DML|CONTEXT-DATABASE:|CONTEXT-RETENTION-POLICY:)\s*(.*)$/;
-const withPolicy = /^CREATE DATABASE ("(?:[^"\\]|\\.)+"|\w+) WITH NAME ("(?:[^"\\]|\\.)+"|\w+);?$/i;
+const anyName = String.raw`("(?:[^"\\]|\\.)+"|\w+)`;
+const anyDurations = String.raw`(?:(DURATION \w+ REPLICATION \d+ SHARD DURATION \w+) )?`;
+const withPolicy = new RegExp(
+  `^CREATE DATABASE ${anyName} WITH ${anyDurations}NAME ${anyName};?$`,
+  "i",
+);
 
 function nextComment(block: Buffer, from: number): number {
   if (block[from] === hash && (from === 0 || block[from - 1] === lineFeed)) return from;

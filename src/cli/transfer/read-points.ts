@@ -1,15 +1,20 @@
 /**
  * Reads the points of a measurement from a server that speaks InfluxQL, as line protocol. Results
  * come as JSON in chunks: unlike CSV it has errors, and tells an empty text from none.
+ *
+ * A query converts the values of a field to one type, and leaves out those that it cannot convert.
+ * So where a field has several types, no query reads more than one shard group.
  */
 import { escapedKey, escapedMeasurement, quotedField } from "./line-protocol.ts";
 import { tablesIn } from "./query-chunk.ts";
-import { ask, fieldTypes, quotedName } from "./series-schema.ts";
+import { allFieldTypes, ask, firstKind, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind, MeasurementPlace, SeriesTable } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 
 const CHUNK_ROWS = 10_000;
-const FIRST_SPAN_NS = 86_400_000_000_000n;
+const DAY_SECONDS = 86_400;
+const SECOND_NS = 1_000_000_000n;
+const FIRST_SPAN_NS = BigInt(DAY_SECONDS) * SECOND_NS;
 const SPAN_POINTS_MIN = 500_000;
 /** The latest time that InfluxQL has. */
 const TIME_MAX = 2n ** 63n - 2n;
@@ -18,18 +23,20 @@ export interface PointsPlace extends MeasurementPlace {
   readonly policy: string;
 }
 
-/** The lines of all points, without line ends, series by series. */
+/** The lines of all points, without line ends. */
 export async function* readPoints(
   link: ServerLink,
   place: PointsPlace,
 ): AsyncGenerator<string[], void, undefined> {
-  const types = await fieldTypes(link, place);
+  const types = await allFieldTypes(link, place);
   // Nothing was written with this policy.
-  if (types.size > 0) yield* selected(link, { ...place, types }, "");
+  if (types.size === 0) return;
+  if (!isMixed(types)) return yield* selected(link, { ...place, types }, "");
+  for await (const { lines } of readPointsByTime(link, place, undefined)) yield lines;
 }
 
 export interface SpanOfPoints {
-  readonly lines: readonly string[];
+  readonly lines: string[];
   /** All points before this time, in nanoseconds, have come before. */
   readonly spanStart: bigint;
 }
@@ -43,56 +50,119 @@ export async function* readPointsByTime(
   place: PointsPlace,
   since: bigint | undefined,
 ): AsyncGenerator<SpanOfPoints, void, undefined> {
-  const types = await fieldTypes(link, place);
+  const types = await allFieldTypes(link, place);
   if (types.size === 0) return;
+  const stepNs = isMixed(types) ? await groupStep(link, place) : undefined;
   let spanNs = FIRST_SPAN_NS;
-  for (let start = await firstTime(link, place, since); start !== undefined; ) {
-    const end: bigint = start + spanNs;
+  const typed = { ...place, types };
+  for (let start = await firstTime(link, typed, since); start !== undefined; ) {
+    const end: bigint = stepNs === undefined ? start + spanNs : nextMultiple(start, stepNs);
     const isLast = end > TIME_MAX;
     const where = ` WHERE time >= ${start}${isLast ? "" : ` AND time < ${end}`}`;
     let count = 0;
-    for await (const lines of selected(link, { ...place, types }, where)) {
+    for await (const lines of selected(link, typed, where)) {
       count += lines.length;
       yield { lines, spanStart: start };
     }
     if (count < SPAN_POINTS_MIN) spanNs *= 16n;
     else if (count > 16 * SPAN_POINTS_MIN) spanNs = spanNs / 4n + 1n;
-    start = isLast ? undefined : await firstTime(link, place, end);
+    start = isLast ? undefined : await firstTime(link, typed, end);
   }
+}
+
+function isMixed(types: Types): boolean {
+  return [...types.values()].some((kinds) => kinds.length > 1);
+}
+
+/**
+ * Shard groups begin at multiples of this. It is a day at most, so that it also fits the groups of
+ * whole days that were made before the policy was altered.
+ */
+async function groupStep(link: ServerLink, { database, policy }: PointsPlace): Promise<bigint> {
+  const policies = await valuesOf(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
+  const duration = policies.find(([name]) => name === policy)?.[2] ?? "";
+  const [, hours = 1, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)s$/.exec(duration) ?? [];
+  let [step, rest] = [DAY_SECONDS, Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)];
+  while (rest > 0) [step, rest] = [rest, step % rest];
+  return BigInt(step) * SECOND_NS;
+}
+
+function nextMultiple(time: bigint, step: bigint): bigint {
+  return time - (((time % step) + step) % step) + step;
 }
 
 async function firstTime(
   link: ServerLink,
-  place: PointsPlace,
+  place: TypedPlace,
   since: bigint | undefined,
 ): Promise<bigint | undefined> {
   const where = since === undefined ? "" : ` WHERE time >= ${since}`;
-  const [table] = await ask(link, `${selectAll(place)}${where} LIMIT 1`, place.database);
+  // Without casts, points that have only values of a field's other types would be passed over.
+  const casts = [...place.types].flatMap(([name, kinds]) => {
+    return kinds.length === 1 ? [] : kinds.map((kind) => `, ${quotedName(name)}::${kind}`);
+  });
+  const q = `SELECT *::field${casts.join("")} FROM ${sourceOf(place)}${where} LIMIT 1`;
+  const [table] = await ask(link, q, place.database);
   const time = table?.values?.[0]?.[0];
   return typeof time === "string" ? BigInt(nanosecondsOf(time)) : undefined;
 }
 
 async function* selected(
   link: ServerLink,
-  place: PointsPlace & { readonly types: Types },
+  place: TypedPlace,
   where: string,
 ): AsyncGenerator<string[], void, undefined> {
-  const q = `${selectAll(place)}${where} GROUP BY *`;
-  const query = { db: place.database, q, chunked: "true", chunk_size: String(CHUNK_ROWS) };
+  const { database: db, measurement } = place;
+  const q = `SELECT *::field FROM ${sourceOf(place)}${where} GROUP BY *`;
+  const query = { db, q, chunked: "true", chunk_size: String(CHUNK_ROWS) };
+  const types = new Map<string, FieldKind>();
+  const unclear = new Set<string>();
+  for (const [name, kinds] of place.types) {
+    types.set(name, firstKind(kinds));
+    if (kinds.includes("float") && kinds.includes("integer")) unclear.add(name);
+  }
   for await (const text of link.lines("/query", { query })) {
-    for (const table of tablesIn(text, link)) yield linesOf(table, place);
+    for (const table of tablesIn(text, link)) {
+      for (const name of unclear) {
+        if (!hasNumbers(table, name)) continue;
+        types.set(name, await numberKind(link, place, { name, where }));
+        unclear.delete(name);
+      }
+      yield linesOf(table, { measurement, types });
+    }
   }
 }
 
-function selectAll({ policy, measurement }: PointsPlace): string {
-  return `SELECT *::field FROM ${quotedName(policy)}.${quotedName(measurement)}`;
+function hasNumbers({ columns, values = [] }: SeriesTable, name: string): boolean {
+  const at = columns.indexOf(name);
+  return values.some((row) => typeof row[at] === "number" || typeof row[at] === "bigint");
 }
 
-type Types = ReadonlyMap<string, FieldKind>;
+/** JSON shows 1.0 as 1. Arithmetic tells them apart: a float cannot hold 2^53 + 1. */
+async function numberKind(
+  link: ServerLink,
+  place: PointsPlace,
+  { name, where }: { readonly name: string; readonly where: string },
+): Promise<FieldKind> {
+  const rest = `${quotedName(name)}::field * 0 + ${2n ** 53n + 1n} - ${2n ** 53n}`;
+  const q = `SELECT ${rest} FROM ${sourceOf(place)}${where} LIMIT 1`;
+  const [table] = await ask(link, q, place.database);
+  return table?.values?.[0]?.[1] === 1 ? "integer" : "float";
+}
+
+function sourceOf({ policy, measurement }: PointsPlace): string {
+  return `${quotedName(policy)}.${quotedName(measurement)}`;
+}
+
+type Types = ReadonlyMap<string, readonly FieldKind[]>;
+
+interface TypedPlace extends PointsPlace {
+  readonly types: Types;
+}
 
 function linesOf(
   { tags = {}, columns, values = [] }: SeriesTable,
-  { measurement, types }: { readonly measurement: string; readonly types: Types },
+  { measurement, types }: { measurement: string; types: ReadonlyMap<string, FieldKind> },
 ): string[] {
   const pairs = Object.entries(tags).filter(([, value]) => value !== "");
   const tagText = pairs.map(([key, value]) => `,${escapedKey(key)}=${escapedKey(value)}`).join("");
@@ -114,7 +184,7 @@ function linesOf(
 
 function fieldText(value: unknown, kind: FieldKind | undefined): string {
   if (typeof value === "string") return quotedField(value);
-  return kind === "integer" ? `${String(value)}i` : String(value);
+  return kind === "integer" && typeof value !== "boolean" ? `${String(value)}i` : String(value);
 }
 
 let hour = "";

@@ -60,16 +60,28 @@ export async function chosenDatabases(
   throw new CronosError("NOT_FOUND", `No database ${wanted}: there are ${all.join(", ")}`);
 }
 
+/** For these rows of SHOW RETENTION POLICIES. A plain statement would add "autogen" to them. */
+export function databaseStatement(database: string, policies: readonly string[][]): string {
+  const plain = `CREATE DATABASE ${quotedName(database)}`;
+  const policy = policies.find(([, , , , isDefault]) => isDefault === "true") ?? policies[0];
+  if (policy === undefined || policies.some(([name]) => name === "autogen")) return plain;
+  return `${plain} WITH ${durationsOf(policy)} NAME ${quotedName(policy[0] ?? "")}`;
+}
+
 /** The statement that makes a policy like a row of SHOW RETENTION POLICIES. */
 export function policyStatement(
   verb: "CREATE" | "ALTER",
   database: string,
-  [name = "", duration = "0s", groupDuration = "0s", , isDefault]: readonly string[],
+  policy: readonly string[],
 ): string {
+  const [name = "", , , , isDefault] = policy;
   const what = `RETENTION POLICY ${quotedName(name)} ON ${quotedName(database)}`;
+  return `${verb} ${what} ${durationsOf(policy)}${isDefault === "true" ? " DEFAULT" : ""}`;
+}
+
+function durationsOf([, duration = "0s", groupDuration = "0s"]: readonly string[]): string {
   const span = duration === "0s" ? "INF" : duration;
-  const end = isDefault === "true" ? " DEFAULT" : "";
-  return `${verb} ${what} DURATION ${span} REPLICATION 1 SHARD DURATION ${groupDuration}${end}`;
+  return `DURATION ${span} REPLICATION 1 SHARD DURATION ${groupDuration}`;
 }
 
 export function quotedName(name: string): string {
@@ -88,13 +100,24 @@ export async function fieldTypes(
   link: ServerLink,
   place: MeasurementPlace,
 ): Promise<Map<string, FieldKind>> {
-  const types = new Map<string, FieldKind>();
+  const all = await allFieldTypes(link, place);
+  return new Map(Array.from(all, ([name, kinds]) => [name, firstKind(kinds)]));
+}
+
+export function firstKind(kinds: readonly FieldKind[]): FieldKind {
+  return fieldKinds.find((kind) => kinds.includes(kind)) ?? "float";
+}
+
+/** A field can have another type in each shard group. */
+export async function allFieldTypes(
+  link: ServerLink,
+  place: MeasurementPlace,
+): Promise<Map<string, FieldKind[]>> {
+  const types = new Map<string, FieldKind[]>();
   if (!(await databases(link)).includes(place.database)) return types;
   const [table] = await ask(link, showOf("FIELD", place), place.database);
   for (const [name, type] of table?.values ?? []) {
-    const [known, kind] = [types.get(String(name)), type as FieldKind];
-    if (known !== undefined && fieldKinds.indexOf(known) < fieldKinds.indexOf(kind)) continue;
-    types.set(String(name), kind);
+    types.set(String(name), [...(types.get(String(name)) ?? []), type as FieldKind]);
   }
   return types;
 }
