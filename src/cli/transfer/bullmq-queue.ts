@@ -71,6 +71,12 @@ export class BullmqQueue {
     return new BullmqQueue(link, `${prefix}:${name}:`, script);
   }
 
+  /** Of the jobs with these ids; undefined where there is none. */
+  async dataOf(ids: readonly string[]): Promise<(string | undefined)[]> {
+    const replies = await this.#link.run(ids.map((id) => ["HGET", `${this.#keys}${id}`, "data"]));
+    return replies.map((reply) => (Buffer.isBuffer(reply) ? reply.toString() : undefined));
+  }
+
   addJobs(jobs: readonly BullJob[]): Promise<Added[]> {
     return this.#run(jobs.map((job) => {
       return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, jobFields(job)];

@@ -111,7 +111,13 @@ async function copyEvents(
   let after: string | undefined;
   do {
     const { items, next }: Page = await asked<Page>(from, "events", { ...query, after });
-    const jobs = items.flatMap((event) => {
+    // An imported job is still in its queue, under an id that jobId() would not give it.
+    const there = await to.dataOf(items.map(({ id }) => id));
+    const jobs = items.flatMap((event, at) => {
+      if (event.payload !== undefined && there[at] === event.payload) {
+        tally.skipped++;
+        return [];
+      }
       if (event.state === "running") running++;
       const job = event.state === "running" ? undefined : jobOf(event, event.id, tally);
       return job === undefined ? [] : [{ ...job, id: jobId(event.id), at: event.at }];

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Queue } from "bullmq";
-import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { FlowProducer, Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqGiven } from "./import-bullmq.ts";
+import { ServerLink } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const dayMs = 86_400_000;
@@ -21,8 +24,8 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   await queue.upsertJobScheduler("often", { every: 90_000 }, { name: "tick" });
   await queue.upsertJobScheduler("few", { every: 60_000, limit: 5 }, { name: "tick" });
   await queue.close();
-  const { ask, fetchPath, close } = await httpDocuments();
-  const server = new URL((await fetchPath("buckets")).url).origin;
+  const { http: server } = await wholeServer(t);
+  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
   const run = async (given: BullmqGiven): Promise<string> => {
     const tally = new TransferTally("events", { write: undefined, now: () => 0 });
     await importBullmq(`redis://127.0.0.1:${port}`, { server, ...given }, tally);
@@ -52,5 +55,20 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   assert.match(schedules, /"name":"nightly".*?"priority":-4/);
   assert.match(schedules, /"cron":"@every 90s".*"startAt":\d+/);
   await assert.rejects(run({ queue: "none" }), /No queue none at bull: found mails/);
-  await close();
+
+  const connection = { host: "127.0.0.1", port };
+  const [flows, held] = [new FlowProducer({ connection }), new Queue("held", { connection })];
+  await held.add("a", {});
+  const children = [{ name: "child", queueName: "held" }];
+  await flows.add({ name: "parent", queueName: "held", opts: { jobId: "p" }, children });
+  await held.pause();
+  await Promise.all([flows.close(), held.close()]);
+  assert.match(
+    await run({ queue: "held" }),
+    /^Topic held is paused.*\n2 events written, 1 refused\nJob p of held: it waits for the childr/,
+  );
+  assert.match(await ask("topics/held"), /"paused":true/);
+  const given = { server, topic: "held" };
+  const back = await summaryOf((tally) => exportBullmq(`redis://127.0.0.1:${port}`, given, tally));
+  assert.match(back, /^0 items written, 2 skipped/);
 });

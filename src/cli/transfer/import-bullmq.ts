@@ -4,6 +4,8 @@
  *
  *   delayed          sorted set of job ids; the score is the due time, Unix ms, times 4096
  *   wait, paused     lists of job ids; prioritized: a sorted set
+ *   waiting-children sorted set of the parents of flows
+ *   meta             hash; has `paused` while the queue is
  *   repeat           sorted set of schedulers by their next run, Unix ms; repeat:ID is a hash
  *   ID               hash of a job: name, data, priority, …
  */
@@ -47,7 +49,9 @@ export async function importBullmq(
     const parts = { from, to: dryRun === true ? undefined : new ServerLink(given), tally };
     for (const name of queues) {
       const source = { topic: name, keys: `${prefix}:${name}:` };
+      await copyPause(source, parts);
       await copyJobs(source, parts);
+      await refuseParents(source, parts);
       await copySchedulers(source, parts);
     }
   } finally {
@@ -71,6 +75,22 @@ async function queuesOf(from: RespLink, prefix: string): Promise<string[]> {
 interface Source {
   readonly topic: string;
   readonly keys: string;
+}
+
+/** Comes first, so that no consumer gets a job meanwhile. */
+async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
+  if ((await from.ask(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
+  await to?.text(`/api/v1/topics/${encodeURIComponent(topic)}/pause`, { body: Buffer.alloc(0) });
+  tally.note(`Topic ${topic} is paused, as its queue is`);
+}
+
+/** As events they would run before their children. */
+async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
+  const key = `${keys}waiting-children`;
+  const ids = (await from.ask(["ZRANGE", key, 0, PAGE - 1])) as readonly Buffer[];
+  const reason = "it waits for the children of its flow, and an event cannot";
+  for (const id of ids) tally.refuse(`Job ${String(id)} of ${topic}`, reason);
+  if (ids.length === PAGE) tally.refuseMany(Number(await from.ask(["ZCARD", key])) - PAGE);
 }
 
 async function copyJobs({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
