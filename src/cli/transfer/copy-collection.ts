@@ -7,6 +7,7 @@ import type { Db, Document } from "mongodb";
 import { END_MARK } from "./checkpoint.ts";
 import { DOCUMENTS_MAX } from "./document-sink.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
+import { asOrdinary, withOwnIds } from "./mongo-timeseries.ts";
 import { OneAhead } from "./one-ahead.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -17,16 +18,21 @@ const existsCode = 48;
 export interface CollectionTarget {
   /** Undefined: nothing is created. */
   readonly db: Db | undefined;
-  /** Prepares documents while those before them are on their way, and returns what sends them. */
-  readonly sender: (documents: readonly Buffer[]) => () => Promise<void>;
+  /**
+   * Prepares documents while those before them are on their way, and returns what sends them. That
+   * resolves with those whose _id is taken.
+   */
+  readonly sender: (documents: readonly Buffer[]) => () => Promise<readonly Buffer[]>;
 }
 
 export async function copyCollection(
   collection: MongoCollection,
-  { db, sender }: CollectionTarget,
+  target: CollectionTarget,
   tally: TransferTally,
 ): Promise<void> {
-  const { database, name, type, options, indexes } = collection;
+  const { db } = target;
+  const { database, name, type } = collection;
+  const { options, indexes } = asOrdinary(collection);
   const place = `${database}.${name}`;
   if (type === "packed") {
     const reason = "a dump has time series in a form of their own: import from the running server";
@@ -41,24 +47,28 @@ export async function copyCollection(
       if (error.code !== existsCode) tally.refuse(what, error.message);
     }
   };
-  const { uuid: _, timeseries, ...kept } = options;
-  if (timeseries !== undefined) tally.note(`${place} is an ordinary collection now`);
+  const { uuid: _, ...kept } = options;
+  if (isTimeseries(collection)) tally.note(`${place} is an ordinary collection now`);
   const isThere = (await db?.listCollections({ name }).toArray())?.length === 1;
   if (!isThere) await attempt(`Collection ${place}`, { create: name, ...kept });
   if (type === "view") return tally.note(`${place} is a view`);
-  await copyDocuments(collection, sender, tally);
+  await copyDocuments(collection, target, tally);
   for (const index of indexes.map(withoutCollection)) {
     if (String(index["name"]) === "_id_") continue;
-    const command = { createIndexes: name, indexes: [index] };
+    // Without a collation it would get that of the collection. MongoDB does not list "simple".
+    const simple = options["collation"] === undefined ? {} : { collation: { locale: "simple" } };
+    const command = { createIndexes: name, indexes: [{ ...simple, ...index }] };
     await attempt(`Index ${String(index["name"])} of ${place}`, command);
   }
 }
 
 async function copyDocuments(
-  { database, name, documents }: MongoCollection,
-  sender: CollectionTarget["sender"],
-  { checkpoint }: TransferTally,
+  collection: MongoCollection,
+  { db, sender }: CollectionTarget,
+  tally: TransferTally,
 ): Promise<void> {
+  const { database, name, documents } = collection;
+  const { checkpoint } = tally;
   const part = `${database}.${name}`;
   const after = checkpoint.markOf(part);
   if (after === END_MARK) return;
@@ -69,7 +79,15 @@ async function copyDocuments(
     const [send, mark] = [sender(batch), markOfLast?.()];
     [batch, bytes] = [[], 0];
     await ahead.send(async () => {
-      await send();
+      const taken = await send();
+      const mayDiffer = db !== undefined && taken.length > 0 && isTimeseries(collection);
+      const others = mayDiffer ? await withOwnIds(db, name, taken) : [];
+      tally.skipped += taken.length - others.length;
+      if (others.length > 0) {
+        tally.note(`Measurements of ${part} that share an _id get {id, digest} as their _id`);
+        const there = await sender(others)();
+        tally.skipped += there.length;
+      }
       if (mark !== undefined) checkpoint.reach(part, mark);
     });
   };
@@ -84,6 +102,10 @@ async function copyDocuments(
   if (batch.length > 0) await flush();
   await ahead.end();
   checkpoint.reach(part, END_MARK);
+}
+
+function isTimeseries({ options }: MongoCollection): boolean {
+  return options["timeseries"] !== undefined;
 }
 
 /** Old versions wrote the collection into its indexes. */

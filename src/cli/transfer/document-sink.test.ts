@@ -32,18 +32,20 @@ test("DocumentSink writes each document once, however often it runs", async () =
   await close();
 });
 
-test("DocumentSink tells what is refused: without the id, and against a unique index", async () => {
+test("DocumentSink tells what is refused: no id, a taken id, a unique index", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   const link = new ServerLink({ server: new URL((await fetchPath("buckets")).url).origin });
   await ask("buckets/b/indexes", { body: { key: { u: 1 }, unique: true } });
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const sink = new DocumentSink(link, { bucket: "b", id: "mail", isDryRun: false }, tally);
   const rows = ['{"u":1,"mail":"a"}', '{"u":1,"mail":"b"}', '{"u":3}', '{"u":4,"mail":"a"}'];
+  rows.push('{"mail":"a","u":1}');
   for (const [at, row] of rows.entries())
     await sink.add(parseExtendedDocument(row), `Line ${at + 1}`);
   await sink.end();
   const summary = tally.summary();
-  assert.match(summary, /^1 documents written, 1 skipped \(already there\), 2 refused\n/);
+  assert.match(summary, /^1 documents written, 1 skipped \(already there\), 3 refused\n/);
+  assert.match(summary, /\nLine 4: another document has the _id "a"\n/);
   assert.match(summary, /Line 3: it has no mail, which is to be the _id\nLine 2: E11000.* u_1 /);
   assert.equal(await ask("buckets/b/documents"), '200 {"documents":[{"_id":"a","u":1}]}');
   await close();

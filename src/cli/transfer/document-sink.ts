@@ -1,15 +1,20 @@
 /**
  * Writes documents into a bucket. One that is there already is skipped, so an import can be run
- * again. Documents without an _id get one that the same input gives again: it is made of the first
+ * again; if another one has its _id, it is refused.
+ * Documents without an _id get one that the same input gives again: it is made of the first
  * document, the place among the rows, and the document itself.
  */
 import { createHash } from "node:crypto";
 import { errorIn } from "./server-link.ts";
 import type { ServerLink } from "./server-link.ts";
-import { printExtendedJson } from "../../bson/extended-json.ts";
+import { must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
+import { printExtendedValue } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { CountedPart } from "./checkpoint.ts";
+import { documentDigest } from "./document-digest.ts";
 import { OneAhead } from "./one-ahead.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -34,7 +39,8 @@ export class DocumentSink {
   readonly #ahead = new OneAhead();
   readonly #part: CountedPart;
   #places: string[] = [];
-  #text = "";
+  #lines: string[] = [];
+  #characters = 0;
   #seed: string | undefined;
   #row = 0;
 
@@ -55,8 +61,10 @@ export class DocumentSink {
     const whole = this.#withId(document, place);
     if (whole === undefined) return;
     this.#places.push(place);
-    this.#text += `${printExtendedJson(whole, { isCanonical: true })}\n`;
-    const isFull = this.#places.length >= DOCUMENTS_MAX || this.#text.length >= CHARACTERS_MAX;
+    const line = printExtendedJson(whole, { isCanonical: true });
+    this.#lines.push(line);
+    this.#characters += line.length;
+    const isFull = this.#places.length >= DOCUMENTS_MAX || this.#characters >= CHARACTERS_MAX;
     if (isFull) await this.#flush();
   }
 
@@ -66,13 +74,50 @@ export class DocumentSink {
   }
 
   async #flush(): Promise<void> {
-    const [text, places] = [this.#text, this.#places];
-    this.#text = "";
+    const [lines, places] = [this.#lines, this.#places];
+    this.#lines = [];
+    this.#characters = 0;
     this.#places = [];
     if (places.length === 0) return;
     const stored = this.#part.whenStored();
+    await this.#ahead.send(() => this.#send(lines, places).then(stored));
+  }
+
+  async #send(lines: readonly string[], places: readonly string[]): Promise<void> {
     const to = { link: this.#link, target: this.#target, tally: this.#tally };
-    await this.#ahead.send(() => sendDocuments(to, text, places).then(stored));
+    const placeOf = (at: number): string => places[at] ?? "A document";
+    const taken = await sendDocuments(to, lines, placeOf);
+    if (taken.length === 0) return;
+    const documents = taken.map((at) => parseExtendedDocument(must(lines[at])));
+    const stored = await this.#storedLike(documents);
+    for (const [at, document] of documents.entries()) {
+      if (stored?.has(documentDigest(document)) ?? true) this.#tally.skipped++;
+      else {
+        const id = printExtendedValue(document.get("_id") ?? null);
+        this.#tally.refuse(placeOf(must(taken[at])), `another document has the _id ${id}`);
+      }
+    }
+  }
+
+  /** The documents of the bucket with the ids of these. Undefined: the user may only write. */
+  async #storedLike(documents: readonly BsonDocument[]): Promise<Set<string> | undefined> {
+    const { bucket, namespace } = this.#target;
+    const ids = documents.map((document) => document.get("_id") ?? null);
+    const request = {
+      query: { namespace, json: "canonical", format: "ndjson" },
+      headers: { "content-type": "application/json" },
+      body: `{"filter":{"_id":{"$in":${printExtendedValue(ids, { isCanonical: true })}}}}`,
+    };
+    const stored = new Set<string>();
+    try {
+      for await (const line of this.#link.lines(`${bucketPath(bucket)}/find`, request)) {
+        if (line !== "") stored.add(documentDigest(parseExtendedDocument(line)));
+      }
+    } catch (error) {
+      if (isCronosError(error, "PERMISSION_DENIED")) return undefined;
+      throw error;
+    }
+    return stored;
   }
 
   #needsId(document: BsonDocument): boolean {
@@ -96,26 +141,38 @@ export class DocumentSink {
   }
 }
 
-/** `text` has a line for each of `places`: a document with an _id, as canonical Extended JSON. */
+/**
+ * Each line is a document with an _id, as canonical Extended JSON. Resolves with the indexes of
+ * those whose _id is taken.
+ */
 export async function sendDocuments(
   to: { readonly link: ServerLink; readonly target: DocumentTarget; readonly tally: TransferTally },
-  text: string,
-  places: readonly string[],
-): Promise<void> {
+  lines: readonly string[],
+  placeOf: (index: number) => string,
+): Promise<number[]> {
   const { link, target, tally } = to;
   const { bucket, namespace, isDryRun } = target;
-  if (isDryRun) return tally.wrote(places.length);
-  const path = `/api/v1/buckets/${encodeURIComponent(bucket)}/documents`;
+  if (isDryRun || lines.length === 0) {
+    tally.wrote(lines.length);
+    return [];
+  }
+  const [path, text] = [`${bucketPath(bucket)}/documents`, `${lines.join("\n")}\n`];
   const headers = { "content-type": "application/x-ndjson" };
   const answer = await link.ask(path, { query: { namespace }, headers, body: text });
   const body = await answer.text();
   if (!answer.ok) throw link.refusal(answer.status, errorIn(body));
   const { inserted, errors } = JSON.parse(body) as InsertAnswer;
+  const taken: number[] = [];
   for (const { index, message } of errors) {
-    if (/ index: _id_ /.test(message)) tally.skipped++;
-    else tally.refuse(places[index] ?? "A document", message);
+    if (/ index: _id_ /.test(message)) taken.push(index);
+    else tally.refuse(placeOf(index), message);
   }
   tally.wrote(inserted);
+  return taken;
+}
+
+function bucketPath(bucket: string): string {
+  return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
 }
 
 function digestOf(text: string): string {

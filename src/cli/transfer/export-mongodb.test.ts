@@ -55,5 +55,12 @@ test("exportMongodb() writes a folder and a server; both come back as they were"
   await assert.rejects(run(url, { db: "x" }), /With --db say which namespace/);
   await assert.rejects(run(join(folder, "new"), { namespace: "none" }), /No buckets in none/);
   assert.deepEqual(readdirSync(folder), ["back"]);
+
+  const long = `${"ü".repeat(50)}x`;
+  await client.db("long").command({ insert: long, documents });
+  await run(join(folder, "cut"), { namespace: "long", db: "whole" });
+  assert.match(readdirSync(join(folder, "cut/whole")).join(), /^.{208}%24[\w-]{27}\.bson,/);
+  await summaryOf((tally) => importMongodb(join(folder, "cut"), { server, mongo }, tally));
+  assert.equal(await client.db("whole").collection(long).countDocuments(), 3);
   await client.close();
 });

@@ -5,20 +5,25 @@
  *   <folder>/<database>/<collection>.bson            the documents, one after the other
  *   <folder>/<database>/<collection>.metadata.json   options and indexes; all that a view has
  */
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { createWriteStream } from "node:fs";
+import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { BSON } from "mongodb";
 import type { Db, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { copyCollection } from "./copy-collection.ts";
-import { driverDocument } from "./driver-document.ts";
+import { documentPlace, insertBatch } from "./insert-batch.ts";
 import { serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
-import { withOutput } from "./output.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+
+/** The longest name of a file is 255 bytes. mongorestore knows a cut name by this very length. */
+const NAME_LENGTH_MAX = 238;
 
 type Collections = AsyncIterable<MongoCollection>;
 
@@ -37,7 +42,7 @@ export async function exportMongodb(
     to = await openMongodb(target);
     for await (const collection of collectionsOf(from, given)) {
       const db = to.db(collection.database);
-      await copyCollection(collection, { db, sender: senderTo(db, collection.name, tally) }, tally);
+      await copyCollection(collection, { db, sender: senderTo(db, collection, tally) }, tally);
     }
   } finally {
     await Promise.all([from.close(), to?.close()]);
@@ -53,31 +58,12 @@ async function* collectionsOf(from: MongoClient, { namespace, db }: MongoGiven):
   if (count === 0) throw new CronosError("NOT_FOUND", `No buckets in ${namespace ?? "the server"}`);
 }
 
-interface InsertAnswer {
-  readonly n: number;
-  readonly writeErrors?: readonly { readonly errmsg: string }[];
-}
-
-/** Documents that are there already are skipped. */
-function senderTo(db: Db, name: string, tally: TransferTally) {
-  const place = `A document of ${db.databaseName}.${name}`;
+function senderTo(db: Db, collection: MongoCollection, tally: TransferTally) {
   return (batch: readonly Buffer[]) => {
-    const documents = batch.flatMap((bytes) => {
-      const document = driverDocument(bytes);
-      if (bytes.equals(BSON.serialize(document))) return [document];
-      tally.refuse(place, "it has a value that the driver would change: export a folder");
-      return [];
-    });
-    return async (): Promise<void> => {
-      if (documents.length === 0) return;
-      const answer = await db.command({ insert: name, documents, ordered: false });
-      const { n, writeErrors = [] } = answer as InsertAnswer;
-      for (const { errmsg } of writeErrors) {
-        if (/ index: _id_ /.test(errmsg)) tally.skipped++;
-        else tally.refuse(place, errmsg);
-      }
-      tally.wrote(n);
-    };
+    const { others, send } = insertBatch(collection, batch);
+    const reason = "it has a value that the driver would change: export a folder";
+    for (const document of others) tally.refuse(documentPlace(collection, document), reason);
+    return () => send(db, tally);
   };
 }
 
@@ -109,15 +95,24 @@ async function writeCollection(
 ): Promise<void> {
   const own = join(folder, encodeURIComponent(database));
   await mkdir(own, { recursive: true });
-  const path = join(own, encodeURIComponent(name));
+  const path = join(own, fileName(name));
   const about = { options, indexes, collectionName: name, type };
   const text = BSON.EJSON.stringify(about, { relaxed: false });
-  await withOutput(`${path}.metadata.json`, (write) => write(text));
+  await writeFile(`${path}.metadata.json`, text, { flush: true });
   if (type === "view") return tally.note(`${database}.${name} is a view`);
-  await withOutput(`${path}.bson`, async (write) => {
+  async function* counted(): AsyncGenerator<Buffer, void> {
     for await (const { document } of documents()) {
-      await write(document);
+      yield document;
       tally.wrote(1);
     }
-  });
+  }
+  await pipeline(counted, createWriteStream(`${path}.bson`, { flush: true }));
+}
+
+/** A long name is cut and ends with its digest, as in mongodump. The metadata has all of it. */
+function fileName(collection: string): string {
+  const encoded = encodeURIComponent(collection);
+  if (encoded.length <= NAME_LENGTH_MAX) return encoded;
+  const end = `%24${createHash("sha1").update(collection).digest("base64url")}`;
+  return encoded.slice(0, NAME_LENGTH_MAX - end.length) + end;
 }

@@ -84,3 +84,39 @@ test("importMongodb() reads what mongodump wrote, and refuses files that are cut
   await assert.rejects(run(folder, {}), /a%2Fb.bson is damaged or cut/);
   await assert.rejects(run(join(folder, "none"), {}), /No dump in .*none: expected a folder/);
 });
+
+test("importMongodb() keeps old documents, names with $ and an index's own collation", async () => {
+  const db = client.db("old");
+  await db.createCollection("o", { collation: { locale: "de", strength: 2 } });
+  await db.collection("o").createIndex({ q: 1 }, { collation: { locale: "simple" } });
+  await db.command({ insert: "o", documents: [{ _id: 1 }, { _id: 2, a: 1 }] });
+  await db.command({ collMod: "o", validator: { a: { $exists: true } } });
+  const odd = [{ _id: 1, o: { $date: "x" } }, { _id: 2, o: { $numberInt: "5" } }];
+  await db.command({ insert: "odd", documents: odd });
+  const source = `mongodb://${database.address}/?directConnection=true`;
+  const given = { db: "old", namespace: "new" };
+  assert.equal(await run(source, given), "4 documents written\n");
+  assert.match(await run(source, given), /^0 documents written, 4 skipped \(already there\)\n$/);
+  assert.deepEqual(await contentOf("new"), await contentOf("old"));
+  assert.deepEqual(await client.db("new").collection("odd").find().toArray(), odd);
+  await client.db("strict").createCollection("odd", { validator: { a: { $exists: true } } });
+  const refused = await run(source, { ...given, namespace: "strict" });
+  assert.match(refused, /\nDocument 2 of strict.odd: /);
+});
+
+test("importMongodb() keeps measurements that share an _id, and lets them expire", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, "series"));
+  // CronosDB cannot be their source: it has each _id once.
+  const measurements = [1, 2, 3].map((v) => BSON.serialize({ v, _id: 1 }));
+  writeFileSync(join(folder, "series/m.bson"), Buffer.concat(measurements));
+  const options = { timeseries: { timeField: "t" }, expireAfterSeconds: 60 };
+  writeFileSync(join(folder, "series/m.metadata.json"), JSON.stringify({ options }));
+  assert.match(await run(folder, {}), /that share an _id get .*\n3 documents written\n$/);
+  assert.match(await run(folder, {}), /\n0 documents written, 3 skipped \(already there\)\n$/);
+  const copy = client.db("series").collection("m");
+  assert.deepEqual((await copy.distinct("v")).toSorted(), [1, 2, 3]);
+  const [, expiry] = await copy.indexes();
+  assert.deepEqual([expiry?.key, expiry?.expireAfterSeconds], [{ t: 1 }, 60]);
+});

@@ -1,0 +1,71 @@
+/** Inserts documents over MongoDB's protocol, which takes them whatever their fields are called. */
+import { BSON, MongoServerError } from "mongodb";
+import type { Db } from "mongodb";
+import { printExtendedValue } from "../../bson/extended-json.ts";
+import { readField } from "../../bson/read.ts";
+import { driverDocument } from "./driver-document.ts";
+import type { MongoCollection } from "./mongo-collections.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+const UNAUTHORIZED = 13;
+const SHOWN_MAX = 100;
+
+interface InsertAnswer {
+  readonly n: number;
+  readonly writeErrors?: readonly { readonly index: number; readonly errmsg: string }[];
+}
+
+export interface PreparedBatch {
+  /** Those that the driver would change. They are not sent. */
+  readonly others: readonly Buffer[];
+  /** Resolves with the documents whose _id is taken. */
+  readonly send: (db: Db, tally: TransferTally) => Promise<Buffer[]>;
+}
+
+export function insertBatch(collection: MongoCollection, batch: readonly Buffer[]): PreparedBatch {
+  const others: Buffer[] = [];
+  const sent = batch.flatMap((bytes) => {
+    const document = driverDocument(bytes);
+    if (bytes.equals(BSON.serialize(document))) return [{ bytes, document }];
+    others.push(bytes);
+    return [];
+  });
+  const send = async (db: Db, tally: TransferTally): Promise<Buffer[]> => {
+    if (sent.length === 0) return [];
+    const { n, writeErrors = [] } = await insert(db, collection, sent.map((each) => each.document));
+    tally.wrote(n);
+    return writeErrors.flatMap(({ index, errmsg }) => {
+      const bytes = sent[index]?.bytes;
+      if (bytes === undefined) return [];
+      if (/ index: _id_ /.test(errmsg)) return [bytes];
+      tally.refuse(documentPlace(collection, bytes), errmsg);
+      return [];
+    });
+  };
+  return { others, send };
+}
+
+/** Documents may be older than the validator of their collection. */
+async function insert(
+  db: Db,
+  { name, options }: MongoCollection,
+  documents: readonly unknown[],
+): Promise<InsertAnswer> {
+  const command = { insert: name, documents, ordered: false };
+  if (options["validator"] !== undefined) {
+    try {
+      return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertAnswer;
+    } catch (error) {
+      // That takes a right of its own. Without it, the valid ones are still copied.
+      if (!(error instanceof MongoServerError && error.code === UNAUTHORIZED)) throw error;
+    }
+  }
+  return (await db.command(command)) as InsertAnswer;
+}
+
+/** Names a document in messages. */
+export function documentPlace({ database, name }: MongoCollection, document: Buffer): string {
+  const id = printExtendedValue(readField(document, "_id") ?? null);
+  const shown = id.length > SHOWN_MAX ? `${id.slice(0, SHOWN_MAX)}…` : id;
+  return `Document ${shown} of ${database}.${name}`;
+}
