@@ -29,7 +29,8 @@ export class ExactDate extends BsonDate {
 const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 const time = String.raw`(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?`;
-const zone = String.raw`(Z|UTC|GMT|[+-]\d\d:?\d\d)?`;
+// PostgreSQL writes only the hours of a zone. Without seconds, 10:00-12 is rather a span of time.
+const zone = String.raw`(Z|UTC|GMT|[+-]\d\d:?\d\d|(?<=:\d\d:[\d.,]+)[+-]\d\d)?`;
 const clock = String.raw`(?:(?:,?\s+|T)${time}\s*([ap]m)?\s*${zone})?$`;
 const yearFirst = new RegExp(String.raw`^(\d{4})([-/.])(\d\d?)\2(\d\d?)${clock}`, "i");
 const yearLast = new RegExp(String.raw`^(\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d)${clock}`, "i");
@@ -60,6 +61,20 @@ export function dateIn(text: string, order?: DayOrder): Instant | "order" | unde
   if (known === undefined && first !== second) return "order";
   const [month, day] = known === "mdy" ? [first, second] : [second, first];
   return instant([full, month, day], found.slice(5));
+}
+
+const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?$/;
+
+/** 20240131, 202401311030 or 20240131103000, where a date is expected and no number. */
+export function dateInDigits(text: string): Instant | undefined {
+  const found = digitsOnly.exec(text);
+  return found === null ? undefined : instant(found.slice(1, 4), found.slice(4));
+}
+
+/** Of a text such as 10:30 or 1:05 PM: the time since midnight. */
+export function timeOfDayIn(text: string): Instant | undefined {
+  const found = dateIn(`1970-01-01 ${text}`);
+  return found === "order" ? undefined : found;
 }
 
 /** What a date with slashes says about the order; undefined: nothing, or it has none. */
@@ -93,7 +108,7 @@ function instant(
   const start = Date.UTC(year, month - 1, day);
   const made = new Date(start);
   if (made.getUTCMonth() !== month - 1 || made.getUTCDate() !== day) return undefined;
-  const [, sign, zoneHours = 0, zoneMinutes = 0] = /^([+-])(\d\d):?(\d\d)$/.exec(offset) ?? [];
+  const [, sign, zoneHours = 0, zoneMinutes = 0] = /^([+-])(\d\d):?(\d\d)?$/.exec(offset) ?? [];
   const direction = sign === "-" ? -1 : 1;
   const offsetMs = direction * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000;
   const nanos = Number(fraction.padEnd(9, "0"));

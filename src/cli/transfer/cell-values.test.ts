@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { parseDecimal } from "../../bson/decimal-text.ts";
 import { Double } from "../../bson/types.ts";
 import { markedText, needsMark, readCell, unmarkedText } from "./cell-values.ts";
 
@@ -16,6 +17,10 @@ const numbers = [
   ["\uff11\uff12.5", ".", 12.5],
   ["\u22125", undefined, -5],
   ["5.0", ".", new Double(5)],
+  ["-inf", ".", -Infinity],
+  ["0.30000000000000004", ".", 0.1 + 0.2],
+  ["1.000000000000000056e-01", ".", 0.1],
+  ["12345678901234567890.12", ".", parseDecimal("12345678901234567890.12")],
 ] as const;
 
 test("readCell() reads numbers as they are written in many countries", () => {

@@ -5,6 +5,7 @@
  * An apostrophe before a text means that it is one, as in a spreadsheet. Exports write it before
  * texts that a spreadsheet would run as a formula, or that would be read as something else.
  */
+import { parseDecimal } from "../../bson/decimal-text.ts";
 import { numberIn } from "../../bson/json-parser.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
@@ -42,6 +43,8 @@ export function readCell(text: string, form: CellForm = {}): CellReading {
   if (text.length < 6 && /^(?:true|false)$/i.test(text)) {
     return { value: text.length === 4 };
   }
+  // As pandas and PostgreSQL write it.
+  if (/^-?(?:inf|Infinity)$/.test(text)) return { value: first === 0x2d ? -Infinity : Infinity };
   if (first === 0x7b || first === 0x5b || first === 0x22) return jsonIn(text);
   // Before numbers: some have only digits and an e.
   if (text.length === 24 && /^[0-9a-f]{24}$/.test(text)) return { value: new ObjectId(text) };
@@ -83,7 +86,24 @@ function readNumber(given: string, mark: DecimalMark | undefined): CellReading {
   }
   // Spreadsheets shorten whole numbers to 1E+05.
   if (/e/i.test(digits) && Number.isSafeInteger(value)) return { value: numberIn(String(value)) };
-  return { value: numberIn(digits.startsWith(".") ? `0${digits}` : digits.replace("-.", "-0.")) };
+  const whole = digits.startsWith(".") ? `0${digits}` : digits.replace("-.", "-0.");
+  return { value: fitsFloat(digits, value) ? numberIn(whole) : (parseDecimal(whole) ?? value) };
+}
+
+/** A float holds every number of `min` digits; toExponential() gives at most `max`. */
+const floatDigits = { min: 15, max: 101 } as const;
+
+/** Whether these are digits of the float. Programs print many more than it needs. */
+function fitsFloat(text: string, value: number): boolean {
+  if (text.length <= floatDigits.min) return true;
+  const digits = significant(text);
+  if (digits.length <= floatDigits.min || digits === significant(String(value))) return true;
+  const places = Math.min(digits.length, floatDigits.max) - 1;
+  return digits === significant(value.toExponential(places));
+}
+
+function significant(number: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replaceAll(/e.*|\./gi, ""))?.[0] ?? "";
 }
 
 /** What a spreadsheet takes for a formula, also in wide letters. */

@@ -17,6 +17,9 @@ test("cellValue() reads a cell as the others of its column", () => {
   assert.equal(last(["1.5", "1.234"]), 1.234);
   assert.equal(last(["A1", "B2", "7"]), "7");
   assert.equal(last(["001", "7"]), "7");
+  assert.equal(last(["1E5", "12E3", "77"]), "77");
+  assert.equal(last(["2.5", "1E5"]), 100_000);
+  assert.equal(last(["1E+05"]), 100_000);
   assert.equal(last(["n/a"]), undefined);
   assert.equal(last(["1", "2", "'n/a"]), "n/a");
   assert.throws(() => last(["1", "2", "x"]), /c is x: the others are values such as 1; --types/);
@@ -28,6 +31,9 @@ test("cellValue() gives the type that was said", () => {
   assert.deepEqual(last(["5"], "float"), new Double(5));
   assert.equal(last(["1.234"], "integer", { decimal: "," }), 1234);
   assert.equal(last(["TRUE"], "boolean"), true);
+  assert.equal(last(["f"], "boolean"), false);
+  assert.equal(last(["0.1234567890123456789012"], "float"), 0.12345678901234568);
+  assert.equal(Reflect.get(Object(last(["20240131"], "date")), "ms"), Date.UTC(2024, 0, 31));
   assert.throws(() => last(["5.5"], "integer"), /c is 5.5: expected a value of type integer/);
   assert.throws(() => last(["1.234"], "float"), /type float, say --decimal/);
 });

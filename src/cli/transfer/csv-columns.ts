@@ -4,8 +4,9 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { BsonDate, doubleOf, isNumeric } from "../../bson/types.ts";
-import { dayOrderIn } from "./cell-dates.ts";
+import { decimalToDouble } from "../../bson/decimal.ts";
+import { BsonDate, Decimal128, doubleOf, isNumeric } from "../../bson/types.ts";
+import { dateInDigits, dayOrderIn, ExactDate } from "./cell-dates.ts";
 import type { DayOrder } from "./cell-dates.ts";
 import { readCell, unmarkedText } from "./cell-values.ts";
 import type { CellForm, DecimalMark } from "./cell-values.ts";
@@ -64,7 +65,14 @@ function contentOf(cells: readonly string[], form: CellForm): Pick<CsvColumn, "h
     code ||= /^0\d+$/.test(cell);
   }
   if (texts + values === 0) return { holds: undefined, example };
+  code ||= areCodesWithE(cells);
   return { holds: code || texts * 2 > values ? "text" : "values", example };
+}
+
+/** Such as 12E3. Programs write such a number with a point or a sign: 1.2E4, 12E+03. */
+function areCodesWithE(cells: readonly string[]): boolean {
+  const isCode = (cell: string): boolean => /^\d+E\d+$/.test(cell);
+  return cells.some(isCode) && !cells.some((cell) => /\d[.,]\d|\de[+-]\d/i.test(cell));
 }
 
 const decimalComma = /^-?(?:\d+,(?:\d\d?|\d{4,})|(?:0|\d{4,}),\d{3}|\d{1,3}(?:[. ’']\d{3})+,\d+)$/;
@@ -97,8 +105,16 @@ export function cellValue(cell: string, column: CsvColumn): BsonValue | undefine
   throw unreadable(`${name} is ${shown(cell)}, which can be read in two ways`, reading.hint);
 }
 
+/** What is true or false only in a column that is said to be boolean. */
+const truths: ReadonlyMap<string, boolean> = new Map(
+  Object.entries({ t: true, f: false, yes: true, no: false, 1: true, 0: false }),
+);
+
 function typedCell(cell: string, column: CsvColumn, type: ColumnType): BsonValue | undefined {
   if (type === "text" || type === "tag") return cell === "" ? undefined : cell;
+  if (type === "boolean" && truths.has(cell.toLowerCase())) return truths.get(cell.toLowerCase());
+  const date = type === "date" ? dateInDigits(cell) : undefined;
+  if (date !== undefined) return new ExactDate(date);
   const reading = readCell(cell, column.form);
   if (reading !== undefined && "kind" in reading && reading.kind === "missing") return undefined;
   const value = reading !== undefined && "value" in reading ? reading.value : undefined;
@@ -112,6 +128,7 @@ function asType(value: BsonValue, type: ColumnType): BsonValue | undefined {
   if (type === "boolean") return typeof value === "boolean" ? value : undefined;
   if (type === "date") return value instanceof BsonDate ? value : spreadsheetDay(value);
   if (!isNumeric(value)) return undefined;
+  if (type === "float" && value instanceof Decimal128) return doubleOf(decimalToDouble(value));
   if (type === "float") return typeof value === "object" ? value : doubleOf(Number(value));
   return typeof value === "bigint" || Number.isInteger(value) ? value : undefined;
 }

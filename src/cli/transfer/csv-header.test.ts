@@ -8,6 +8,9 @@ const found = [
   ["Sales 2024\n\na\tb\tc\n1\t2\t3\n4\t5\t6\n", "\t", 3, "a b c"],
   ["Exported by;Ann;;\nid;name;2023;2024\n1;x;5;6\n", ";", 2, "id name 2023 2024"],
   ["sep=|\na|b\n", "|", 2, "a b"],
+  [",temp\n2024-01-01,21.5\n", ",", 1, "index temp"],
+  [",a,index\nx,y,z\n", ",", 1, "_index a index"],
+  [",Sales\nid,name\n1,Ann\n", ",", 2, "id name"],
   ["name\nAnn\n", ",", 1, "name"],
 ] as const;
 
@@ -31,4 +34,7 @@ test("csvHeader() needs the names of the columns, each once", () => {
   assert.throws(() => csvHeader("", {}), /the input is empty/);
   const columns = ["id", "name"];
   assert.deepEqual(csvHeader("1,Ann\n", { columns }), { delimiter: ",", line: 0, names: columns });
+  assert.equal(csvHeader(",n\n0,5\n1,6\n", { columns }).line, 1);
+  assert.equal(csvHeader("a,Ann\nb,Bob\n", { columns }).line, 0);
+  assert.equal(csvHeader("a,n/a\nb,5\n", { columns }).line, 0);
 });

@@ -14,10 +14,10 @@ const ROWS_MAX = 200;
 
 export interface CsvHeader {
   readonly delimiter: string;
-  /** Its line; 0: the names were given. */
+  /** Its line; 0: the names were given, and the table has none. */
   readonly line: number;
-  /** By place; "": a column without a name. */
-  readonly names: readonly string[];
+  /** By place; undefined: a column without a name. */
+  readonly names: readonly (string | undefined)[];
 }
 
 export interface HeaderOptions {
@@ -29,11 +29,14 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
   // Excel reads this line itself.
   const told = /^sep=(.)\r?\n/i.exec(sample)?.[1];
   const delimiter = options.delimiter ?? told ?? delimiterOf(sample);
-  if (options.columns !== undefined) return { delimiter, line: 0, names: options.columns };
   const all = rowsOf(sample, delimiter);
+  if (options.columns !== undefined) {
+    const names = options.columns.map((name) => (name === "" ? undefined : name));
+    return { delimiter, line: beginsWithNames(all) ? 1 : 0, names };
+  }
   const { width } = usualWidth(all);
   // A row with too many cells is told when it is read.
-  const rows = all.filter(({ cells }) => cells.length <= width);
+  const rows = withNamedIndex(all.filter(({ cells }) => cells.length <= width));
   const mostNames = Math.max(0, ...rows.map(filledCells));
   const at = rows.findIndex((row) => filledCells(row) === mostNames);
   const header = rows[at];
@@ -41,11 +44,36 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
     throw new CronosError("INVALID_ARGUMENT", "There is no table: the input is empty");
   }
   checkHeader(header, rows.slice(0, at));
-  const names = header.cells.map((name) => (unmarkedText(name) ?? name).normalize("NFC"));
-  const twice = names.find((name, place) => name !== "" && names.indexOf(name) !== place);
+  const names = header.cells.map((name) => {
+    return name === "" ? undefined : (unmarkedText(name) ?? name).normalize("NFC");
+  });
+  const twice = names.find((name, place) => name !== undefined && names.indexOf(name) !== place);
   if (twice === undefined) return { delimiter, line: header.line, names };
   const text = `Line ${header.line} has two columns ${twice}: give each a name of its own`;
   throw new CronosError("INVALID_ARGUMENT", text);
+}
+
+/** pandas and R write the labels of the rows as a first column without a name. */
+function withNamedIndex(rows: readonly CsvRow[]): readonly CsvRow[] {
+  const [first, second] = rows;
+  if (first?.line !== 1 || second === undefined) return rows;
+  const [corner, ...names] = first.cells;
+  const hasLabels = corner === "" && second.cells[0] !== "";
+  if (!hasLabels || names.length === 0 || names.includes("")) return rows;
+  if (second.cells.length !== first.cells.length) return rows;
+  // One word above two names is rather a title.
+  if (names.length === 1 && second.cells.every(isName)) return rows;
+  const cells = [names.includes("index") ? "_index" : "index", ...names];
+  return [{ ...first, cells }, ...rows.slice(1)];
+}
+
+/** Whether the first line has only names, and one of them is above nothing but values. */
+function beginsWithNames([first, ...others]: readonly CsvRow[]): boolean {
+  if (first?.line !== 1 || !first.cells.every(isName)) return false;
+  return first.cells.some((name, at) => {
+    const below = others.map(({ cells }) => cells[at] ?? "").filter((cell) => cell !== "");
+    return readCell(name) === undefined && below.length > 0 && !below.some(isName);
+  });
 }
 
 /** The separator that gives most rows the same number of cells. */

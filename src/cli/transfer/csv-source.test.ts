@@ -81,3 +81,16 @@ test("csvSource() keeps codes, and texts that an apostrophe marks", async () => 
   const lines = ['"01234","note":"=1+1"', '"90210","note":"5"', `"10115","note":"'tis"`];
   assert.equal(codes, lines.map((line) => `{"zip":${line}}`).join("\n"));
 });
+
+test("csvSource() reads what pandas and psql write", async () => {
+  assert.equal(await read(",f\n0,1.5\n"), '{"index":0,"f":1.5}');
+  const renamed = await read(",f\n0,1.5\n", { columns: ["id", "n"] });
+  assert.equal(renamed, 'Line 1 has names, which --columns replaces\n{"id":0,"n":1.5}');
+  assert.match(await read("id,ok\n1,t\n2,f\n"), /^ok is stored as text.*--types 'ok=boolean'\n/);
+});
+
+test("csvSource() reads a field with an empty name, and makes nothing of empty rows", async () => {
+  assert.equal(await read("id,'\n1,2\n"), '{"id":1,"":2}');
+  const found = await read("id,n\n-,n/a\n1,2\n-,-\n");
+  assert.equal(found, 'Rows without a value are left out, as line 2\n{"id":1,"n":2}');
+});

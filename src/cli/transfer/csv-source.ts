@@ -25,6 +25,9 @@ export async function* csvSource(text: AsyncIterable<string>, options: CsvOption
   if (header.line > 1 && !/^sep=/i.test(sample)) {
     options.note(`The names of the columns are in line ${header.line}`);
   }
+  if (header.line > 0 && options.columns !== undefined) {
+    options.note(`Line ${header.line} has names, which --columns replaces`);
+  }
   const rows = new CsvRows(header.delimiter);
   const first = [...rows.read(ended, isWhole)].filter(({ line }) => line > header.line);
   const reader = readerOf(header, first, options);
@@ -36,18 +39,23 @@ export async function* csvSource(text: AsyncIterable<string>, options: CsvOption
 
 function readerOf(header: CsvHeader, first: readonly CsvRow[], options: CsvOptions) {
   const { delimiter } = header;
-  const names = [...header.names];
+  const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
   const given = Array.from(options.types ?? []);
   const types = new Map(given.map(([name, type]) => [names[columnOf(name, names)] ?? name, type]));
   const cells = names.map((_, at) => first.map((row) => row.cells[at] ?? ""));
   const columns = csvColumns(names, cells, { ...options, delimiter, types });
   for (const [at, column] of columns.entries()) noteDoubts(column, cells[at] ?? [], options.note);
+  const named = columns.map((column, at) => (header.names[at] === undefined ? undefined : column));
+  let hasEmpty = false;
   return function* (rows: Iterable<CsvRow>): Generator<SourceRow | RefusedRow, void, undefined> {
     for (const row of rows) {
       if (row.cells.every((cell) => cell === "")) continue;
       try {
-        yield { line: row.line, document: documentOf(row, columns) };
+        const document = documentOf(row, named);
+        if (document.size > 0) yield { line: row.line, document };
+        else if (!hasEmpty) options.note(`Rows without a value are left out, as line ${row.line}`);
+        hasEmpty ||= document.size === 0;
       } catch (error) {
         yield { line: row.line, reason: toCronosError(error).message };
       }
@@ -64,14 +72,17 @@ function columnOf(name: string, names: readonly string[]): number {
   throw new CronosError("INVALID_ARGUMENT", `No column ${name}: there are ${found}`);
 }
 
-function documentOf({ cells }: CsvRow, columns: readonly CsvColumn[]): Map<string, BsonValue> {
+/** Undefined: a column without a name. */
+type NamedColumns = readonly (CsvColumn | undefined)[];
+
+function documentOf({ cells }: CsvRow, columns: NamedColumns): Map<string, BsonValue> {
   const document = new Map<string, BsonValue>();
   if (cells.length < columns.length && cells.length < lastNamed(columns)) {
     throw new Error(`it has ${cells.length} cells, and the header ${columns.length}`);
   }
   for (const [at, cell] of cells.entries()) {
     const column = columns[at];
-    if (column === undefined || column.name === "") {
+    if (column === undefined) {
       if (cell === "") continue;
       throw new Error(`${cell} is in column ${at + 1}, which has no name`);
     }
@@ -81,8 +92,8 @@ function documentOf({ cells }: CsvRow, columns: readonly CsvColumn[]): Map<strin
   return document;
 }
 
-function lastNamed(columns: readonly CsvColumn[]): number {
-  return columns.findLastIndex(({ name }) => name !== "") + 1;
+function lastNamed(columns: NamedColumns): number {
+  return columns.findLastIndex((column) => column !== undefined) + 1;
 }
 
 const withUnit = /^(?:[$€£¥]|[A-Z]{3} )?\s?-?[\d.,]+\s?(?:[%€$£¥°℃]|[a-zA-Zµ]{1,4}[²³]?)?$/;
@@ -101,6 +112,9 @@ function noteDoubts(
   const hasUnits = filled.every((cell) => withUnit.test(cell)) && /[^\d.,-]/.test(example);
   if (holds === "text" && hasUnits) {
     note(`Column ${name} is stored as text, because its values have units: ${example}`);
+  }
+  if (filled.every((cell) => cell === "t" || cell === "f") && filled.includes("t")) {
+    note(`${name} is stored as text. If t and f are true and false, say --types '${name}=boolean'`);
   }
   const isDays = filled.every((cell) => {
     const reading = readCell(cell, form);

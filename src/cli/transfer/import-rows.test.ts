@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowsGiven } from "./import-rows.ts";
 import { TransferTally } from "./transfer-tally.ts";
@@ -46,4 +48,15 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     /is a JSON array: make lines/,
   );
   await close();
+});
+
+test("importRows() creates a namespace that is missing", async (t) => {
+  const { http: server } = await wholeServer(t);
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-import-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const source = { file: join(folder, "a.csv"), given: { server, bucket: "a", namespace: "new" } };
+  writeFileSync(source.file, "id,n\n1,2\n");
+  const run = () => summaryOf((tally) => importRows("csv", source, tally));
+  assert.equal(await run(), "1 items written\n");
+  assert.equal(await run(), "0 items written, 1 skipped (already there)\n");
 });

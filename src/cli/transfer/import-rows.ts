@@ -34,6 +34,7 @@ export async function importRows(
 ): Promise<void> {
   const types = typesOf(given.types);
   const sink = sinkOf({ ...given, types }, tally);
+  if (given.bucket !== undefined && given.dryRun !== true) await createNamespace(given);
   const text = sourceText(sourceBytes(file, tally.read), given.encoding);
   const { delimiter, decimal, dates } = given;
   const columns = given.columns?.split(",").map((name) => name.trim());
@@ -48,6 +49,15 @@ export async function importRows(
     else await sink(row.document, row.line);
   }
   await sink();
+}
+
+/** If it exists, that is an error. The first documents tell all others. */
+async function createNamespace(given: RowsGiven): Promise<void> {
+  if (given.namespace === undefined) return;
+  const body = JSON.stringify({ command: ["NAMESPACE", "CREATE", given.namespace] });
+  const headers = { "content-type": "application/json" };
+  const answer = await new ServerLink(given).ask("/api/v1/command", { headers, body });
+  await answer.arrayBuffer();
 }
 
 type Types = ReadonlyMap<string, ColumnType>;

@@ -37,8 +37,11 @@ test("SeriesSink keeps the types of a measurement, and makes text to tags", asyn
   assert.match(third, /Line 1: count is 2.5, and the field has the type integer; --types/);
   const found = await post("/query?db=new&epoch=ns&q=SELECT+*+FROM+%22a+b%22", "");
   assert.match(found, /\[\[7,3,"a,b",21.5\],\[1700000000000000000,null,null,21\]\]/);
-  const same = await write([time, ["temp", 1]], [time, ["temp", 2]]);
-  assert.match(same, /Line 2 replaces line 1: same time and tags; --types column=tag keeps/);
+  const same = await write([time, ["temp", 1]], [time, ["temp", 2]], [time, ["temp", 3]]);
+  assert.match(same, /\n1 points written, 2 refused\nLine 1: line 2 replaces it: same time and t/);
+  const joined = await write([time, ["temp", 4]], [time, ["count", 5]], [time, ["temp", 4]]);
+  assert.match(joined, /\n1 points written\n$/);
+  assert.match(await post("/query?db=new&epoch=ns&q=SELECT+*+FROM+/a/", ""), /\[7,5,null,4\]/);
   await assert.rejects(write([["n", 1]]), /No column is called time: say --time with one of n/);
   await server.close();
 });

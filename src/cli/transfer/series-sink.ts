@@ -3,16 +3,19 @@
  * tell which columns are tags, and whether a number is whole for good. Points with the same time
  * and tags are the same point, so an import can be run again.
  */
+import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
+import { decimalToDouble } from "../../bson/decimal.ts";
+import { printDecimal } from "../../bson/decimal-text.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { BsonDate, Double, isNumeric, ObjectId } from "../../bson/types.ts";
-import { dateIn, ExactDate } from "./cell-dates.ts";
+import { BsonDate, Decimal128, Double, isNumeric, ObjectId } from "../../bson/types.ts";
 import { CountedPart } from "./checkpoint.ts";
-import { isDayNumber } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { escapedKey, escapedMeasurement, quotedField } from "./line-protocol.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
+import { isWhole, timeColumns, timeOfRow } from "./row-times.ts";
+import type { TimeColumns } from "./row-times.ts";
 import { databases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -31,6 +34,15 @@ export interface SeriesTarget {
 type Row = readonly [BsonDocument, number];
 type FieldType = "tag" | "float" | "integer" | "string" | "boolean";
 
+interface Point {
+  /** Measurement and tags; they and the fields are as in line protocol. */
+  readonly series: string;
+  readonly fields: ReadonlyMap<string, string>;
+  readonly time: bigint;
+  /** Of the input. */
+  readonly line: number;
+}
+
 export class SeriesSink {
   readonly #link: ServerLink;
   readonly #target: SeriesTarget;
@@ -39,12 +51,10 @@ export class SeriesSink {
   readonly #ahead = new OneAhead();
   readonly #types = new Map<string, FieldType>();
   readonly #part: CountedPart;
-  #time: string | undefined;
+  #times: TimeColumns | undefined;
   #sample: Row[] | undefined = [];
-  #lines: { readonly text: string; readonly line: number }[] = [];
-  /** Lines of the input by what tells their points apart, since the last were sent. */
-  readonly #seen = new Map<string, number>();
-  #hasSame = false;
+  /** The points that are not sent yet, by their series and time. */
+  readonly #batch = new Map<string, Point>();
 
   constructor(link: ServerLink, target: SeriesTarget, tally: TransferTally) {
     this.#link = link;
@@ -69,16 +79,20 @@ export class SeriesSink {
   /** Decides what the columns are, and writes what has waited for that. */
   async #begin(sample: readonly Row[]): Promise<void> {
     const { database, measurement, types, isDryRun } = this.#target;
-    this.#time = this.#target.time ?? timeColumn(sample);
     const place = { database, measurement };
     for (const tag of await tagKeys(this.#link, place)) this.#types.set(tag, "tag");
     for (const [name, type] of await fieldTypes(this.#link, place)) this.#types.set(name, type);
     for (const [name, type] of types ?? []) {
       if (type !== "date") this.#types.set(name, type === "text" ? "string" : type);
     }
-    for (const [document] of sample) for (const [name] of document) this.#learn(name, sample);
+    const rows = sample.map(([document]) => document);
+    this.#times = timeColumns(rows, this.#target.time, new Set(this.#types.keys()));
+    const { time, clock, doubt } = this.#times;
+    for (const document of rows) for (const [name] of document) this.#learn(name, sample);
     const shown = [...this.#types].map(([name, type]) => `${name} ${type}`).join(", ");
-    this.#tally.note(`Time: ${this.#time}; columns: ${shown}`);
+    const ofTime = clock === undefined ? time : `${time} and ${clock}`;
+    this.#tally.note(`Time: ${ofTime}; columns: ${shown}`);
+    if (doubt !== undefined) this.#tally.note(doubt);
     if (!isDryRun && !(await databases(this.#link)).includes(database)) {
       const q = `CREATE DATABASE ${quotedName(database)}`;
       await this.#link.text("/query", { body: "", query: { q } });
@@ -88,7 +102,7 @@ export class SeriesSink {
   }
 
   #learn(name: string, sample: readonly Row[]): void {
-    if (name === this.#time || this.#types.has(name)) return;
+    if (this.#isTime(name) || this.#types.has(name)) return;
     const values = sample.flatMap(([document]) => document.get(name) ?? []);
     this.#types.set(name, typeOfValues(values));
   }
@@ -96,19 +110,19 @@ export class SeriesSink {
   async #write(document: BsonDocument, line: number): Promise<void> {
     if (this.#part.skips()) return;
     try {
-      const { key, fields, time } = this.#point(document);
-      this.#noteSame(`${key} ${time}`, line);
-      this.#lines.push({ text: `${key} ${fields} ${time}`, line });
+      this.#keep(this.#point(document, line));
     } catch (error) {
       this.#tally.refuse(`Line ${line}`, toCronosError(error).message);
     }
-    if (this.#lines.length >= LINES_MAX) await this.#flush();
+    if (this.#batch.size >= LINES_MAX) await this.#flush();
   }
 
   async #flush(): Promise<void> {
-    const lines = this.#lines;
-    this.#lines = [];
-    this.#seen.clear();
+    const lines = Array.from(this.#batch.values(), ({ series, fields, time, line }) => {
+      const pairs = Array.from(fields, ([name, value]) => `${name}=${value}`);
+      return { text: `${series} ${pairs.join(",")} ${time}`, line };
+    });
+    this.#batch.clear();
     if (lines.length === 0) return;
     if (this.#target.isDryRun) return this.#tally.wrote(lines.length);
     const { database } = this.#target;
@@ -119,45 +133,42 @@ export class SeriesSink {
     await this.#ahead.send(() => this.#points.write(batch).then(stored));
   }
 
-  /** Of two points with the same time and tags only the last one is kept. */
-  #noteSame(identity: string, line: number): void {
-    const other = this.#seen.get(identity);
-    this.#seen.set(identity, line);
-    if (other === undefined || this.#hasSame) return;
-    this.#hasSame = true;
+  /** Rows with the same time and tags are one point. A row that loses a value to it is refused. */
+  #keep(point: Point): void {
+    const identity = `${point.series} ${point.time}`;
+    const earlier = this.#batch.get(identity);
+    if (earlier === undefined) return void this.#batch.set(identity, point);
+    const fields = new Map([...earlier.fields, ...point.fields]);
+    this.#batch.set(identity, { ...point, fields });
+    if ([...earlier.fields].every(([name, value]) => fields.get(name) === value)) return;
     const how = "--types column=tag keeps such points apart";
-    this.#tally.note(`Line ${line} replaces line ${other}: same time and tags; ${how}`);
+    const reason = `line ${point.line} replaces it: same time and tags; ${how}`;
+    this.#tally.refuse(`Line ${earlier.line}`, reason);
   }
 
-  #point(document: BsonDocument): Record<"key" | "fields" | "time", string> {
-    const time = this.#time ?? "time";
-    const stamp = document.get(time);
-    if (stamp === undefined || stamp === null) throw refusal(`it has no ${time}`);
-    let [tags, fields] = ["", ""];
+  #point(document: BsonDocument, line: number): Point {
+    const time = timeOfRow(document, must(this.#times));
+    let series = escapedMeasurement(this.#target.measurement);
+    const fields = new Map<string, string>();
     for (const [name, value] of document) {
-      if (name === time || value === null) continue;
+      if (this.#isTime(name) || value === null) continue;
       let type = this.#types.get(name);
       if (type === undefined) this.#types.set(name, (type = typeOfValues([value])));
       if (type === "tag") {
         const text = plainText(value);
-        if (text !== "") tags += `,${escapedKey(name)}=${escapedKey(text)}`;
-      } else fields += `,${escapedKey(name)}=${fieldText(name, value, type)}`;
+        if (text !== "") series += `,${escapedKey(name)}=${escapedKey(text)}`;
+      } else fields.set(escapedKey(name), fieldText(name, value, type));
+      if (type === "float" && value instanceof Decimal128) {
+        this.#tally.note(`${name} has more digits than a float: they are rounded`);
+      }
     }
-    if (fields === "") throw refusal("it has no field besides time and tags");
-    const head = escapedMeasurement(this.#target.measurement);
-    return { key: head + tags, fields: fields.slice(1), time: timeText(time, stamp) };
+    if (fields.size === 0) throw refusal("it has no field besides time and tags");
+    return { series, fields, time, line };
   }
-}
 
-const timeNames = /^_?(?:time|timestamp|date|datetime|date_?time|ts)$/i;
-
-function timeColumn(sample: readonly Row[]): string {
-  const names = new Set(sample.flatMap(([document]) => [...document.keys()]));
-  const named = [...names].find((name) => timeNames.test(name));
-  const dated = [...names].filter((name) => sample[0]?.[0].get(name) instanceof BsonDate);
-  const found = named ?? (dated.length === 1 ? dated[0] : undefined);
-  if (found !== undefined) return found;
-  throw refusal(`No column is called time: say --time with one of ${[...names].join(", ")}`);
+  #isTime(name: string): boolean {
+    return name === this.#times?.time || name === this.#times?.clock;
+  }
 }
 
 /** Text becomes a tag, so that points of one moment are kept apart. */
@@ -168,13 +179,10 @@ function typeOfValues(values: readonly BsonValue[]): FieldType {
   return filled.every(isWhole) ? "integer" : "float";
 }
 
-function isWhole(value: BsonValue): boolean {
-  return typeof value === "bigint" || (typeof value === "number" && Number.isInteger(value));
-}
-
 function fieldText(name: string, value: BsonValue, type: Exclude<FieldType, "tag">): string {
   const number = value instanceof Double ? value.value : value;
   if (type === "string") return quotedField(plainText(value));
+  if (type === "float" && value instanceof Decimal128) return String(decimalToDouble(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
   if (type === "integer" && isWhole(value)) return `${String(value)}i`;
   if (type === "float" && (typeof number === "number" || typeof number === "bigint")) {
@@ -186,39 +194,11 @@ function fieldText(name: string, value: BsonValue, type: Exclude<FieldType, "tag
 
 function plainText(value: BsonValue): string {
   if (value instanceof ObjectId) return value.hex;
+  if (value instanceof Decimal128) return printDecimal(value);
   if (value instanceof Double) return String(value.value);
   if (value instanceof BsonDate) return new Date(value.ms).toISOString();
   if (typeof value !== "object") return String(value);
   throw refusal("points have no lists, objects and other types of documents");
-}
-
-/** Up to here a number of that unit is before the year 5000. */
-const units = [
-  [1e11, 1_000_000_000n],
-  [1e14, 1_000_000n],
-  [1e17, 1000n],
-] as const;
-
-/** Nanoseconds since 1970. Numbers are in the unit that gives a date near ours. */
-function timeText(name: string, value: BsonValue): string {
-  if (value instanceof BsonDate) {
-    const ns = value instanceof ExactDate ? value.ns : 0;
-    return String(BigInt(value.ms) * 1_000_000n + BigInt(ns));
-  }
-  if (typeof value === "string") {
-    const date = dateIn(value.trim());
-    if (date !== undefined && date !== "order") return timeText(name, new ExactDate(date));
-  }
-  if (isDayNumber(value)) {
-    const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;
-    throw refusal(`${name} is ${plainText(value)}, which is no time: ${how}`);
-  }
-  if (isWhole(value)) {
-    const whole = BigInt(value as number | bigint);
-    const size = Math.abs(Number(whole));
-    return String(whole * (units.find(([max]) => size < max)?.[1] ?? 1n));
-  }
-  throw refusal(`${name} is ${plainText(value)}: expected a date or Unix time`);
 }
 
 function refusal(text: string): CronosError {

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseExtendedDocument } from "../../bson/extended-json.ts";
+import { timeColumns, timeOfRow } from "./row-times.ts";
+
+const rowOf = (row: object) => parseExtendedDocument(JSON.stringify(row));
+
+/** The time of the last row, when all but `later` are the sample. */
+function timeOf(rows: readonly object[], later = rows.at(-1) ?? {}): string {
+  const columns = timeColumns(rows.map(rowOf), undefined, new Set());
+  return new Date(Number(timeOfRow(rowOf(later), columns) / 1_000_000n)).toISOString();
+}
+
+const cases: readonly (readonly [readonly object[], string])[] = [
+  [[{ date: 20240131 }], "2024-01-31T00:00"],
+  [[{ ts: 20240131103000 }], "2024-01-31T10:30"],
+  [[{ ts: 20240199 }, { ts: 20240131 }], "1970-08-23T06:15"],
+  [[{ ts: 1706697000 }], "2024-01-31T10:30"],
+  [[{ Date: "2024-01-31", Time: "10:30:00" }], "2024-01-31T10:30"],
+  [[{ time: "1:05 PM", date: "20240131" }], "2024-01-31T13:05"],
+  [[{ date: "2024-01-31", lap: "1:05" }], "2024-01-31T00:00"],
+  [[{ date: "2024-01-31 08:00", time: "1:05" }], "2024-01-31T08:00"],
+];
+
+test("timeOfRow() reads dates of digits, and a day with its time of day", () => {
+  for (const [rows, time] of cases) assert.equal(timeOf(rows).slice(0, 16), time);
+});
+
+test("timeOfRow() refuses a row that is not like the first ones", () => {
+  assert.throws(() => timeOf([{ date: 20240131 }], { date: 20240231 }), /date is 20240231: expec/);
+  const day = { date: "2024-01-31" };
+  assert.throws(() => timeOf([{ ...day, time: "10:30" }], day), /time is empty: expected a time/);
+});
+
+test("timeColumns() doubts numbers that are hardly Unix time", () => {
+  const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, new Set());
+  assert.match(doubt, /^date has small numbers/);
+});
