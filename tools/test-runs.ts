@@ -26,7 +26,7 @@ export const alone: Readonly<Record<string, string>> = {
 };
 
 /** Of the files beside sources. */
-const filesPerProcess = 16;
+const filesPerProcess = 32;
 
 export interface TestRun {
   /** The files of each process. */

@@ -15,11 +15,12 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fsyncModes } from "../../src/engine/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { bundledProgram } from "../support/bundled-program.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import type { WorkerFact, WorkerPlan } from "./events-worker.ts";
 import { KillLedger } from "./kill-ledger.ts";
 
-const program = join(import.meta.dirname, "events-worker.js");
+const program = bundledProgram(join(import.meta.dirname, "events-worker.js"));
 const readyMsMax = 2_000;
 const drainMsMax = 60_000;
 /** Events of earlier lives that a worker publishes again. */

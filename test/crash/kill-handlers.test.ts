@@ -12,11 +12,12 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { diedError } from "../../src/models/events/deliveries/died-in-work.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { bundledProgram } from "../support/bundled-program.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { mannerOf, manners, maxAttempts } from "./mortal-worker.ts";
 import type { DeadEvent, Manner, MortalFact, MortalPlan } from "./mortal-worker.ts";
 
-const program = join(import.meta.dirname, "mortal-worker.js");
+const program = bundledProgram(join(import.meta.dirname, "mortal-worker.js"));
 
 /** What is known of an event, and which hand-out may come next. */
 interface Progress {

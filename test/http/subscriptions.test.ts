@@ -178,7 +178,8 @@ test("a client that does not read is handed no more than its socket holds", asyn
   const ids = Array.from({ length: 400 }, (_, k) => `e${k}`);
   await publish(db, ids, "x".repeat(100_000));
   const socket = connect(listener.port, "127.0.0.1");
-  const request = "GET /api/v1/topics/t/subscribe?group=g&credits=1000 HTTP/1.1\r\nHost: x\r\n\r\n";
+  const request =
+    "GET /api/v1/topics/t/subscribe?group=g&credits=1000 HTTP/1.1\r\nHost: localhost\r\n\r\n";
   socket.write(request);
   for (let turns = 0; turns < 500; turns++) await turn();
   const { eventsInFlight } = await db.stats();
@@ -191,7 +192,7 @@ test("a client that leaves while its subscription is opened leaves none behind",
   const path = "/api/v1/topics/t/subscribe?group=g";
   for (let turns = 0; turns < 30; turns++) {
     const socket = connect(listener.port, "127.0.0.1");
-    socket.write(`GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`);
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
     for (let each = 0; each < turns; each++) await turn();
     socket.destroy();
   }

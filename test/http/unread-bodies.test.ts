@@ -127,7 +127,11 @@ test("a client that asks first is told to go on with a body that may come", asyn
 
 const unreadable: readonly (readonly [head: string, status: number])[] = [
   ["HELLO\r\n\r\n", 400],
-  ["POST /api/v1/topics/\xe4/events HTTP/1.1\r\nhost: a\r\ncontent-length: 20000000\r\n\r\n", 400],
+  [
+    "POST /api/v1/topics/\xe4/events HTTP/1.1\r\nhost: localhost\r\n" +
+      "content-length: 20000000\r\n\r\n",
+    400,
+  ],
   [`POST / HTTP/1.1\r\nx: ${"y".repeat(20_000)}\r\ncontent-length: 20000000\r\n\r\n`, 431],
 ];
 

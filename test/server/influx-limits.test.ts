@@ -101,7 +101,7 @@ test("a client that does not read holds up its query, not the server's memory", 
   const idle = memoryOf(server.pid);
   const socket = connect(Number(url.port), url.hostname);
   socket.pause();
-  socket.write(`GET ${url.pathname}${url.search} HTTP/1.1\r\nhost: x\r\n\r\n`);
+  socket.write(`GET ${url.pathname}${url.search} HTTP/1.1\r\nhost: localhost\r\n\r\n`);
   await sleep(slowMs);
   const grown = memoryOf(server.pid) - idle;
   context.diagnostic(`memory grew by ${(grown / 1e6).toFixed(1)} MB`);

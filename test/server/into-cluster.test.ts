@@ -39,6 +39,20 @@ async function serve(t: TestContext, dataDir: string, flags: string[] = []) {
   return server;
 }
 
+/** Until the node serves in this role. */
+async function untilRole(server: ServerProcess, role: string): Promise<void> {
+  const has = async (): Promise<boolean> => {
+    const view = await (await fetch(server.url("/api/v1/cluster"))).json();
+    const { node, nodes } = view as { node: string; nodes: { name: string; role: string }[] };
+    const isIt = nodes.some((each) => each.name === node && each.role === role);
+    return isIt && (await fetch(server.url("/health/ready"))).ok;
+  };
+  for (let tries = 0; !(await has().catch(() => false)); tries++) {
+    assert.ok(tries < 1_200, `The node is not ${role}`);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+}
+
 /** What commands give, as JSON. */
 async function ask(server: ServerProcess, ...commands: readonly string[]): Promise<string[]> {
   const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
@@ -129,11 +143,12 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   assert.deepEqual(await content(first), expected("first"));
   const joining = ServerProcess.start(at("d2"), flags("n2"));
   await ask(first, "SET more 1");
-  // It copies the rows, which takes a moment; only then it can lead.
-  await new Promise((resolve) => setTimeout(resolve, 8_000));
-  assert.equal((await first.stop()).code, 0);
   const second = await joining;
   t.after(() => second.stop("SIGKILL"));
+  // It copies the rows, which takes a moment; only then it can lead.
+  await untilRole(second, "following");
+  assert.equal((await first.stop()).code, 0);
+  await untilRole(second, "leading");
   assert.deepEqual(await content(second), expected("first"));
 
   const other = await serve(t, at("other"));

@@ -250,7 +250,7 @@ test("a second signal ends serve at once", async () => {
   const [host = "", port = ""] = (server.ready.http ?? "").split(":");
   const socket = connect(Number(port), host);
   socket.on("error", () => {});
-  socket.write("POST /api/v1/retention HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n");
+  socket.write("POST /api/v1/retention HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n");
   await once(socket, "connect");
   await fetch(server.url("/health"));
   server.signal("SIGINT");

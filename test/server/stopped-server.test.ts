@@ -59,7 +59,7 @@ test("what consumers have in work when the server stops has not failed", async (
 
 /** What subscribes to topic t, as bytes; gRPC's connection is opened, which is enough. */
 const openings = {
-  http: "GET /api/v1/topics/t/subscribe HTTP/1.1\r\nhost: a\r\n\r\n",
+  http: "GET /api/v1/topics/t/subscribe HTTP/1.1\r\nhost: localhost\r\n\r\n",
   resp: "EVENT.SUBSCRIBE t\r\n",
   grpc: "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\u0004\0\0\0\0\0",
 } as const;

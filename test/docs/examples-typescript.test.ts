@@ -1,0 +1,4 @@
+/** The examples of the docs in TypeScript do what they say. */
+import { testExamples } from "./examples.ts";
+
+testExamples({ ofTypeScript: true });
