@@ -59,9 +59,10 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   state.isBroken = true;
   await pass(hour / 2);
   assert.deepEqual(errors, ["Backup failed: no cable"]);
-  assert.equal(second.counts.errors, 1);
+  assert.deepEqual([second.counts.errors, second.counts.failure], [1, "no cable"]);
   state.isBroken = false;
   await pass(5 * 60_000);
+  assert.equal(second.counts.failure, undefined);
   assert.deepEqual(await disk.list("backups"), [name("03-00-00"), name("04-05-00")]);
   await second.stop();
   await pass(2 * hour);

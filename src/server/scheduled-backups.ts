@@ -38,13 +38,15 @@ export interface ScheduledBackupParts {
   readonly create: () => Promise<AsyncIterable<Uint8Array>>;
 }
 
-/** For metrics. */
+/** For metrics and the status. */
 export interface BackupCounts {
   /** Unix ms of the newest backup; undefined: there is none. */
   readonly lastSuccess: number | undefined;
   /** Size of the last one since the start. */
   readonly lastBytes: number;
   readonly errors: number;
+  /** Why the last try has failed; undefined: it has not. */
+  readonly failure?: string | undefined;
 }
 
 /** After a failure it is tried again, unless the next one is due before. */
@@ -81,7 +83,7 @@ export class ScheduledBackups {
       await before;
       this.#timer?.cancel();
       if (schedule === undefined) {
-        this.#counts = { ...this.#counts, lastSuccess: undefined };
+        this.#counts = { ...this.#counts, lastSuccess: undefined, failure: undefined };
       } else if (!this.#isStopped) {
         this.#schedule = schedule;
         await this.#plan();
@@ -112,7 +114,7 @@ export class ScheduledBackups {
         log.warn({ directory, files: files.length - own.length }, text);
       }
       const lastSuccess = own.at(-1)?.time;
-      this.#counts = { ...this.#counts, lastSuccess };
+      this.#counts = { ...this.#counts, lastSuccess, failure: undefined };
       this.#wait(lastSuccess === undefined ? 0 : lastSuccess + intervalMs, () => this.#make(id));
     } catch (error) {
       this.#failed(error, () => this.#plan());
@@ -138,7 +140,7 @@ export class ScheduledBackups {
       const chunks = this.#untilStopped(await create());
       const place = { directory, name, partName: `${name}.part` };
       const { bytes } = await saveBackup(chunks, place, disk);
-      this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes };
+      this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes, failure: undefined };
       log.info({ file: `${directory}/${name}`, bytes }, "Backup made");
       const own = ownFiles(await this.#files(), id, time);
       await this.#remove(own.slice(0, -keep), "Old backup removed");
@@ -151,8 +153,9 @@ export class ScheduledBackups {
   #failed(error: unknown, again: () => Promise<void>): void {
     const { directory, intervalMs } = this.#schedule;
     const { clock, log } = this.#parts;
-    this.#counts = { ...this.#counts, errors: this.#counts.errors + 1 };
-    log.error({ directory }, `Backup failed: ${toCronosError(error).message}`);
+    const failure = toCronosError(error).message;
+    this.#counts = { ...this.#counts, errors: this.#counts.errors + 1, failure };
+    log.error({ directory }, `Backup failed: ${failure}`);
     this.#wait(clock.now() + Math.min(RETRY_MS, intervalMs), again);
   }
 

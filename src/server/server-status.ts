@@ -8,10 +8,12 @@ import type { ServerStatus } from "../protocols/http/server-control.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
+import type { BackupCounts } from "./scheduled-backups.ts";
 
 export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logSync" | "settings"> {
   readonly config: ServerConfig;
   readonly clock: Clock;
+  readonly backups: BackupCounts;
   /** Those that are on, by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
 }
@@ -23,6 +25,7 @@ interface StatusOfListener {
 
 export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
   const { config, clock, eventLoopDelay, logSync, settings } = parts;
+  const { lastSuccess, failure } = parts.backups;
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
   const connections = listeners.flatMap(([name, listener]) => {
@@ -40,6 +43,8 @@ export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
     memory: memory(),
     eventLoopDelay,
     logSync,
+    ...(lastSuccess !== undefined && { lastBackupAt: lastSuccess }),
+    ...(failure !== undefined && { backupFailure: failure }),
     connections: Object.fromEntries(connections) as ServerStatus["connections"],
     settings,
   };

@@ -364,7 +364,8 @@ export class Server {
         const [config, listeners] = [this.#config, this.#listeners];
         const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
         const logSync = this.#logSyncs.percentiles;
-        return serverStatus({ ...told, logSync, config, clock, listeners });
+        const backups = this.#backups.counts;
+        return serverStatus({ ...told, logSync, backups, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -60,6 +60,7 @@ test("the overview names what is late, fails or is full, and nothing that is ove
   const all = concerns({
     now,
     disk: { freeBytes: 9, totalBytes: 100 },
+    backupFailure: "Disk is full",
     nodes: [{ name: "n1", role: "gone" }],
     webhooks: ["running", "stopped: x"].map((status) => ({ topic: "t", group: "w", status })),
     groups: [
@@ -74,13 +75,13 @@ test("the overview names what is late, fails or is full, and nothing that is ove
   });
   assert.deepEqual(
     all.map(({ kind }) => kind),
-    ["Disk", "Node", "Webhook", "Late", "Failing", "Schedule"],
+    ["Disk", "Backup", "Node", "Webhook", "Late", "Failing", "Schedule"],
   );
   assert.equal(
-    all[3]?.text,
+    all[4]?.text,
     "g on t is 1 min 30 s behind. 599 events wait, 1 worker is connected.",
   );
-  assert.deepEqual([all, []].map(headline), ["6 things need attention", "All is on time"]);
+  assert.deepEqual([all, []].map(headline), ["7 things need attention", "All is on time"]);
   assert.equal(
     headline(concerns({ now, notReady: "Disk is full", groups: [], errors: [], schedules: [] })),
     "Disk is full",

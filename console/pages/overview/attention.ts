@@ -11,6 +11,7 @@ export interface Signs {
   /** Why the server should get no traffic. */
   readonly notReady?: string | undefined;
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly backupFailure?: string | undefined;
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
   readonly webhooks?: readonly Pick<Webhook, "topic" | "group" | "status">[] | undefined;
   readonly groups: readonly Pick<
@@ -23,7 +24,15 @@ export interface Signs {
 
 export interface Concern {
   readonly kind:
-    "Not ready" | "Disk" | "Node" | "Webhook" | "Late" | "Paused" | "Failing" | "Schedule";
+    | "Not ready"
+    | "Disk"
+    | "Backup"
+    | "Node"
+    | "Webhook"
+    | "Late"
+    | "Paused"
+    | "Failing"
+    | "Schedule";
   readonly text: string;
   /** Users' own words. */
   readonly quote?: string;
@@ -32,7 +41,7 @@ export interface Concern {
 }
 
 export function concerns(signs: Signs): Concern[] {
-  const { notReady, disk, nodes = [], webhooks = [] } = signs;
+  const { notReady, disk, backupFailure, nodes = [], webhooks = [] } = signs;
   const ofServer: Concern[] = [];
   if (notReady !== undefined) ofServer.push({ kind: "Not ready", text: notReady, page: "nodes" });
   if (disk !== undefined && disk.freeBytes < disk.totalBytes / 10) {
@@ -42,6 +51,8 @@ export function concerns(signs: Signs): Concern[] {
       page: "nodes",
     });
   }
+  if (backupFailure !== undefined)
+    ofServer.push({ kind: "Backup", text: backupFailure, page: "nodes" });
   for (const { name } of nodes.filter(({ role }) => role === "gone")) {
     ofServer.push({ kind: "Node", text: `${name} is gone.`, page: "nodes" });
   }

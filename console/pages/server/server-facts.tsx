@@ -1,5 +1,6 @@
 /** Is the machine well? */
 import { Facts, Loaded, Section } from "../../parts/layout.tsx";
+import { Distance } from "../../parts/time.tsx";
 import { useAnswer } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { count, duration, plural, size } from "../../text/figures.ts";
@@ -18,7 +19,7 @@ export function ServerFacts({ title }: { readonly title: string }) {
   return (
     <Section title={title}>
       <Loaded poll={poll}>
-        {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs }) => {
+        {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs, ...backups }) => {
           const open = Object.entries(connections).filter(([, value]) => value > 0);
           const used = stats && `${size(stats.storeBytesOnDisk + stats.logBytes)} used`;
           return (
@@ -41,6 +42,8 @@ export function ServerFacts({ title }: { readonly title: string }) {
                     .map(([name, value]) => `${count(value)} ${listeners[name] ?? name}`)
                     .join(", "),
                 ],
+                ["Last backup", backups.lastBackupAt && <Distance at={backups.lastBackupAt} />],
+                ["Backups fail", backups.backupFailure],
                 ["Up for", duration(uptimeMs)],
               ]}
             />

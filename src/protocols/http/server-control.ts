@@ -37,6 +37,8 @@ export const ServerStatus = object(
       { p50Ms: number(), p99Ms: number() },
       { description: "How long it took to make writes durable, in the last minute; 0: none were" },
     ),
+    lastBackupAt: optional(integer({ description: "Of the newest one in backup-dir, Unix ms" })),
+    backupFailure: optional(string({ description: "Why the last try at one has failed" })),
     connections: record(integer(), { description: "Open connections of each listener" }),
     settings: record(string(), {
       description: "Those that differ from their defaults, without passwords",

@@ -127,6 +127,7 @@ function serverFacts(server: ServerStatus): Fact[] {
     ["server", `CronosDB ${version}, ${node}, up ${spanText(uptimeMs)}`],
     ...ports,
     ["data", server.dataDir + free],
+    ["backup", textIf(server.lastBackupAt, (time) => `${spanText(Date.now() - time)} ago`)],
     ["memory", `${sizeText(memory.residentBytes)} of ${sizeText(memory.totalBytes)}`],
     ["delay", `work has waited up to ${spanText(eventLoopDelay.maxMs)} in the last minute`],
     ["settings", tagsText(server.settings)],
