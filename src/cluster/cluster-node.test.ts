@@ -90,6 +90,18 @@ test("a node that cannot lead leaves it to others", async () => {
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
 });
 
+test("a node that has just failed to take over says so when it is asked to lead", async () => {
+  const world = new World();
+  const lead = (): Promise<never> => Promise.reject(new CronosError("UNAVAILABLE", "No answer"));
+  const broken = await world.start("a", { lead });
+  await clock.advance(1_000);
+  const other = await world.start("b");
+  await clock.advance(5_000);
+  const told = /Node a cannot lead now: it has just failed to take over, and may try again in \d s/;
+  await assert.rejects(untilSettled(clock, other.transfer("a")), told);
+  await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
+});
+
 for (const holder of ["leader", "follower"]) {
   test(`ClusterNode.holdLog() on the ${holder} keeps the log until it is released`, async () => {
     const world = new World();

@@ -279,7 +279,11 @@ export class ClusterNode {
     const until = clock.monotonic() + READY_MS_MAX;
     while (!this.#mayLead || this.index < index) {
       if (clock.monotonic() > until) {
-        const state = `it is ${this.#role}, at record ${this.index} of ${index}`;
+        const restS = Math.ceil((this.#leadsNotBefore - clock.monotonic()) / 1_000);
+        const state =
+          restS > 0
+            ? `it has just failed to take over, and may try again in ${restS} s`
+            : `it is ${this.#role}, at record ${this.index} of ${index}`;
         throw new CronosError("UNAVAILABLE", `Node ${name} cannot lead now: ${state}`);
       }
       await sleep(clock, READY_LOOK_MS);

@@ -24,7 +24,7 @@ test("a leader that is asked to hands over, and follows", async (t) => {
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
   const peers = new NatsPeers(connection, { shard: "0", node: "test" });
-  // A node that has only just begun to follow may be refused for a moment.
+  // On a busy machine it may have failed to become the first leader: then it rests for 10 s.
   const handOver = (tries: number): Promise<unknown> => {
     return askNode(peers, leader.name, { kind: "transfer", to: next.name }).catch(async (error) => {
       if (tries === 1 || !/cannot lead now/.test(String(error))) throw error;
