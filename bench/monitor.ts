@@ -90,6 +90,8 @@ export function benchMonitor(events: number, times = 20): Promise<string> {
     const rows = [
       ["", "first whole answer, ms", "then, ms", "longest wait, ms", "events looked at"],
     ];
+    // The first fetch() loads its code.
+    await ask(server, "/health");
     for (const path of paths) rows.push(await measure(server, path, times));
     return markdownTable(rows);
   });

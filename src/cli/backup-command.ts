@@ -4,6 +4,7 @@ import { exitCodes } from "../server/exit-codes.ts";
 import type { FileBackup } from "./backup/make-backup.ts";
 import { dataError, dataExitCode } from "./data-error.ts";
 import { shownTarget } from "./http-target.ts";
+import { tuneForBulk } from "./tune-for-bulk.ts";
 
 const help = `
 The copy is one file if <to> ends with .backup or is - (standard output), and if it
@@ -22,6 +23,7 @@ export function backupCommand(): Command {
     .addHelpText("after", help)
     .exitOverride()
     .action(async (from: string, to: string, { since }: { readonly since?: string }) => {
+      tuneForBulk();
       process.exitCode = await backup({ from, to, since });
     });
 }

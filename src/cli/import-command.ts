@@ -6,6 +6,7 @@ import type { MongoGiven } from "./transfer/mongo-links.ts";
 import type { RedisGiven } from "./transfer/redis-links.ts";
 import type { RowsGiven } from "./transfer/import-rows.ts";
 import { choice, serverHelp, withServer } from "./transfer/transfer-options.ts";
+import { tuneForBulk } from "./tune-for-bulk.ts";
 
 const resumeHelp = "Go on where the same import was interrupted";
 
@@ -73,6 +74,7 @@ function influxCommand(): Command {
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: InfluxGiven) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
+      tuneForBulk();
       const about = { what: "points", format: "influx", source, given };
       process.exitCode = await runImport(about, (tally) => {
         return importInflux(source, given, tally);

@@ -21,12 +21,11 @@ export class RecordStream {
     return this.#partBytes > 0;
   }
 
-  /** The records that end in this piece; views of it, or of a copy. Throws CORRUPTION. */
+  /** The records that end in this piece; it may change afterwards. Throws CORRUPTION. */
   *add(piece: Uint8Array): Generator<DecodedRecord, void> {
-    this.#parts.push(piece);
     this.#partBytes += piece.length;
-    if (this.#partBytes < this.#neededBytes) return;
-    const bytes = Buffer.concat(this.#parts, this.#partBytes);
+    if (this.#partBytes < this.#neededBytes) return void this.#parts.push(Buffer.from(piece));
+    const bytes = Buffer.concat([...this.#parts, piece], this.#partBytes);
     let at = 0;
     this.#neededBytes = recordHeaderBytes;
     while (at < bytes.length) {

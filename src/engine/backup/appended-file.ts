@@ -1,15 +1,21 @@
 /** A file that is written from its beginning to its end, and then read back. */
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 
-/** Pieces are put together to so many bytes: each write and read is a way to another thread. */
+/**
+ * So many bytes are written and synced at a time. Left to the system, they would pile up, and a
+ * server that syncs its log on the same disk would wait behind hundreds of megabytes.
+ */
 const CALL_BYTES = 1024 * 1024;
 
 export class AppendedFile {
   readonly #disk: Disk;
   readonly #file: DiskFile;
-  #waiting: Uint8Array[] = [];
-  #writtenBytes = 0;
-  #bytes = 0;
+  /** One is filled while the other is written. */
+  #filling = Buffer.allocUnsafeSlow(CALL_BYTES);
+  #other = Buffer.allocUnsafeSlow(CALL_BYTES);
+  #filled = 0;
+  #position = 0;
+  #writing: Promise<void> = Promise.resolve();
 
   private constructor(disk: Disk, file: DiskFile) {
     this.#disk = disk;
@@ -18,7 +24,7 @@ export class AppendedFile {
 
   /** What the file had is lost. */
   static async create(disk: Disk, path: string): Promise<AppendedFile> {
-    const file = await disk.open(path, { mode: "write" });
+    const file = await disk.open(path, { mode: "write", durableWrites: true });
     await file.truncate(0).catch(async (error: unknown) => {
       await file.close();
       throw error;
@@ -26,40 +32,52 @@ export class AppendedFile {
     return new AppendedFile(disk, file);
   }
 
-  /** The bytes must stay as they are. */
+  /** The bytes may change when it resolves. Rejects if earlier ones could not be written. */
   async append(bytes: Uint8Array): Promise<void> {
-    if (bytes.length > 0) this.#waiting.push(bytes);
-    this.#bytes += bytes.length;
-    if (this.#bytes - this.#writtenBytes >= CALL_BYTES) await this.#write();
+    for (let at = 0; at < bytes.length; ) {
+      const part = bytes.subarray(at, at + CALL_BYTES - this.#filled);
+      this.#filling.set(part, this.#filled);
+      this.#filled += part.length;
+      at += part.length;
+      if (this.#filled === CALL_BYTES) await this.#beginWrite();
+    }
   }
 
-  /** Makes it durable, closes it, and gives what it then has to `verify`. */
+  /** Makes it durable, closes it, and lends what it then has to `verify`. */
   async finish<T>(verify: (chunks: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
-    await this.#write();
+    await this.#beginWrite();
+    await this.#writing;
     await this.#file.sync();
     await this.#file.close();
     const file = await this.#disk.open(this.#file.path, { mode: "read" });
-    return verify(chunksOf(file)).finally(() => file.close());
+    return verify(this.#chunksOf(file)).finally(() => file.close());
   }
 
   /** Gives up. */
   async close(): Promise<void> {
+    await this.#writing.catch(() => {});
     await this.#file.close().catch(() => {});
   }
 
-  async #write(): Promise<void> {
-    const pieces = this.#waiting;
-    this.#waiting = [];
-    if (pieces.length > 0) await this.#file.write(pieces, this.#writtenBytes);
-    this.#writtenBytes = this.#bytes;
+  async #beginWrite(): Promise<void> {
+    await this.#writing;
+    if (this.#filled === 0) return;
+    this.#writing = this.#file.write([this.#filling.subarray(0, this.#filled)], this.#position);
+    // It is told by the next call.
+    this.#writing.catch(() => {});
+    this.#position += this.#filled;
+    [this.#filling, this.#other, this.#filled] = [this.#other, this.#filling, 0];
   }
-}
 
-async function* chunksOf(file: DiskFile): AsyncGenerator<Uint8Array, void> {
-  for (let at = 0; ; at += CALL_BYTES) {
-    const chunk = Buffer.allocUnsafeSlow(CALL_BYTES);
-    const count = await file.read(chunk, at);
-    if (count > 0) yield chunk.subarray(0, count);
-    if (count < CALL_BYTES) return;
+  /** The next one is read while the caller looks at one. */
+  async *#chunksOf(file: DiskFile): AsyncGenerator<Uint8Array, void> {
+    let [chunk, next] = [this.#filling, this.#other];
+    let count = await file.read(chunk, 0);
+    for (let at = count; count > 0; at += count) {
+      const reading = file.read(next, at);
+      reading.catch(() => {});
+      yield chunk.subarray(0, count);
+      [chunk, next, count] = [next, chunk, await reading];
+    }
   }
 }

@@ -20,12 +20,15 @@ function encode(all: readonly BackupBlock[]): Buffer {
 }
 
 async function* inPieces(bytes: Buffer, size: number): AsyncGenerator<Uint8Array, void> {
-  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+  const lent = Buffer.alloc(size);
+  for (let at = 0; at < bytes.length; at += size) yield lent.subarray(0, bytes.copy(lent, 0, at));
 }
 
 async function decode(bytes: Buffer, size = 1000): Promise<BackupBlock[]> {
   const all: BackupBlock[] = [];
-  for await (const block of decodeBlocks(inPieces(bytes, size), "x")) all.push(block);
+  for await (const block of decodeBlocks(inPieces(bytes, size), "x")) {
+    all.push(block.kind === "bytes" ? { ...block, bytes: Buffer.from(block.bytes) } : block);
+  }
   return all;
 }
 

@@ -12,9 +12,12 @@
  *
  * Little-endian. As each checksum goes on from the one before it, no block can be missing, or be in
  * another place, without being noticed.
+ *
+ * Throughout this folder, chunks and the bytes of blocks are lent: they are valid until the next is
+ * asked for. New buffers at this rate make V8 collect the whole heap many times a second, which
+ * holds up all requests and takes more processor time than the backup.
  */
 import { crc32 } from "node:zlib";
-import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
@@ -87,7 +90,7 @@ export async function* decodeBlocks(
       const text = `Backup ${name} is damaged at offset ${offset}: ${problem}`;
       return new CronosError("CORRUPTION", text, { details: { file: name, offset } });
     };
-    const head = await source.take(blockHeadBytes);
+    const head = Buffer.from(await source.take(blockHeadBytes));
     if (head.length < blockHeadBytes) throw cutError(name, source.offset);
     const length = head.readUInt32LE(4);
     if (length > contentBytesMax) throw damaged(`a block cannot have ${length} bytes`);
@@ -199,14 +202,14 @@ class ByteQueue {
   offset = 0;
   readonly #chunks: AsyncIterator<Uint8Array>;
   #held: Buffer = Buffer.alloc(0);
+  readonly #joined = Buffer.allocUnsafeSlow(contentBytesMax);
 
   constructor(chunks: AsyncIterable<Uint8Array>) {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** The next `count` bytes; fewer only at the end. Copied only if they are in several chunks. */
+  /** Lends the next `count` bytes; fewer only at the end. Copied if they are in several chunks. */
   async take(count: number): Promise<Buffer> {
-    const parts: Buffer[] = [];
     let length = 0;
     while (length < count) {
       if (this.#held.length === 0) {
@@ -217,10 +220,10 @@ class ByteQueue {
       }
       const part = this.#held.subarray(0, count - length);
       this.#held = this.#held.subarray(part.length);
-      parts.push(part);
-      length += part.length;
+      this.offset += part.length;
+      if (part.length === count) return part;
+      length += part.copy(this.#joined, length);
     }
-    this.offset += length;
-    return parts.length === 1 ? must(parts[0]) : Buffer.concat(parts, length);
+    return this.#joined.subarray(0, length);
   }
 }

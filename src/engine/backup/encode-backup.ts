@@ -17,12 +17,12 @@ export async function* encodeBackup(
   }
 }
 
-/** The same bytes in pieces of one size. */
+/** The same bytes in pieces of one size, all in one buffer. */
 export async function* packed(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void> {
   const slices = new Slices();
-  let piece = Buffer.allocUnsafeSlow(pieceBytes);
+  const piece = Buffer.allocUnsafeSlow(pieceBytes);
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
@@ -32,7 +32,6 @@ export async function* packed(
       at += part.length;
       if (filled < pieceBytes) continue;
       yield piece;
-      piece = Buffer.allocUnsafeSlow(pieceBytes);
       filled = 0;
     }
     if (slices.isDone(chunk.length)) await turn();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paced } from "./paced.ts";
 
-test("paced() gives all chunks, and no more than 160 KiB in a millisecond", async () => {
+test("paced() gives all chunks, and no more than 200 KiB in a millisecond", async () => {
   let nowMs = 0;
   const clock = {
     monotonic: () => nowMs,
@@ -18,5 +18,5 @@ test("paced() gives all chunks, and no more than 160 KiB in a millisecond", asyn
   let bytes = 0;
   for await (const chunk of paced(chunks(), clock)) bytes += chunk.length;
   assert.equal(bytes, 1000 * 64 * 1024);
-  assert.ok(nowMs > 390 && nowMs <= 400, `${nowMs} ms`);
+  assert.ok(nowMs > 310 && nowMs <= 320, `${nowMs} ms`);
 });

@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 
 /** With the time that reading back takes, a backup still has 100 MB/s. */
-const BYTES_PER_MS = 160 * 1024;
+const BYTES_PER_MS = 200 * 1024;
 /** Timers are not exact: shorter waits are put together. */
 const WAIT_MS_MIN = 2;
 

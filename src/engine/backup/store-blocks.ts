@@ -75,8 +75,8 @@ async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<BackupBl
   if (file === undefined) return false;
   try {
     yield { kind: "file", path: `store/runs/${path.slice(path.lastIndexOf("/") + 1)}` };
+    const piece = Buffer.allocUnsafeSlow(pieceBytes);
     for (let at = 0; ; at += pieceBytes) {
-      const piece = Buffer.allocUnsafeSlow(pieceBytes);
       const count = await file.read(piece, at);
       if (count > 0) yield { kind: "bytes", bytes: piece.subarray(0, count) };
       if (count < pieceBytes) return true;

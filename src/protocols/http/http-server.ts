@@ -6,6 +6,7 @@
  */
 import fastify from "fastify";
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
+import type { OutgoingHttpHeaders } from "node:http";
 import { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { CronosError } from "../../base/errors.ts";
@@ -56,6 +57,7 @@ import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
+import { LentBody } from "./lent-body.ts";
 
 /** The default limit; routes that accept large bodies set their own. */
 const bodyBytesMaxDefault = 1024 * 1024;
@@ -387,9 +389,17 @@ function send(answer: RouteAnswer, reply: FastifyReply, endless: Set<() => void>
   reply.code(status);
   if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
-  if (body instanceof Readable) {
+  if (body instanceof Readable || body instanceof LentBody) {
     // The second header is for nginx, which would buffer the stream.
     reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
+  }
+  if (body instanceof LentBody) {
+    if (reply.request.method === "HEAD") return reply.send();
+    reply.hijack().raw.writeHead(status, reply.getHeaders() as OutgoingHttpHeaders);
+    void body.writeTo(reply.raw);
+    return reply;
+  }
+  if (body instanceof Readable) {
     if (reply.request.method === "HEAD") {
       body.destroy();
       return reply.send();

@@ -91,7 +91,7 @@ export interface HttpBackend {
   brokers?(): Promise<BrokerReport>;
   /**
    * A backup of everything as it is now, in one file, or of the log behind another backup; absent:
-   * there are no files.
+   * there are no files. Each chunk is valid until the next is asked for.
    */
   backup?(since?: BackupEnd): Promise<AsyncIterable<Uint8Array>>;
   /** The process; absent: the routes run inside another program. */

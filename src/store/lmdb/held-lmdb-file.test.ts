@@ -30,7 +30,7 @@ test("HeldLmdbFile reads one commit while others follow", async (t) => {
   const pieces: Buffer[] = [];
   let index = 4;
   for await (const piece of held.bytes(65_536)) {
-    pieces.push(piece);
+    pieces.push(Buffer.from(piece));
     await tree.write(rows(index), logIndex(index));
     index++;
   }

@@ -72,11 +72,12 @@ export class HeldLmdbFile {
     return pageBytes * (lastPage + 1);
   }
 
-  /** The bytes of the copy, `pieceBytes` at a time; a multiple of all page sizes. */
+  /** The bytes of the copy, in one buffer of `pieceBytes`, a multiple of all page sizes. */
   async *bytes(pieceBytes: number): AsyncGenerator<Buffer, void> {
     const { meta, bytes } = this.#commit;
+    const buffer = Buffer.allocUnsafeSlow(pieceBytes);
     for (let at = 0; at < this.byteLength; at += pieceBytes) {
-      const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, this.byteLength - at));
+      const piece = buffer.subarray(0, this.byteLength - at);
       const count = await this.#file.read(piece, at);
       for (const page of at === 0 ? [0, 1] : []) {
         bytes.copy(piece, page * meta.pageBytes);

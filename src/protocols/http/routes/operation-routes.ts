@@ -1,5 +1,4 @@
 /** For operators: health, metrics, figures, retention. */
-import { Readable } from "node:stream";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/events-api.ts";
@@ -10,6 +9,7 @@ import type { Route } from "../route.ts";
 import { alone, json, noBrokers, ok, route } from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
+import { LentBody } from "../lent-body.ts";
 
 const text = string().json;
 const Ready = object({ ready: boolean(), reason: optional(string()) });
@@ -295,7 +295,7 @@ const backup = route({
       throw invalid("query.checksum", chain, "a checksum with since, and none without");
     }
     const since = index === undefined || chain === undefined ? undefined : { index, chain };
-    const body = Readable.from(await backend.backup(since), { objectMode: false });
+    const body = new LentBody(await backend.backup(since));
     return { status: 200, body, contentType: "application/octet-stream" };
   },
 });

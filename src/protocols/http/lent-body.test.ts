@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, get } from "node:http";
+import type { IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { LentBody } from "./lent-body.ts";
+
+const MB = 1024 * 1024;
+
+async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>) {
+  const server = createServer((_, response) => void new LentBody(chunks).writeTo(response));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  return new Promise<IncomingMessage>((resolve) => {
+    get({ host: "127.0.0.1", port, agent: false }, resolve);
+  });
+}
+
+async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<Uint8Array> {
+  const chunk = Buffer.alloc(MB);
+  try {
+    for (let n = 0; n < count; n++) yield chunk.fill(n);
+  } finally {
+    onEnd();
+  }
+}
+
+test("LentBody gives a slow client each chunk as it was", async (t) => {
+  const answer = await answerOf(t, refilled(24));
+  await sleep(50);
+  const expected = Buffer.concat(Array.from({ length: 24 }, (_, n) => Buffer.alloc(MB, n)));
+  assert.ok(expected.equals(await buffer(answer)));
+});
+
+test("LentBody ends its source when the client leaves", async (t) => {
+  let onEnd = (): void => {};
+  const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
+  const answer = await answerOf(t, refilled(Infinity, onEnd));
+  await sleep(50);
+  answer.destroy();
+  assert.equal(await ended, "ended");
+});
+
+test("LentBody does not end an answer in order whose source has failed", async (t) => {
+  async function* failing(): AsyncGenerator<Uint8Array> {
+    yield* refilled(1);
+    throw new Error("broken");
+  }
+  await assert.rejects(buffer(await answerOf(t, failing())), { code: "ECONNRESET" });
+});
