@@ -66,7 +66,12 @@ function main(args: readonly string[]): number {
     process.stderr.write(`No test file matches ${JSON.stringify(filters)}\n`);
     return 1;
   }
-  const env = { ...process.env, ...(set === "torture" ? { TORTURE: "1" } : {}) };
+  // No test leaves the machine, and each of their many processes would read these certificates.
+  const env = {
+    ...process.env,
+    NODE_EXTRA_CA_CERTS: undefined,
+    ...(set === "torture" ? { TORTURE: "1" } : {}),
+  };
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-tests-"));
   // All of them run, so that one look at the output is enough.
   const statuses = (set === "torture" ? [tortureRun(files)] : runsOf(files)).map((run) => {
