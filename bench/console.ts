@@ -3,7 +3,7 @@
  *
  * "First content" is from the request for the page, with an empty cache, until its data is on the
  * screen, while the shop of test/console/shop.ts works. The cost of polling is the server's
- * processor time with the page open, less that without a page.
+ * processor time with the page open, less that without a page, before or after: the lower one.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,6 +20,8 @@ import { markdownTable } from "./support/results.ts";
 const polling = ["", "topic?topic=emails", "groups", "dead-letters", "nodes"];
 /** So many at a time, so that their cost stands out from the server's other work. */
 const CONSOLES = 3;
+/** For the browser, which starts processes for each new visitor. */
+const TAB_MS = 1_000;
 
 /** Ms. The page itself tells: the browser's driver would add its own delay. */
 async function firstContent(browser: Browser, shop: Shop, path: string): Promise<number> {
@@ -28,6 +30,7 @@ async function firstContent(browser: Browser, shop: Shop, path: string): Promise
     const isThere = document.querySelector("main :is(tbody tr, dd, .empty, .state, canvas)");
     if (isThere) window.shownAt ??= performance.now();
   }).observe(document, { childList: true, subtree: true })`);
+  await sleep(TAB_MS);
   await visitor.open(path);
   await visitor.until("window.shownAt");
   const ms = await visitor.page.evaluate("window.shownAt");
@@ -52,15 +55,25 @@ async function pollingCost(
   shop: Shop,
   [path, seconds]: readonly [string, number],
 ): Promise<number> {
-  const without = await load(shop, seconds);
+  const before = await load(shop, seconds);
   const base = shop.server.url("/console/");
   const visitors = await Promise.all(
     Array.from({ length: CONSOLES }, () => Visitor.of(browser, base)),
   );
   for (const visitor of visitors) await visitor.open(path);
-  const cost = ((await load(shop, seconds)) - without) / CONSOLES;
+  // Loading is no polling.
+  await sleep(3 * TAB_MS);
+  const meanwhile = await load(shop, seconds);
   for (const { page } of visitors) await page.context().close();
-  return cost;
+  return (meanwhile - Math.min(before, await load(shop, seconds))) / CONSOLES;
+}
+
+/** The server counts its pending events once after its start. */
+async function untilCounted({ server }: Shop): Promise<void> {
+  for (;;) {
+    const answer = await fetch(server.url("/api/v1/timeline"));
+    if (((await answer.json()) as { readonly complete: boolean }).complete) return;
+  }
 }
 
 if (process.argv[1] === import.meta.filename) {
@@ -72,6 +85,7 @@ if (process.argv[1] === import.meta.filename) {
   console.log(`${formatMachine(machine())}; ${values.events} events\n`);
   const [shop, browser] = [await startShop(Number(values.events)), await startBrowser()];
   try {
+    await untilCounted(shop);
     const rows = [["page", "first content, ms", "polling, % of a core"]];
     for (const { path } of shopPages(shop.deadId)) {
       const times: number[] = [];

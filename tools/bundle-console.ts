@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { basename, join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
+import type { Metafile } from "esbuild";
 import { licenseTexts } from "./bundle.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
@@ -43,7 +44,7 @@ export async function bundleConsole(root: string): Promise<void> {
     const hashed = new RegExp(`^${name.replace(".", String.raw`-\w+\.`)}$`);
     page = page.replace(`./${name}`, `./${[...files.keys()].find((each) => hashed.test(each))}`);
   }
-  files.set("index.html", Buffer.from(page));
+  files.set("index.html", Buffer.from(page.replace("</head>", `${preloads(metafile)}</head>`)));
   const folder = join(root, consoleFolder);
   mkdirSync(folder, { recursive: true });
   for (const [name, contents] of files) write(join(folder, name), contents);
@@ -54,6 +55,15 @@ export async function bundleConsole(root: string): Promise<void> {
       files.has(entry.name.replace(/\.(?:br|gz)$/, "")) || entry.name === "LICENSES.txt";
     if (entry.isFile() && !isKept) rmSync(join(folder, entry.name));
   }
+}
+
+/** Otherwise the browser asks for what the script imports only when it has the script. */
+function preloads({ outputs }: Metafile): string {
+  const main = Object.values(outputs).find(({ entryPoint }) => entryPoint === entries["main.js"]);
+  return (main?.imports ?? [])
+    .filter(({ kind }) => kind === "import-statement")
+    .map(({ path }) => `  <link rel="modulepreload" href="./${basename(path)}" />\n  `)
+    .join("");
 }
 
 /** Compressing takes most of the time, so what has not changed is left. */

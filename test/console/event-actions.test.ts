@@ -229,6 +229,9 @@ describe("the console and events", { skip }, () => {
       Topic: "cron",
       Name: "leap",
       "Cron line": "0 3 29 2 *",
+      Starts: "2030-01-31 12:00",
+      Ends: "2090-01-01T00:00:00.250Z",
+      "Random delay": "90 s",
       Payload: "p",
     });
     const made = await schedule();
@@ -250,9 +253,10 @@ describe("the console and events", { skip }, () => {
     await becomes(async () => (await schedule())?.paused, false);
     await visitor.press("Edit…");
     await visitor.complete("Save schedule", { Zone: "Asia/Tokyo" });
+    const { timeZone, payload, startAt, endAt, jitterMs } = (await schedule()) ?? {};
     assert.deepEqual(
-      [(await schedule())?.timeZone, String((await schedule())?.payload)],
-      ["Asia/Tokyo", "p"],
+      [timeZone, String(payload), startAt, endAt, jitterMs],
+      ["Asia/Tokyo", "p", Date.UTC(2030, 0, 31, 11), Date.UTC(2090, 0, 1) + 250, 90_000],
     );
     await visitor.press("Delete…");
     await visitor.complete("Delete the schedule");

@@ -4,9 +4,11 @@ import { call } from "../../api/call.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import type { Form } from "../../parts/dialog.tsx";
-import { Field } from "../../parts/fields.tsx";
+import { Field, TimeField, typedDuration, typedTime } from "../../parts/fields.tsx";
+import { tick } from "../../state/clock.ts";
 import { filterLine, parseTags } from "../../text/filter-line.ts";
 import { viewerZone } from "../../text/times.ts";
+import { exactDuration, parseTime } from "../../text/typed-times.ts";
 import { TopicField } from "../events/publish.tsx";
 import { inWords } from "./cron-words.ts";
 import { NextRuns } from "./next-runs.tsx";
@@ -24,7 +26,41 @@ const overlaps = [
 
 interface Props {
   readonly topic: string | undefined;
-  readonly old?: StoredSchedule;
+  readonly old?: StoredSchedule | undefined;
+}
+
+async function save(form: Form, { old }: Props): Promise<string> {
+  const where = { topic: old?.topic ?? form("topic"), name: old?.name ?? form("name") };
+  const others = old
+    ? []
+    : (await call("listSchedules", { search: where.name, limit: 100 })).schedules;
+  if (others.some((each) => each.topic === where.topic && each.name === where.name)) {
+    throw new Error(
+      `${where.topic} has a schedule ${where.name}: edit that one, or choose another name`,
+    );
+  }
+  const { payloadBase64, priority } = old ?? {};
+  // A text area changes line ends.
+  const isSame = form("payload") === old?.payload?.replaceAll(/\r\n?/g, "\n");
+  const text = isSame ? old?.payload : form("payload");
+  const payload = payloadBase64 === undefined ? { payload: text } : { payloadBase64 };
+  const [start, end, jitter] = ["start", "end", "jitter"].map((name) => form(name).trim());
+  const typed = {
+    cron: form("cron"),
+    timeZone: form("zone"),
+    startAt: start ? typedTime(start) : undefined,
+    endAt: end ? typedTime(end) : undefined,
+    jitterMs: jitter ? typedDuration("Random delay", jitter) : undefined,
+    meta: parseTags(form("tags")),
+    missed: form("missed") as StoredSchedule["missed"],
+    overlap: form("overlap") as StoredSchedule["overlap"],
+  };
+  await call("putSchedule", { ...where, body: { priority, ...payload, ...typed } });
+  return `Saved ${where.name}`;
+}
+
+function exactTime(time: number | undefined): string {
+  return time === undefined ? "" : new Date(time).toISOString().replace(".000Z", "Z");
 }
 
 export function ScheduleForm({ topic, old }: Props) {
@@ -32,39 +68,16 @@ export function ScheduleForm({ topic, old }: Props) {
     useSignal(old?.cron ?? "30 6 * * *"),
     useSignal(old?.timeZone ?? viewerZone),
   ];
-  const { payloadBase64, priority, startAt, endAt, jitterMs, overlap } = old ?? {};
-  const save = async (form: Form): Promise<string> => {
-    const where = { topic: old?.topic ?? form("topic"), name: old?.name ?? form("name") };
-    const others = old
-      ? []
-      : (await call("listSchedules", { search: where.name, limit: 100 })).schedules;
-    if (others.some((each) => each.topic === where.topic && each.name === where.name)) {
-      throw new Error(
-        `${where.topic} has a schedule ${where.name}: edit that one, or choose another name`,
-      );
-    }
-    // A text area changes line ends.
-    const isSame = form("payload") === old?.payload?.replaceAll(/\r\n?/g, "\n");
-    const text = isSame ? old?.payload : form("payload");
-    const payload = payloadBase64 === undefined ? { payload: text } : { payloadBase64 };
-    const typed = {
-      cron: cron.value,
-      timeZone: zone.value,
-      meta: parseTags(form("tags")),
-      missed: form("missed") as StoredSchedule["missed"],
-      overlap: form("overlap") as StoredSchedule["overlap"],
-    };
-    await call("putSchedule", {
-      ...where,
-      body: { priority, startAt, endAt, jitterMs, ...payload, ...typed },
-    });
-    return `Saved ${where.name}`;
-  };
+  const [start, end] = [useSignal(exactTime(old?.startAt)), useSignal(exactTime(old?.endAt))];
+  // "in 2 h" counts from one moment, or the preview would be asked for anew all the time.
+  const opened = useSignal(tick.peek()).value;
+  const [startAt, endAt] = [start, end].map(({ value }) => parseTime(value, opened));
+  const { payloadBase64, jitterMs, overlap } = old ?? {};
   return (
     <Dialog
       title={old ? `Edit ${old.name}` : "New schedule"}
       action="Save schedule"
-      onSubmit={save}
+      onSubmit={(form) => save(form, { topic, old })}
     >
       {!old && (
         <>
@@ -83,6 +96,14 @@ export function ScheduleForm({ topic, old }: Props) {
       <div class="preview">
         <NextRuns cron={cron.value} timeZone={zone.value} startAt={startAt} endAt={endAt} />
       </div>
+      <TimeField label="Starts" name="start" text={start} />
+      <TimeField label="Ends" name="end" text={end} />
+      <Field
+        label="Random delay"
+        name="jitter"
+        initial={jitterMs ? exactDuration(jitterMs) : ""}
+        hint="Of each run, at most; such as 30 s"
+      />
       <Field
         label="Missed runs"
         name="missed"
