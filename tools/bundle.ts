@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import type { Plugin } from "esbuild";
 import { fastSpreads } from "./fast-spreads.ts";
+import { withoutNeedlessImports } from "./needless-imports.ts";
 import { writeTypes } from "./package-types.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
@@ -62,6 +63,10 @@ export async function bundle(root: string): Promise<void> {
     metafile: true,
     logLevel: "warning",
   });
+  for (const file of Object.keys(metafile.outputs).filter((each) => each.endsWith(".js"))) {
+    const text = readFileSync(join(root, file), "utf8");
+    writeFileSync(join(root, file), withoutNeedlessImports(file, text, metafile.outputs));
+  }
   chmodSync(join(root, `dist/${program}.js`), 0o755);
   const licenses = join(libraryFolder, "LICENSES.txt");
   writeFileSync(join(root, licenses), licenseTexts(root, Object.keys(metafile.inputs)));
