@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { filesUnder, projectRoot } from "../../tools/source-tree.ts";
@@ -22,16 +22,25 @@ const grpcurl = join(projectRoot, "dist/test/docs/grpcurl.js");
 
 /** They take minutes, so two files share them: those in TypeScript, and all others. */
 export function testExamples({ ofTypeScript }: { readonly ofTypeScript: boolean }): void {
-  for (const page of ["README.md", "CONTRIBUTING.md", ...filesUnder("docs", ".md")]) {
-    const markdown = readFileSync(join(projectRoot, page), "utf8");
-    for (const block of runnableBlocks(markdown)) {
-      if (block.kind.startsWith("ts ") !== ofTypeScript) continue;
-      test(`${page}:${block.line} does what it says`, (t) => runExample(t, block));
-    }
+  const pages = ["README.md", "CONTRIBUTING.md", ...filesUnder("docs", ".md")];
+  const examples = pages.flatMap((page) => {
+    return runnableBlocks(readFileSync(join(projectRoot, page), "utf8"))
+      .filter(({ kind }) => kind.startsWith("ts ") === ofTypeScript)
+      .map((block) => ({ page, block, name: `${page.replaceAll("/", "-")}-${block.line}` }));
+  });
+  // Inside the project, where the package finds itself by its name.
+  const folder = mkdtempSync(join(projectRoot, "dist/example-"));
+  after(() => rmSync(folder, { recursive: true }));
+  if (ofTypeScript) before(() => compile(examples, folder));
+  for (const { page, block, name } of examples) {
+    test(`${page}:${block.line} does what it says`, (t) => {
+      return runExample(t, block, join(folder, `${name}.js`));
+    });
   }
 }
 
-async function runExample(t: TestContext, block: RunnableBlock): Promise<void> {
+/** `script`: what was compiled of it, if it is in TypeScript. */
+async function runExample(t: TestContext, block: RunnableBlock, script: string): Promise<void> {
   if (block.code.includes("redis-cli") && requireServer(t, "redis-cli") === undefined) return;
   if (block.code.includes("mongorestore") && !isInstalled("mongorestore")) {
     // Debian does not have it either.
@@ -45,11 +54,14 @@ async function runExample(t: TestContext, block: RunnableBlock): Promise<void> {
   t.after(() => rmSync(folder, { recursive: true }));
   const environment = exampleEnvironment(folder);
   const needsServer = / (?:server|secured)$/.test(block.kind);
-  const code = needsServer ? await serveFor(t, folder, block) : block.code;
+  const isCompiled = block.kind.startsWith("ts ");
+  const given = isCompiled ? readFileSync(script, "utf8") : block.code;
+  const code = needsServer ? await serveFor(t, folder, { ...block, code: given }) : given;
+  if (isCompiled) writeFileSync(script, code);
   const command = isPython
     ? [python, "-c", code]
-    : block.kind.startsWith("ts ")
-      ? ["node", compileExample(t, code)]
+    : isCompiled
+      ? ["node", script]
       : ["bash", "-euo", "pipefail", "-c", code];
   expectOutput(block, command, { cwd: folder, env: environment });
 }
@@ -85,22 +97,20 @@ function exampleEnvironment(folder: string): NodeJS.ProcessEnv {
   return { ...environment, PATH: `${commands}${delimiter}${process.env["PATH"]}` };
 }
 
-/**
- * Compiles the code strictly, inside the project, where the package finds itself by its name.
- * Returns the path of the compiled script.
- */
-function compileExample(t: TestContext, code: string): string {
-  const folder = mkdtempSync(join(projectRoot, "dist/example-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "example.ts"), code);
+/** All at once, each as a module of its own: the compiler takes longest to read Node's types. */
+function compile(
+  examples: readonly { readonly name: string; readonly block: RunnableBlock }[],
+  folder: string,
+): void {
+  for (const { name, block } of examples) writeFileSync(join(folder, `${name}.ts`), block.code);
+  const files = examples.map(({ name }) => `${name}.ts`);
   const flags = ["--strict", "--target", "es2023", "--module", "nodenext", "--types", "node"];
   const compiler = join(projectRoot, "node_modules/.bin/tsc");
-  const run = spawnSync(compiler, [...flags, "--ignoreConfig", "--skipLibCheck", "example.ts"], {
+  const run = spawnSync(compiler, [...flags, "--ignoreConfig", "--skipLibCheck", ...files], {
     cwd: folder,
     encoding: "utf8",
   });
-  assert.equal(run.status, 0, `${code}\n${run.stdout}${run.stderr}`);
-  return join(folder, "example.js");
+  assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
 }
 
 /** Starts a server on free ports for the test; returns the code with these ports in it. */
