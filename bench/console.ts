@@ -1,5 +1,5 @@
 /**
- * The web console on a server with many events. --events 1000000 --seconds 30
+ * The web console on a server with many events. --events 1000000 --seconds 30 --only overview
  *
  * "First content" is from the request for the page, with an empty cache, until its data is on the
  * screen, while the shop of test/console/shop.ts works. The cost of polling is the server's
@@ -80,6 +80,7 @@ if (process.argv[1] === import.meta.filename) {
   const options = {
     events: { type: "string", default: "1000000" },
     seconds: { type: "string", default: "30" },
+    only: { type: "string" },
   } as const;
   const { values } = parseArgs({ options });
   console.log(`${formatMachine(machine())}; ${values.events} events\n`);
@@ -88,16 +89,14 @@ if (process.argv[1] === import.meta.filename) {
     await untilCounted(shop);
     const rows = [["page", "first content, ms", "polling, % of a core"]];
     for (const { path } of shopPages(shop.deadId)) {
+      const name = path.slice(0, 40) || "overview";
+      if (values.only?.split(",").includes(name) === false) continue;
       const times: number[] = [];
       for (let turn = 0; turn < 3; turn++) times.push(await firstContent(browser, shop, path));
       const cost = polling.includes(path)
         ? await pollingCost(browser, shop, [path, Number(values.seconds)])
         : undefined;
-      rows.push([
-        path.slice(0, 40) || "overview",
-        formatFigure(median(times)),
-        cost?.toFixed(1) ?? "",
-      ]);
+      rows.push([name, formatFigure(median(times)), cost?.toFixed(1) ?? ""]);
     }
     console.log(markdownTable(rows));
   } finally {

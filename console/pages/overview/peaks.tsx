@@ -50,7 +50,7 @@ const columns: readonly Column<Peak>[] = [
 ];
 
 export function Peaks() {
-  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 20_000);
+  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 40_000);
   return (
     <Section title="Next peaks">
       <Loaded poll={poll}>
