@@ -194,8 +194,8 @@ export interface Server { version: string; node: string; startedAt: number; upti
     totalBytes: number } | undefined; memory: { residentBytes: number; heapBytes: number;
     totalBytes: number }; eventLoopDelay: { meanMs: number; maxMs: number }; logSync: {
     p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
-    backupFailure?: string | undefined; connections: Readonly<Record<string, number>>;
-    settings: Readonly<Record<string, string>> }
+    backupFailure?: string | undefined; damagedReads?: number | undefined;
+    connections: Readonly<Record<string, number>>; settings: Readonly<Record<string, string>> }
 
 export interface Reloaded { changed: readonly { setting: string; from: string; to: string }[];
     needRestart: readonly string[] }

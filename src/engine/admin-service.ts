@@ -7,6 +7,7 @@ import { FollowingShard } from "../shard/following-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
 import { databaseId } from "./database-id.ts";
+import { readAllRows } from "./read-all-rows.ts";
 import type { EngineSettings } from "./settings.ts";
 
 export interface AdminParts {
@@ -39,6 +40,16 @@ export class AdminService implements AdminApi {
     const { shard } = this.#parts;
     if (shard instanceof FollowingShard) shard.refresh();
     return databaseId(shard.tip);
+  }
+
+  /** Resolves with false if `goesOn` said no before the end. Rejects with CORRUPTION. */
+  readAllRows(goesOn: () => boolean): Promise<boolean> {
+    const { shard } = this.#parts;
+    return readAllRows(() => {
+      if (!goesOn()) return undefined;
+      if (shard instanceof FollowingShard) shard.refresh();
+      return shard.current;
+    });
   }
 
   async logStatus(): Promise<LogStatus> {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CronosError } from "../base/errors.ts";
 import { BlockEncoder } from "../engine/backup/backup-blocks.ts";
 import { positionOfNewLog } from "../log/segments/open-segments.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -8,7 +9,7 @@ import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
 const hour = 3_600_000;
-const databaseId = () => "a1";
+const database = { databaseId: () => "a1", readAllRows: async () => true };
 const quiet = { info: () => {}, warn: () => {} };
 
 async function* backup(): AsyncGenerator<Uint8Array, void> {
@@ -30,7 +31,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   };
   const schedule = { directory: "backups", intervalMs: hour, keep: 2 };
   const start = (): ScheduledBackups => {
-    const backups = new ScheduledBackups(schedule, { disk, clock, log, create, databaseId });
+    const backups = new ScheduledBackups(schedule, { disk, clock, log, create, ...database });
     backups.start();
     return backups;
   };
@@ -82,7 +83,7 @@ test("ScheduledBackups.change() goes on with another schedule, or with none", as
   const counts = async () => [(await disk.list("a")).length, (await disk.list("b")).length];
   const schedule = { directory: "a", intervalMs: hour, keep: 9 };
   const create = async () => backup();
-  const backups = new ScheduledBackups(schedule, { disk, clock, log, create, databaseId });
+  const backups = new ScheduledBackups(schedule, { disk, clock, log, create, ...database });
   backups.start();
   await pass(1);
   backups.change({ ...schedule, directory: "never" });
@@ -120,7 +121,8 @@ test("ScheduledBackups counts and removes only its database's backups of the pas
   // A node of a new cluster does not know the id at once.
   const ids = [undefined, "a1"];
   const log = { info: tell, warn: tell, error: tell };
-  const parts = { disk, clock, log, create: async () => backup(), databaseId: () => ids.shift() };
+  const own = { ...database, databaseId: () => ids.shift() };
+  const parts = { disk, clock, log, create: async () => backup(), ...own };
   const backups = new ScheduledBackups({ directory: "b", intervalMs: hour, keep: 1 }, parts);
   backups.start();
   for (const ms of [1000, 1]) {
@@ -135,4 +137,31 @@ test("ScheduledBackups counts and removes only its database's backups of the pas
     `Backup made: b/${made} 0`,
     `Old backup removed: b/${old}`,
   ]);
+});
+
+test("ScheduledBackups keeps all older ones while rows are damaged, and says so", async () => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
+  const state = { isDamaged: false };
+  const readAllRows = async (): Promise<boolean> => {
+    if (state.isDamaged) throw new CronosError("CORRUPTION", "Key k is damaged");
+    return true;
+  };
+  const parts = { disk, clock, log: { ...quiet, error: () => {} }, create: async () => backup() };
+  const schedule = { directory: "backups", intervalMs: hour, keep: 1 };
+  const backups = new ScheduledBackups(schedule, { ...parts, ...database, readAllRows });
+  const filesAfter = async (ms: number): Promise<number> => {
+    await clock.advance(ms);
+    for (let turns = 0; turns < 100; turns++) await new Promise((done) => setImmediate(done));
+    return (await disk.list("backups")).length;
+  };
+  backups.start();
+  await filesAfter(0);
+  assert.deepEqual([await filesAfter(1), await filesAfter(hour)], [1, 1]);
+  state.isDamaged = true;
+  assert.deepEqual([await filesAfter(hour), await filesAfter(hour)], [2, 3]);
+  assert.match(backups.counts.failure ?? "", /older ones are kept: Key k is damaged/);
+  state.isDamaged = false;
+  assert.deepEqual([await filesAfter(hour), backups.counts.failure], [1, undefined]);
+  await backups.stop();
 });

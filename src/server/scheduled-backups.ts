@@ -9,8 +9,9 @@
  *
  * Only backups of this database from the past count, and only they are removed. Another database's
  * may be all that is left of it. With a time in the future, it is not known which clock was wrong.
+ * A backup copies damaged rows as they are, so none is removed until all rows have been read.
  */
-import { CronosError, toCronosError } from "../base/errors.ts";
+import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
 import { inDirectory } from "../engine/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -35,6 +36,8 @@ export interface ScheduledBackupParts {
   };
   /** Undefined: not known now, on a node that has no rows yet or changes its role. */
   readonly databaseId: () => string | undefined;
+  /** Resolves with false if it did not get to the end. Rejects with CORRUPTION. */
+  readonly readAllRows: (goesOn: () => boolean) => Promise<boolean>;
   readonly create: () => Promise<AsyncIterable<Uint8Array>>;
 }
 
@@ -143,20 +146,32 @@ export class ScheduledBackups {
       this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes, failure: undefined };
       log.info({ file: `${directory}/${name}`, bytes }, "Backup made");
       const own = ownFiles(await this.#files(), id, time);
-      await this.#remove(own.slice(0, -keep), "Old backup removed");
+      const isSound = await this.#isSound();
+      if (isSound) await this.#remove(own.slice(0, -keep), "Old backup removed");
       this.#wait(time + intervalMs, () => this.#make(id));
     } catch (error) {
       if (!this.#isStopped) this.#failed(error, () => this.#make(id));
     }
   }
 
+  async #isSound(): Promise<boolean> {
+    try {
+      return await this.#parts.readAllRows(() => !this.#isStopped);
+    } catch (error) {
+      if (!isCronosError(error, "CORRUPTION")) throw error;
+      this.#tell(`The newest one has damaged rows, so older ones are kept: ${error.message}`);
+      return false;
+    }
+  }
+
   #failed(error: unknown, again: () => Promise<void>): void {
-    const { directory, intervalMs } = this.#schedule;
-    const { clock, log } = this.#parts;
-    const failure = toCronosError(error).message;
+    this.#tell(toCronosError(error).message);
+    this.#wait(this.#parts.clock.now() + Math.min(RETRY_MS, this.#schedule.intervalMs), again);
+  }
+
+  #tell(failure: string): void {
     this.#counts = { ...this.#counts, errors: this.#counts.errors + 1, failure };
-    log.error({ directory }, `Backup failed: ${failure}`);
-    this.#wait(clock.now() + Math.min(RETRY_MS, intervalMs), again);
+    this.#parts.log.error({ directory: this.#schedule.directory }, `Backup failed: ${failure}`);
   }
 
   async *#untilStopped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {

@@ -11,14 +11,15 @@ import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./sched
 
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
 type Node = Promise<Pick<OpenNode, "holdLog">>;
+type Database = Pick<ScheduledBackupParts, "databaseId" | "readAllRows">;
 
 export class ServerBackups {
   readonly #dataDir: string;
-  readonly #parts: Omit<ScheduledBackupParts, "create" | "databaseId">;
+  readonly #parts: Omit<ScheduledBackupParts, "create" | keyof Database>;
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
   #scheduled: ScheduledBackups | undefined;
-  #databaseId: () => string | undefined = () => undefined;
+  #database: Database = { databaseId: () => undefined, readAllRows: async () => false };
   #isStopped = false;
 
   /** `node`: of a cluster, if the server is one. */
@@ -43,8 +44,8 @@ export class ServerBackups {
   };
 
   /** The database is open; on a node of a cluster again for each role. */
-  opened(databaseId: () => string | undefined): void {
-    this.#databaseId = databaseId;
+  opened(database: Database): void {
+    this.#database = database;
   }
 
   /** Makes backups by this schedule from now on, or none. The same one again changes nothing. */
@@ -57,8 +58,12 @@ export class ServerBackups {
     }
     if (this.#scheduled !== undefined) return this.#scheduled.change(schedule);
     if (schedule === undefined) return;
-    const own = { create: this.create, databaseId: () => this.#databaseId() };
-    this.#scheduled = new ScheduledBackups(schedule, { ...this.#parts, ...own });
+    this.#scheduled = new ScheduledBackups(schedule, {
+      ...this.#parts,
+      create: this.create,
+      databaseId: () => this.#database.databaseId(),
+      readAllRows: (goesOn) => this.#database.readAllRows(goesOn),
+    });
     this.#scheduled.start();
   }
 

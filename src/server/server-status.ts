@@ -14,6 +14,7 @@ export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logS
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly backups: BackupCounts;
+  readonly damagedReads: number;
   /** Those that are on, by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
 }
@@ -24,7 +25,7 @@ interface StatusOfListener {
 }
 
 export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
-  const { config, clock, eventLoopDelay, logSync, settings } = parts;
+  const { config, clock, eventLoopDelay, logSync, settings, damagedReads } = parts;
   const { lastSuccess, failure } = parts.backups;
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
@@ -45,6 +46,7 @@ export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
     logSync,
     ...(lastSuccess !== undefined && { lastBackupAt: lastSuccess }),
     ...(failure !== undefined && { backupFailure: failure }),
+    ...(damagedReads > 0 && { damagedReads }),
     connections: Object.fromEntries(connections) as ServerStatus["connections"],
     settings,
   };

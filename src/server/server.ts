@@ -54,6 +54,7 @@ import { serverStatus } from "./server-status.ts";
 import type { Monitors } from "../engine/events/monitor/monitors.ts";
 import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
+import type { AdminService } from "../engine/admin-service.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -69,7 +70,7 @@ export interface ServerEngine extends StatsSource {
   readonly documents: Documents;
   /** Topics whose events write documents. */
   readonly documentBindings?: DocumentBindings;
-  readonly admin?: AdminApi & { databaseId(): string | undefined };
+  readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
   readonly monitors?: Pick<Monitors, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
   /** Keys, ordered maps and namespaces. */
@@ -365,7 +366,8 @@ export class Server {
         const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
-        return serverStatus({ ...told, logSync, backups, config, clock, listeners });
+        const damagedReads = this.#metrics.countOf("damagedReads");
+        return serverStatus({ ...told, logSync, backups, damagedReads, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();
@@ -382,8 +384,11 @@ export class Server {
   #startBackups(): void {
     const isJoining = this.#parts.node?.leader?.("http").hasRows === false;
     if (isJoining) return;
-    this.#backups.opened(() => {
-      return this.#state === "ready" ? this.#engine.admin?.databaseId() : undefined;
+    const { admin } = this.#engine;
+    const isReady = (): boolean => this.#state === "ready";
+    this.#backups.opened({
+      databaseId: () => (isReady() ? admin?.databaseId() : undefined),
+      readAllRows: async (goesOn) => admin?.readAllRows(() => isReady() && goesOn()) ?? false,
     });
     this.#backups.follow(this.#config.backups);
   }

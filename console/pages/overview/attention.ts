@@ -11,6 +11,7 @@ export interface Signs {
   /** Why the server should get no traffic. */
   readonly notReady?: string | undefined;
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly damagedReads?: number | undefined;
   readonly backupFailure?: string | undefined;
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
   readonly webhooks?: readonly Pick<Webhook, "topic" | "group" | "status">[] | undefined;
@@ -27,6 +28,7 @@ export interface Concern {
     | "Not ready"
     | "Disk"
     | "Backup"
+    | "Damage"
     | "Node"
     | "Webhook"
     | "Late"
@@ -51,6 +53,8 @@ export function concerns(signs: Signs): Concern[] {
       page: "nodes",
     });
   }
+  if (signs.damagedReads)
+    ofServer.push({ kind: "Damage", text: "Rows cannot be read: see the log.", page: "nodes" });
   if (backupFailure !== undefined)
     ofServer.push({ kind: "Backup", text: backupFailure, page: "nodes" });
   for (const { name } of nodes.filter(({ role }) => role === "gone")) {

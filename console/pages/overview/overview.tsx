@@ -57,7 +57,7 @@ function useConcerns(): Concern[] | undefined {
   const groups = useAnswer("listGroups", {}, 4000);
   const errors = useAnswer("listDeadLetterErrors", {}, 4000);
   const schedules = useAnswer("listSchedules", { limit: 200 }, 30_000).value?.schedules ?? [];
-  const { disk, backupFailure } = useAnswer("getServer", {}, 10_000).value ?? {};
+  const { disk, backupFailure, damagedReads } = useAnswer("getServer", {}, 10_000).value ?? {};
   const nodes = useAnswer("getCluster", {}, 10_000).value?.nodes;
   const webhooks = useAnswer("listWebhooks", {}, 30_000).value?.webhooks;
   const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
@@ -70,6 +70,7 @@ function useConcerns(): Concern[] | undefined {
     notReady: readiness?.reason,
     disk,
     backupFailure,
+    damagedReads,
     nodes,
     webhooks,
     schedules,

@@ -39,6 +39,7 @@ export const ServerStatus = object(
     ),
     lastBackupAt: optional(integer({ description: "Of the newest one in backup-dir, Unix ms" })),
     backupFailure: optional(string({ description: "Why the last try at one has failed" })),
+    damagedReads: optional(integer({ description: "Reads of damaged rows since the start" })),
     connections: record(integer(), { description: "Open connections of each listener" }),
     settings: record(string(), {
       description: "Those that differ from their defaults, without passwords",

@@ -175,6 +175,10 @@ export class ServerMetrics implements EngineMetrics {
     this.#counts.set(counter, (this.#counts.get(counter) ?? 0) + by);
   }
 
+  countOf(counter: EngineCounter): number {
+    return this.#counts.get(counter) ?? 0;
+  }
+
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
     this.#timings[timing].observe(durationMs, times);
     if (timing === "logSync") this.#onLogSync?.(durationMs);

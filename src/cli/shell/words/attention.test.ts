@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import { attentionOf } from "./attention.ts";
 
 test("attentionOf() names what is late or fails now, and nothing older", () => {
@@ -27,5 +28,12 @@ test("a node that is gone and a webhook that is stopped need attention", () => {
   assert.deepEqual(attentionOf({ readiness: { ready: true }, nodes, webhooks }, 0), [
     "Node n1 is gone",
     "The webhook of g of t is stopped: x",
+  ]);
+});
+
+test("damaged rows need attention", () => {
+  const server = { damagedReads: 2 } as ServerStatus;
+  assert.deepEqual(attentionOf({ readiness: { ready: true }, server }, 0), [
+    "2 reads met damaged rows: see the server's log",
   ]);
 });
