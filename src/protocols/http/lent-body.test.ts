@@ -11,8 +11,9 @@ import { LentBody } from "./lent-body.ts";
 
 const MB = 1024 * 1024;
 
-async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>) {
-  const server = createServer((_, response) => void new LentBody(chunks).writeTo(response));
+async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>, patienceMs?: number) {
+  const body = new LentBody(chunks);
+  const server = createServer((_, response) => void body.writeTo(response, patienceMs));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
@@ -37,14 +38,18 @@ test("LentBody gives a slow client each chunk as it was", async (t) => {
   assert.ok(expected.equals(await buffer(answer)));
 });
 
-test("LentBody ends its source when the client leaves", async (t) => {
-  let onEnd = (): void => {};
-  const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
-  const answer = await answerOf(t, refilled(Infinity, onEnd));
-  await sleep(50);
-  answer.destroy();
-  assert.equal(await ended, "ended");
-});
+for (const manner of ["leaves", "takes nothing"]) {
+  test(`LentBody ends its source when the client ${manner}`, async (t) => {
+    let onEnd = (): void => {};
+    const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
+    const patienceMs = manner === "leaves" ? undefined : 500;
+    const answer = await answerOf(t, refilled(Infinity, onEnd), patienceMs);
+    answer.on("error", () => {});
+    if (manner === "leaves") await sleep(50).then(() => answer.destroy());
+    assert.equal(await ended, "ended");
+    answer.destroy();
+  });
+}
 
 test("LentBody does not end an answer in order whose source has failed", async (t) => {
   async function* failing(): AsyncGenerator<Uint8Array> {
