@@ -1,4 +1,5 @@
 /** InfluxQL, and INSERT of the shell of InfluxDB. */
+import { changesSomething } from "../../influxql/changes-something.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
@@ -18,7 +19,7 @@ interface Chunk {
 /** `beforeChange` throws if nothing may be changed now. */
 export async function runQuery(run: Run, q: string, beforeChange: () => void): Promise<void> {
   const statements = statementsIn(q);
-  const isChange = statements?.every(isReading) === false;
+  const isChange = statements?.some(changesSomething) === true;
   if (isChange) beforeChange();
   const destroying = destroyingIn(statements);
   if (destroying !== undefined) {
@@ -84,11 +85,6 @@ function statementsIn(text: string): readonly Statement[] | undefined {
     if (error instanceof ParseError) return undefined;
     throw error;
   }
-}
-
-function isReading(statement: Statement): boolean {
-  if (statement.kind === "select") return statement.into === undefined;
-  return statement.kind.startsWith("show") || statement.kind === "explain";
 }
 
 function destroyingIn(statements: readonly Statement[] = []): string | undefined {

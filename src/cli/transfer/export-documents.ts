@@ -68,14 +68,21 @@ async function* documentLines(
   link: ServerLink,
   { bucket, namespace, filter }: DocumentsPlace,
 ): AsyncGenerator<string, void, undefined> {
-  const path = `/api/v1/buckets/${encodeURIComponent(bucket)}/documents`;
+  const path = `/api/v1/buckets/${encodeURIComponent(bucket)}`;
+  let isEmpty = true;
   const query = { json: "canonical", format: "ndjson", namespace, filter };
-  for await (const line of link.lines(path, { query })) {
+  for await (const line of link.lines(`${path}/documents`, { query })) {
     if (line === "") continue;
     // The server fails after the first documents.
     if (line.startsWith('{"error":{"code":')) throw link.refusal(500, line);
+    isEmpty = false;
     yield line;
   }
+  if (!isEmpty) return;
+  // A bucket that is not there reads as an empty one, and would replace a good file.
+  const answer = await link.ask(path, { query: { namespace } });
+  const text = await answer.text();
+  if (answer.status === 404) throw link.refusal(answer.status, text);
 }
 
 const typedDate = /\{"\$date":\{"\$numberLong":"(\d+)"\}\}/g;

@@ -61,7 +61,7 @@ test("exportPoints() writes what an import makes the same database of", async ()
     await read("SELECT f, h FROM m", "ndjson"),
     /^\{"time":"20[^"]+","f":5.0,"h":"2"\}\n$/,
   );
-  await assert.rejects(read("SELECT f FROM /.*/ WHERE", "csv"), /answers error parsing query/);
+  await assert.rejects(read("SELECT f FROM /.*/ WHERE", "csv"), /--query: error parsing query/);
   await assert.rejects(runExport("-", { format: "csv" }, tally), /Say --bucket name, or --query/);
   await Promise.all([source.server.close(), target.server.close()]);
 });

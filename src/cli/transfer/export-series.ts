@@ -11,6 +11,11 @@ import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
+import type { Statement } from "../../influxql/ast.ts";
+import { changesSomething } from "../../influxql/changes-something.ts";
+import { ParseError } from "../../influxql/parse-error.ts";
+import { parseQuery } from "../../influxql/parse.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
 
 const LINE_ENDS =
   "has texts with line ends, which influx -import changes: export to http://host:8086 instead";
@@ -73,6 +78,7 @@ export async function exportQuery(
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
+  checkReads(q);
   const types = new Map<string, ReadonlyMap<string, FieldKind>>();
   let header: string | undefined;
   for await (const text of link.lines("/query", { query: { db: database, q, chunked: "true" } })) {
@@ -97,6 +103,19 @@ export async function exportQuery(
       }
     }
   }
+}
+
+function checkReads(query: string): void {
+  let change: Statement | undefined;
+  try {
+    change = parseQuery(query).find(changesSomething);
+  } catch (cause) {
+    if (!(cause instanceof ParseError)) throw cause;
+    throw new CronosError("INVALID_ARGUMENT", `--query: ${cause.message}`, { cause });
+  }
+  if (change === undefined) return;
+  const state = "an export only reads, with SELECT or SHOW";
+  throw new CronosError("INVALID_ARGUMENT", `--query has ${printStatement(change)}: ${state}`);
 }
 
 function csvRow(row: readonly unknown[], isFloat: readonly boolean[]): string {

@@ -2,9 +2,11 @@
 import { once } from "node:events";
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { CronosError } from "../../base/errors.ts";
 import { isError } from "../../base/any-realm.ts";
+import { rateWaitMs } from "./rate-wait.ts";
 
 /** An error that the server answers with. */
 export class RespError {
@@ -82,8 +84,25 @@ export class RespLink {
     return new CronosError("INVALID_ARGUMENT", `${this.#shown} answers ${message}`);
   }
 
-  /** The replies to all commands, errors included. One call at a time. */
-  run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
+  /**
+   * The replies to all commands, errors included. One call at a time. From the first that is over a
+   * rate on, all are sent again, so that they take effect in their order.
+   */
+  async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
+    const waitOf = (reply: RespReply | undefined): number | undefined => {
+      return reply instanceof RespError ? rateWaitMs(reply.message) : undefined;
+    };
+    let done: readonly RespReply[] = [];
+    for (;;) {
+      const replies = await this.#send(commands.slice(done.length));
+      const over = replies.findIndex((reply) => waitOf(reply) !== undefined);
+      if (over === -1) return [...done, ...replies];
+      done = [...done, ...replies.slice(0, over)];
+      await sleep(waitOf(replies[over]));
+    }
+  }
+
+  #send(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
     if (commands.length === 0) return Promise.resolve([]);
     return new Promise((resolve, reject) => {
       this.#expected = commands.length;

@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { withEngine } from "../../../bench/support/metrics-engines.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
@@ -6,6 +9,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { runExport } from "./run-export.ts";
+import type { ExportGiven } from "./run-export.ts";
 import { ask } from "./series-schema.ts";
 import { ServerLink } from "./server-link.ts";
 
@@ -37,4 +41,26 @@ test("runExport() copies into a real InfluxDB, and an import brings all of it ba
   }
   const [grants] = await ask(target, "SHOW GRANTS FOR ann");
   assert.deepEqual(grants?.values, [["d", "ALL PRIVILEGES"]]);
+});
+
+test("runExport() changes nothing, and keeps the file when the bucket is not there", async (t) => {
+  const { http: server } = await wholeServer(t);
+  const link = new ServerLink({ server });
+  await ask(link, "CREATE DATABASE d");
+  const folder = await mkdtemp(join(tmpdir(), "cronosdb-export-"));
+  t.after(() => rm(folder, { recursive: true }));
+  const file = join(folder, "x.csv");
+  await writeFile(file, "good");
+  const refused = async (given: Partial<ExportGiven>, message: RegExp): Promise<void> => {
+    const all = { server, format: "csv", ...given } as const;
+    const exporting = summaryOf((tally) => runExport(file, all, tally));
+    await assert.rejects(exporting, { code: "INVALID_ARGUMENT", message });
+  };
+  for (const query of ["drop database d", "SHOW SERIES; DELETE FROM m", "SELECT * INTO n FROM m"]) {
+    await refused({ db: "d", query }, /an export only reads/);
+  }
+  await refused({ db: "d", query: "SELEKT" }, /--query: error parsing query: found SELEKT/);
+  for (const format of ["csv", "ndjson"] as const) await refused({ format, bucket: "qq" }, /qq/);
+  assert.equal(await readFile(file, "utf8"), "good");
+  assert.deepEqual((await ask(link, "SHOW DATABASES"))[0]?.values, [["d"]]);
 });

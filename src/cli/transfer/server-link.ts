@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { httpTarget, shownTarget } from "../http-target.ts";
+import { rateWaitMs } from "./rate-wait.ts";
 
 const TRIES_MAX = 6;
 const PAUSE_MS = 250;
@@ -43,8 +44,19 @@ export class ServerLink {
     this.#headers = authorization;
   }
 
-  /** The answer, whatever its status is, except when the server is busy or starts. */
+  /** The answer, whatever its status is. It waits for a rate, and throws for another limit. */
   async ask(path: string, given: LinkRequest = {}): Promise<Response> {
+    for (;;) {
+      const answer = await this.#askUntilReady(path, given);
+      if (answer.status !== 429) return answer;
+      const reason = errorIn(await answer.text());
+      const waitMs = rateWaitMs(reason);
+      if (waitMs !== undefined) await sleep(waitMs);
+      else throw new CronosError("LIMIT_EXCEEDED", `${this.#shown} answers ${reason}`);
+    }
+  }
+
+  async #askUntilReady(path: string, given: LinkRequest): Promise<Response> {
     const { query = {}, headers, body } = given;
     const url = new URL(path, this.#origin);
     for (const [name, value] of Object.entries(query)) {

@@ -12,6 +12,7 @@
  * Denied requests are added to the log of denials (Users.denials).
  */
 import { CronosError } from "../../base/errors.ts";
+import { changesSomething } from "../../influxql/changes-something.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
@@ -270,11 +271,6 @@ export class SeriesAccess {
 }
 
 /** Every statement but those that are known to read. */
-export function changesSomething(statement: Statement): boolean {
-  if (statement.kind === "select") return statement.into !== undefined;
-  return statement.kind !== "explain" && !statement.kind.startsWith("show ");
-}
-
 function nameIn(credentials: SeriesCredentials): string {
   return "name" in credentials ? credentials.name : "";
 }

@@ -1,6 +1,6 @@
 /** The rights on time series of a web page that may only read. */
 import { CronosError } from "../../../base/errors.ts";
-import { changesSomething } from "../../../engine/auth/series-access.ts";
+import { changesSomething } from "../../../influxql/changes-something.ts";
 import type { InfluxBackend } from "./influx-route.ts";
 
 /** `reason` is the message for what would change something. */

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { openOwnResp } from "./redis-links.ts";
+import { ask } from "./series-schema.ts";
+import { ServerLink } from "./server-link.ts";
+
+function limit(link: ServerLink, whose: string, limits: object): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const body = JSON.stringify(limits);
+  return link.text(`/api/v1/limits/${whose}`, { method: "PUT", headers, body });
+}
+
+test("transfers wait for rates over both protocols, and keep their order", async (t) => {
+  const { http: server, resp: address } = await wholeServer(t);
+  const link = new ServerLink({ server });
+  await ask(link, "CREATE DATABASE d");
+  const resp = await openOwnResp({ server, resp: address }, { createsNamespace: false });
+  t.after(() => resp.close());
+  await limit(link, "users/default", { requestsPerSecond: 100, pointsPerSecond: 1000 });
+  const replies = await resp.run(Array.from({ length: 130 }, (_, n) => ["SET", "k", n]));
+  assert.deepEqual([replies.length, new Set(replies)], [130, new Set(["OK"])]);
+  assert.equal(String(await resp.ask(["GET", "k"])), "129");
+  for (const name of ["a", "b", "c"]) {
+    const body = Array.from({ length: 600 }, (_, n) => `m ${name}=1 ${n}`).join("\n");
+    await link.text("/write", { query: { db: "d" }, body });
+  }
+  assert.equal((await ask(link, "SELECT count(c) FROM d..m"))[0]?.values?.[0]?.[1], 600);
+});
+
+test("a quota ends a transfer, and is no mistake in its flags", async (t) => {
+  const { http: server } = await wholeServer(t);
+  const link = new ServerLink({ server });
+  await limit(link, "namespaces/global", { pendingEvents: 1 });
+  const publish = (id: string): Promise<string> => {
+    const body = JSON.stringify({ id, delayMs: 1e7, payload: "x" });
+    const headers = { "content-type": "application/json" };
+    return link.text("/api/v1/topics/t/events", { headers, body });
+  };
+  await publish("a");
+  await assert.rejects(publish("b"), { code: "LIMIT_EXCEEDED" });
+});

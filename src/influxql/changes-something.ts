@@ -1,0 +1,7 @@
+/** Which statements only read. */
+import type { Statement } from "./ast.ts";
+
+export function changesSomething(statement: Statement): boolean {
+  if (statement.kind === "select") return statement.into !== undefined;
+  return statement.kind !== "explain" && !statement.kind.startsWith("show ");
+}
