@@ -20,7 +20,9 @@ import type { CommandHost } from "./shell-command.ts";
 export async function runProgram(version: string, consoleFolder: string): Promise<void> {
   // A reader that closes the pipe early, such as `head`, is not an error.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code !== "EPIPE") throw error;
+    if (error.code === "EPIPE") return;
+    process.stderr.write(`cronosdb: Cannot write to standard output: ${error.message}\n`);
+    process.exit(exitCodes.fault);
   });
   const exit = (status: number): void => void (process.exitCode = status);
   const program = programOf(version, { machine: process, exit }, consoleFolder);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
-import { runCommand, ServerProcess } from "../support/server-process.ts";
+import { endOf, runCommand, ServerProcess, startCommand } from "../support/server-process.ts";
 
 async function start(t: TestContext, dataDir: string) {
   const flags = ["--memtable-size", "1MB", "--backup-dir", `${dataDir}-own`];
@@ -64,3 +64,10 @@ async function checkFile(file: string, to: string): Promise<void> {
   assert.match(restored.stdout, /^Restored .*MB, up to record \d+, as of 20/, restored.stderr);
   assert.equal((await runCommand(["restore", file, to])).code, 2);
 }
+
+test("a command whose standard output is full says so in one line", async () => {
+  const launcher = ["sh", "-c", 'exec "$@" >/dev/full', "sh"];
+  const { code, stderr } = await endOf(startCommand(["completion", "bash"], { launcher }));
+  assert.equal(code, 1);
+  assert.match(stderr, /^cronosdb: Cannot write to standard output: ENOSPC[^\n]*\n$/);
+});

@@ -48,8 +48,10 @@ async function* arriving(
 ): AsyncGenerator<Uint8Array, void> {
   try {
     yield* body;
-  } catch (error) {
-    throw unreachable(url, error);
+  } catch (cause) {
+    const reason = isError(cause) ? cause.message : String(cause);
+    const state = `The connection to ${shownTarget(url)} was lost before the end: ${reason}`;
+    throw new CronosError("UNAVAILABLE", state, { cause });
   }
 }
 

@@ -9,7 +9,7 @@ test("restoreTime() reads RFC 3339, Unix seconds and milliseconds, and nothing e
     assert.equal(restoreTime(text), time, text);
   }
   const others = ["", "-1", "yesterday", "2026-01-31", "2026-01-31T12:00:00"];
-  for (const text of [...others, "2026-13-01T00:00:00Z"]) {
+  for (const text of [...others, "2026-13-01T00:00:00Z", "2026-02-30T00:00:00Z"]) {
     assert.equal(restoreTime(text), undefined, text);
   }
 });

@@ -11,5 +11,8 @@ export function restoreTime(text: string): number | undefined {
     return Math.floor(value < secondsMax ? value * 1000 : value);
   }
   const time = rfc3339.test(text) ? Date.parse(text.replace(" ", "T")) : Number.NaN;
-  return Number.isNaN(time) ? undefined : time;
+  if (Number.isNaN(time)) return undefined;
+  // Date.parse() takes the 31st of any month.
+  const day = text.slice(0, 10);
+  return new Date(day).toISOString().startsWith(day) ? time : undefined;
 }

@@ -27,3 +27,13 @@ test("topics, groups and schedules list what there is, and whether it is paused"
     );
   }
 });
+
+test("pause and resume make nothing of a name with a typing error", async (t) => {
+  const { bury, cronosdb, json } = await shellFixture(t);
+  await bury("mail", { a: "no" });
+  for (const line of ["pause mial", "resume mial", "pause mail mialer", "pause mial mailer"]) {
+    const { status, stderr } = await cronosdb(line);
+    assert.deepEqual([status, /mial/.test(stderr)], [1, true], line);
+  }
+  assert.deepEqual([(await json("topics")).length, (await json("groups")).length], [1, 1]);
+});

@@ -10,7 +10,7 @@ export async function reload(run: Run): Promise<void> {
   const answer = await run.post<Reloaded>(apiPath`reload`).catch((error: unknown) => {
     // It is the server's file that is wrong, not the command.
     if (!(error instanceof Refusal && error.status === 400)) throw error;
-    throw new Refusal(`Nothing was changed: ${error.message}`);
+    throw new Refusal(error.message);
   });
   const { changed, needRestart } = answer;
   if (run.format === "json" || changed.length + needRestart.length === 0) {

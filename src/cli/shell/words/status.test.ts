@@ -24,5 +24,5 @@ test("reload says what has changed, what needs a restart, and what is wrong", as
   assert.equal(await output("reload"), "log-level was info, is warn\nnode-id needs a restart\n");
   flags["log-level"] = "loud";
   const { status, stderr } = await cronosdb("reload");
-  assert.deepEqual([status, /Nothing was changed: .*loud/.test(stderr)], [1, true]);
+  assert.deepEqual([status, /No setting was changed: .*loud/.test(stderr)], [1, true]);
 });
