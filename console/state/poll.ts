@@ -17,7 +17,7 @@ const IDLE_MS = 10_000;
 /** A frozen server accepts connections and never answers. */
 const PATIENCE_MS = 15_000;
 /** The wait after an answer, as a multiple of the time that the server took for it. */
-const REST = 100;
+const REST = 160;
 const REST_MS_MAX = 20_000;
 /** Of pages that were left, so that going back shows them at once. */
 const KEPT_MAX = 40;
