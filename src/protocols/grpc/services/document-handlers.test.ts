@@ -75,11 +75,12 @@ test("documents are read no faster than the client takes them", async (t) => {
   Object.assign(database, { documentsIn: () => source });
   for await (const { text } of remote.bucket("endless").find()) {
     assert.equal(String(text).length, 1_000_000);
-    await sleep(300);
-    const before = taken;
-    await sleep(300);
-    assert.equal(taken, before);
-    assert.ok(taken < 100, `${taken} batches`);
+    // The buffers between the two fill up, however long that takes, and then reading stops.
+    for (let before = -1; taken !== before; ) {
+      before = taken;
+      await sleep(300);
+      assert.ok(taken < 100, `${taken} batches`);
+    }
     break;
   }
   await left;
