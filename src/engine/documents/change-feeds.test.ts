@@ -94,7 +94,11 @@ test("watch() reads large changes a few at a time", async () => {
   const feed = documents.watch(session, { bucket: "b" });
   await insert(...[1, 2, 3].map((_id) => ({ _id, text: "x".repeat(600_000) })));
   const next = async () => (await feed.next(100, 60_000)).map(({ id }) => id);
-  assert.deepEqual([await next(), await next()], [[1, 2], [3]]);
+  // Where they are divided depends on how fast they were written.
+  const batches = [await next()];
+  while (batches.flat().length < 3) batches.push(await next());
+  assert.deepEqual(batches.flat(), [1, 2, 3]);
+  assert.ok(batches.length > 1, "All came at once");
   feed.close();
   await engine.close();
 });
