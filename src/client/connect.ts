@@ -215,7 +215,7 @@ export async function connect(
     calls.close();
   };
   try {
-    await calls.ready(clock.now() + timeoutMs, tls !== false);
+    await calls.ready(clock.now() + timeoutMs, tls);
   } catch (error) {
     calls.close();
     throw error;

@@ -42,7 +42,7 @@ const reconnectMsMin = 100;
 const reconnectMsMax = 500;
 
 /** How long the reason for a connection that could not be made is waited for. */
-const faultMsMax = 100;
+const faultMsMax = 1_000;
 
 /** How long calls are made again while no server answers, if there are several. */
 const retryMsOfSeveral = 30_000;
@@ -127,21 +127,21 @@ export class RemoteCalls {
   }
 
   /** Resolves when there is a connection; UNAVAILABLE if there is none at `deadline`. */
-  async ready(deadline: number, hasTls = false): Promise<void> {
+  async ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
     const { channel } = this.#parts;
     const cause = await channel.ready(deadline);
     if (cause === undefined) return;
     const other = "the port must be that of gRPC, 9000 by default";
-    const fault = hasTls ? tlsFault(await this.#lastFault(deadline)) : undefined;
+    const fault = tls === false ? undefined : tlsFault(await this.#lastFault(), tls);
     const reason = fault ?? `no server answers there; ${other}`;
     const where = fault === undefined ? channel.addresses.join(", ") : channel.address;
     throw new CronosError("UNAVAILABLE", `Connect to ${where}: ${reason}`, { cause });
   }
 
   /** Why there is no connection: gRPC reports the reason only to calls. */
-  #lastFault(since: number): Promise<string> {
+  #lastFault(): Promise<string> {
     return new Promise((resolve) => {
-      const options = { deadline: since + faultMsMax };
+      const options = { deadline: this.#parts.clock.now() + faultMsMax };
       const none = (): Buffer => Buffer.alloc(0);
       const { client } = this.#parts.channel;
       client.makeUnaryRequest("/", none, asIs, {}, new Metadata(), options, (failure) => {

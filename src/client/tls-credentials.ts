@@ -68,6 +68,8 @@ function secureContext(tls: true | ConnectTls): SecureContext {
   }
 }
 
+const needsCertificate = "the server requires a certificate (--tls-ca): pass tls.cert and tls.key";
+
 /** Errors of the library when the TLS handshake failed, and their meaning. */
 const faults: readonly (readonly [RegExp, string])[] = [
   [/has expired/, "the server's certificate has expired"],
@@ -78,20 +80,22 @@ const faults: readonly (readonly [RegExp, string])[] = [
   ],
   [/altnames/, "the server's certificate is for other hosts: pass one of them as tls.servername"],
   [/wrong version number/, "the server does not use TLS: it was started without --tls-cert"],
-  [
-    /alert (?:certificate required|bad certificate|handshake failure|unknown ca)/,
-    "the server requires a certificate (--tls-ca): pass tls.cert and tls.key",
-  ],
-  [
-    /Failed to connect|ECONNRESET|socket disconnected/,
-    "the server ended the connection: the port is not that of gRPC, 9000 by default, or tls.cert " +
-      "is not signed by an authority of the server's --tls-ca",
-  ],
+  [/alert (?:certificate required|bad certificate|handshake failure|unknown ca)/, needsCertificate],
 ];
 
+/** Also seen when a write meets the end of the connection before the alert is read. */
+const ended = /Failed to connect|ECONNRESET|EPIPE|socket disconnected/;
+
 /** Why a connection with TLS was not made, if TLS is the reason. */
-export function tlsFault(details: string): string | undefined {
-  return faults.find(([pattern]) => pattern.test(details))?.[1];
+export function tlsFault(details: string, tls: true | ConnectTls): string | undefined {
+  const known = faults.find(([pattern]) => pattern.test(details))?.[1];
+  if (known !== undefined || !ended.test(details)) return known;
+  const own =
+    tls === true || tls.cert === undefined
+      ? needsCertificate
+      : "tls.cert is not signed by an authority of the server's --tls-ca";
+  const port = "the port is not that of gRPC, 9000 by default";
+  return `the server ended the connection: ${port}, or ${own}`;
 }
 
 function invalid(reason: string, cause?: unknown): CronosError {
