@@ -1,7 +1,7 @@
 /** Which tests a run takes, and in which order. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeArguments, selectTests } from "./run-tests.ts";
+import { nodeArguments, propertySeed, selectTests } from "./run-tests.ts";
 
 const files = [
   "dist/bench/load.test.js",
@@ -41,4 +41,10 @@ test("nodeArguments() limits the time of a process, but not in torture", () => {
   const isLimit = (argument: string): boolean => argument.startsWith("--test-timeout=");
   assert.ok(nodeArguments("all", 1).some(isLimit));
   assert.ok(!nodeArguments("torture", 1).some(isLimit));
+});
+
+test("propertySeed() is fixed in npm test, random in fuzzing, and can be named", () => {
+  assert.equal(propertySeed("all", {}), 1);
+  assert.equal(propertySeed("fuzz", {}), undefined);
+  assert.equal(propertySeed("fuzz", { TORTURE_SEED: "-7" }), -7);
 });

@@ -57,6 +57,13 @@ export function nodeArguments(set: TestSet, concurrency: number): string[] {
   ];
 }
 
+/** `npm test` tries the same cases each time; --fuzz and --torture look for new ones. */
+export function propertySeed(set: TestSet, env: NodeJS.ProcessEnv): number | undefined {
+  const named = env["TORTURE_SEED"];
+  if (named !== undefined) return Number(named);
+  return set === "fuzz" || set === "torture" ? undefined : 1;
+}
+
 function main(args: readonly string[]): number {
   const set = sets.find((each) => args.includes(`--${each}`)) ?? "all";
   const filters = args.filter((argument) => !argument.startsWith("--"));
@@ -75,7 +82,7 @@ function main(args: readonly string[]): number {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-tests-"));
   // All of them run, so that one look at the output is enough.
   const statuses = (set === "torture" ? [tortureRun(files)] : runsOf(files)).map((run) => {
-    const programs = writeProcesses(run.processes, folder);
+    const programs = writeProcesses(run.processes, folder, propertySeed(set, process.env));
     const nodeArgs = [...nodeArguments(set, run.concurrency), ...options, ...programs];
     const how = { cwd: projectRoot, stdio: "inherit", env } as const;
     return spawnSync(process.execPath, nodeArgs, how).status;

@@ -6,7 +6,7 @@
  * start servers and change what belongs to the process. Several processes run at a time, except for
  * tests that measure time.
  */
-import { writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -77,8 +77,24 @@ async function load(file) {
 }
 `;
 
-/** Writes a program for each process into the folder, named after its first file. */
-export function writeProcesses(processes: TestRun["processes"], folder: string): string[] {
+/** Gives fast-check its seed. Loading it takes time, so only where it is used. */
+function seeding(files: readonly string[], seed: number | undefined): string {
+  const paths = files.map((file) => join(projectRoot, file)).filter(existsSync);
+  const isUsed = paths.some((path) => readFileSync(path, "utf8").includes("fast-check"));
+  if (seed === undefined || !isUsed) return "";
+  const url = JSON.stringify(import.meta.resolve("fast-check"));
+  return `import { configureGlobal } from ${url};\nconfigureGlobal({ seed: ${seed} });\n`;
+}
+
+/**
+ * Writes a program for each process into the folder, named after its first file. Without a seed,
+ * properties are tried on other cases each time.
+ */
+export function writeProcesses(
+  processes: TestRun["processes"],
+  folder: string,
+  seed?: number,
+): string[] {
   return processes.map((files) => {
     const suites = files.map((file) => {
       const name = JSON.stringify(file.replace(/^dist\/(.*)\.js$/, "$1.ts"));
@@ -86,7 +102,7 @@ export function writeProcesses(processes: TestRun["processes"], folder: string):
       return `describe(${name}, () => load(import(${url})));\n`;
     });
     const path = join(folder, `${files[0]?.replaceAll("/", "-").replace(/\.js$/, "")}.mjs`);
-    writeFileSync(path, programStart + suites.join(""));
+    writeFileSync(path, programStart + seeding(files, seed) + suites.join(""));
     return path;
   });
 }
