@@ -1,0 +1,239 @@
+/**
+ * The links of one process to the others of its database. A process has the number of its shard,
+ * and dials those with lower numbers, again whenever a link has ended.
+ *
+ * All processes offer the same services, each a few calls with plain arguments. What one keeps for
+ * another belongs to their link: see onDown().
+ */
+import { must } from "../base/assert.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
+import type { Channel, Listening, Network } from "../ports/network.ts";
+import { Link } from "./link.ts";
+import type { SharedTime } from "./link.ts";
+
+const REDIAL_MS = 50;
+const HEARD_MS_MAX = 2_000;
+/** How long after a process has ended requests wait for the next one. */
+export const RESTART_MS_MAX = 10_000;
+
+export interface LinksParts {
+  /** The number of this process, and how many there are. */
+  readonly own: number;
+  readonly count: number;
+  readonly network: Network;
+  readonly addressOf: (shard: number) => string;
+  readonly clock: Clock;
+  readonly time: SharedTime;
+  readonly onFault: (error: unknown) => void;
+}
+
+type Arguments<Call> = Call extends (...args: infer Args) => unknown ? Args : never;
+type Result<Call> = Call extends (...args: never) => infer Value ? Awaited<Value> : never;
+
+/** The calls of a service, each with the number of the caller before its arguments. */
+export type Handlers<Calls> = {
+  readonly [Name in keyof Calls]: (
+    from: number,
+    ...args: Arguments<Calls[Name]>
+  ) => Result<Calls[Name]> | Promise<Result<Calls[Name]>>;
+};
+
+export interface Service<Calls> {
+  /** The own number is served at once. Rejects with UNAVAILABLE if there is no link. */
+  call<Name extends keyof Calls & string>(
+    shard: number,
+    name: Name,
+    ...args: Arguments<Calls[Name]>
+  ): Promise<Result<Calls[Name]>>;
+  /** Without an answer; nothing happens if there is no link. */
+  tell<Name extends keyof Calls & string>(
+    shard: number,
+    name: Name,
+    ...args: Arguments<Calls[Name]>
+  ): void;
+}
+
+type Handler = (from: number, ...args: readonly unknown[]) => unknown;
+
+/** The time without a link. */
+interface Gap {
+  /** Resolves when it is over, or requests have waited long enough; then it is undefined. */
+  over: Promise<void> | undefined;
+  end(): void;
+}
+
+export class Links {
+  readonly own: number;
+  readonly count: number;
+  /** See LinkHost. */
+  describe: (error: unknown) => CronosError = toCronosError;
+  readonly #parts: LinksParts;
+  readonly #links: (Link | undefined)[] = [];
+  readonly #gaps: (Gap | undefined)[] = [];
+  readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
+  readonly #ups: ((shard: number) => void)[] = [];
+  readonly #downs: ((shard: number) => void)[] = [];
+  readonly #redials: Timer[] = [];
+  #listening: Listening | undefined;
+  #isClosed = false;
+
+  constructor(parts: LinksParts) {
+    this.#parts = parts;
+    this.own = parts.own;
+    this.count = parts.count;
+    for (let shard = 0; shard < this.count; shard++) if (shard !== this.own) this.#beginGap(shard);
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The other processes that there is a link to. */
+  get others(): readonly number[] {
+    return this.#links.flatMap((link, shard) => (link === undefined ? [] : [shard]));
+  }
+
+  /** To be called for all services before there are links. */
+  offer<Calls>(service: string, handlers: Handlers<Calls>): Service<Calls> {
+    const names = new Map<string, string>();
+    for (const [name, handler] of Object.entries(handlers)) {
+      names.set(name, `${service}.${name}`);
+      this.#handlers.set(`${service}.${name}`, handler as Handler);
+    }
+    return {
+      call: (shard, name, ...args) => this.#call(shard, must(names.get(name)), args) as never,
+      tell: (shard, name, ...args) => {
+        if (shard === this.own) this.#serve(shard, must(names.get(name)), args);
+        else this.#links[shard]?.tell(must(names.get(name)), args);
+      },
+    };
+  }
+
+  onUp(listener: (shard: number) => void): void {
+    this.#ups.push(listener);
+  }
+
+  /** The other process forgets what it kept for this one, or has ended. */
+  onDown(listener: (shard: number) => void): void {
+    this.#downs.push(listener);
+  }
+
+  /** The same object for as long as nothing was lost on the way; undefined: there is none. */
+  to(shard: number): object | undefined {
+    return shard === this.own ? this : this.#links[shard];
+  }
+
+  /** What to wait for before a request, because the process is starting. It may still be down. */
+  whenUp(shard: number): Promise<void> | undefined {
+    return this.#gaps[shard]?.over;
+  }
+
+  /** Resolves when the others have heard all that was told until now, or are gone or frozen. */
+  heard(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#parts.clock.after(HEARD_MS_MAX, resolve);
+      const pings = this.others.map((shard) => this.#call(shard, "ping", []));
+      void Promise.allSettled(pings).then(() => resolve(timer.cancel()));
+    });
+  }
+
+  async listen(): Promise<void> {
+    const { network, addressOf } = this.#parts;
+    this.#listening = await network.listen(addressOf(this.own), (channel) => this.#open(channel));
+    if (this.#isClosed) this.#listening.close();
+  }
+
+  /** Keeps a link to a process with a lower number from now on. */
+  dial(shard: number): void {
+    const { network, addressOf } = this.#parts;
+    network.connect(addressOf(shard)).then(
+      (channel) => this.#open(channel, shard),
+      () => this.#dialLater(shard),
+    );
+  }
+
+  /** Ends the link to a process that does not answer. */
+  drop(shard: number): void {
+    this.#links[shard]?.close();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#listening?.close();
+    for (const timer of this.#redials) timer?.cancel();
+    for (const link of this.#links) link?.close();
+    for (const gap of this.#gaps) gap?.end();
+  }
+
+  async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (shard === this.own) return this.#serve(shard, name, args);
+    const link = this.#links[shard];
+    if (link === undefined) throw shardDown(shard);
+    return link.call(name, args);
+  }
+
+  #serve(from: number, name: string, args: readonly unknown[]): unknown {
+    return must(this.#handlers.get(name))(from, ...args);
+  }
+
+  /** Who has dialled says its number first. */
+  #open(channel: Channel, dialled?: number): void {
+    if (this.#isClosed) return channel.close();
+    let shard = dialled ?? -1;
+    const link: Link = new Link(channel, {
+      ...this.#parts,
+      describe: (error) => this.describe(error),
+      failed: this.#parts.onFault,
+      serve: (name, args) => {
+        if (shard >= 0) return this.#serve(shard, name, args);
+        shard = args[0] as number;
+        return this.#up(shard, link);
+      },
+      closed: () => {
+        if (this.#links[shard] === link) this.#down(shard);
+      },
+    });
+    if (dialled === undefined) return;
+    link.tell("hello", [this.own]);
+    this.#up(dialled, link);
+  }
+
+  #up(shard: number, link: Link): void {
+    if (this.#isClosed) return link.close();
+    this.drop(shard);
+    this.#links[shard] = link;
+    for (const listener of this.#ups) listener(shard);
+    this.#gaps[shard]?.end();
+  }
+
+  #down(shard: number): void {
+    this.#links[shard] = undefined;
+    if (!this.#isClosed) this.#beginGap(shard);
+    for (const listener of this.#downs) listener(shard);
+    if (shard < this.own) this.#dialLater(shard);
+  }
+
+  #dialLater(shard: number): void {
+    if (this.#isClosed) return;
+    this.#redials[shard] = this.#parts.clock.after(REDIAL_MS, () => this.dial(shard));
+  }
+
+  #beginGap(shard: number): void {
+    const gap: Gap = { over: undefined, end: () => {} };
+    const timer = this.#parts.clock.after(RESTART_MS_MAX, () => gap.end());
+    gap.over = new Promise((resolve) => {
+      gap.end = () => {
+        timer.cancel();
+        gap.over = undefined;
+        resolve();
+      };
+    });
+    this.#gaps[shard] = gap;
+  }
+}
+
+export function shardDown(shard: number): CronosError {
+  const text = `Shard ${shard} is not running: the server's log says why`;
+  return new CronosError("UNAVAILABLE", text, { details: { shard, wasRun: false } });
+}

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SLOTS } from "../base/crc16.ts";
+import { SlotMap } from "./slot-map.ts";
+import type { StoredMap } from "./slot-map.ts";
+
+test("spreadOver() gives equal shares, and moves only what a shard has too much", () => {
+  let map = new SlotMap();
+  for (const count of [4, 5, 2, 7, 64, 3, 1]) {
+    const next = map.spreadOver(count);
+    const shares = next.settled().shards.map((shard) => next.slotCountOf(shard));
+    assert.equal(shares.length, count);
+    assert.ok(Math.max(...shares) - Math.min(...shares) <= 1);
+    let moved = 0;
+    for (let slot = 0; slot < SLOTS; slot++) {
+      const hasMoved = next.ownerOf(slot) !== map.ownerOf(slot);
+      assert.equal(next.sourceOf(slot), hasMoved ? map.ownerOf(slot) : undefined);
+      moved += Number(hasMoved);
+    }
+    const surplus = map.shards.map((shard) =>
+      Math.max(0, map.slotCountOf(shard) - (shares[shard] ?? 0)),
+    );
+    assert.equal(
+      moved,
+      surplus.reduce((sum, each) => sum + each),
+    );
+    assert.equal(next.version, map.version + 1);
+    map = new SlotMap(JSON.parse(JSON.stringify(next.settled())) as StoredMap);
+    assert.equal(map.spreadOver(count), map);
+  }
+});
+
+test("a source stays among the shards until the map is settled", () => {
+  const map = new SlotMap().spreadOver(2).settled().spreadOver(1);
+  assert.deepEqual(map.ranges, [
+    [0, 8191, 0],
+    [8192, 16383, 0, 1],
+  ]);
+  assert.deepEqual([map.shards, map.sources, map.settled().shards], [[0, 1], [1], [0]]);
+});

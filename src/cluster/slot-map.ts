@@ -1,0 +1,105 @@
+/**
+ * Which shard has the keys of each slot. A slot that *moves* has its new owner already, and a
+ * source, from which the owner takes the keys that it does not have yet.
+ *
+ *   settled ── spreadOver(): a new version ──▶ moving ── settled(): the same version ──▶ settled
+ */
+import { SLOTS } from "../base/crc16.ts";
+
+export const SHARDS_MAX = 64;
+/** The shard that has everything but keys, and some of these. */
+export const META = 0;
+const NONE = -1;
+
+/** Slots from the first to the last; with a source while they move. */
+export type SlotRange = readonly [first: number, last: number, owner: number, source?: number];
+
+/** As it is stored. */
+export interface StoredMap {
+  readonly version: number;
+  readonly ranges: readonly SlotRange[];
+}
+
+export class SlotMap {
+  /** Grows whenever a slot gets another owner. */
+  readonly version: number;
+  /** The shards that may have keys, from 0 on. */
+  readonly shards: readonly number[];
+  /** Those that slots move away from. */
+  readonly sources: readonly number[];
+  readonly ranges: readonly SlotRange[];
+  readonly #owners = new Int8Array(SLOTS);
+  readonly #sources = new Int8Array(SLOTS);
+
+  constructor({ version, ranges }: StoredMap = { version: 0, ranges: [[0, SLOTS - 1, META]] }) {
+    this.version = version;
+    this.ranges = ranges;
+    let count = 0;
+    for (const [first, last, owner, source = NONE] of ranges) {
+      this.#owners.fill(owner, first, last + 1);
+      this.#sources.fill(source, first, last + 1);
+      count = Math.max(count, owner + 1, source + 1);
+    }
+    this.shards = Array.from({ length: count }, (_, shard) => shard);
+    this.sources = [...new Set(ranges.flatMap(([, , , source]) => source ?? []))];
+  }
+
+  get isMoving(): boolean {
+    return this.sources.length > 0;
+  }
+
+  ownerOf(slot: number): number {
+    return this.#owners[slot] as number;
+  }
+
+  /** Undefined: the slot does not move. */
+  sourceOf(slot: number): number | undefined {
+    const source = this.#sources[slot] as number;
+    return source === NONE ? undefined : source;
+  }
+
+  slotCountOf(shard: number): number {
+    const own = this.ranges.filter(([, , owner]) => owner === shard);
+    return own.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+  }
+
+  /** Of a settled map: so many shards have equal shares, and as few slots move as possible. */
+  spreadOver(count: number): SlotMap {
+    const lacking = Array.from({ length: count }, (_, shard) => {
+      return Math.floor((SLOTS + shard) / count);
+    });
+    const take = (shard: number): boolean => {
+      const left = lacking[shard] ?? 0;
+      if (left > 0) lacking[shard] = left - 1;
+      return left > 0;
+    };
+    const stays = Array.from(this.#owners, take);
+    let next = 0;
+    const ranges = rangesOf((slot) => {
+      if (stays[slot] === true) return [this.ownerOf(slot)];
+      while (!take(next)) next++;
+      return [next, this.ownerOf(slot)];
+    });
+    return stays.includes(false) ? new SlotMap({ version: this.version + 1, ranges }) : this;
+  }
+
+  /** The same owners, when all keys have arrived. */
+  settled(): SlotMap {
+    return new SlotMap({ version: this.version, ranges: rangesOf((slot) => [this.ownerOf(slot)]) });
+  }
+
+  toJSON(): StoredMap {
+    return { version: this.version, ranges: this.ranges };
+  }
+}
+
+function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRange[] {
+  const ranges: [number, number, number, number?][] = [];
+  for (let slot = 0; slot < SLOTS; slot++) {
+    const place = placeOf(slot);
+    const last = ranges.at(-1);
+    if (last !== undefined && last[2] === place[0] && last[3] === place[1]) last[1] = slot;
+    else ranges.push([slot, slot, ...place]);
+  }
+  return ranges;
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "./seeded-random.ts";
+import { SimulatedClock } from "./simulated-clock.ts";
+import { SimulatedNetwork } from "./simulated-network.ts";
+
+async function connected(seed: number) {
+  const clock = new SimulatedClock();
+  const network = new SimulatedNetwork({ clock, random: new SeededRandom(seed), delayMsMax: 3 });
+  const [server, client] = [network.host(), network.host()];
+  const got = { text: "", ends: 0 };
+  await server.listen("a", (channel) => {
+    channel.read({ data: (bytes) => (got.text += String(bytes)), closed: () => got.ends++ });
+  });
+  return { clock, server, client, got, channel: await client.connect("a") };
+}
+
+test("SimulatedNetwork brings all bytes in order, later", async () => {
+  const { clock, channel, got } = await connected(1);
+  for (const word of ["one ", "two ", "three"]) channel.write(Buffer.from(word));
+  assert.deepEqual([got.text, channel.waitingBytes], ["", 13]);
+  await clock.advance(10);
+  assert.deepEqual(got, { text: "one two three", ends: 0 });
+});
+
+test("of what a process sent last, any beginning may arrive", async () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 20; seed++) {
+    const { clock, client, channel, got } = await connected(seed);
+    channel.write(Buffer.from("abcdef"));
+    client.die();
+    await clock.advance(10);
+    assert.ok("abcdef".startsWith(got.text) && got.ends === 1);
+    await assert.rejects(client.connect("a"));
+    seen.add(got.text);
+  }
+  assert.ok(seen.has("") && seen.has("abcdef") && seen.size > 2);
+});
