@@ -36,7 +36,7 @@ export const layers: readonly Layer[] = [
   {
     name: "ports",
     mayImport: ["base"],
-    holds: "the doors outside: clock, disk, randomness, traces; the real and the simulated ones",
+    holds: "the doors outside: clock, disk, links, randomness, traces; real and simulated",
   },
   {
     name: "log",
@@ -66,7 +66,7 @@ export const layers: readonly Layer[] = [
   {
     name: "cluster",
     mayImport: kept,
-    holds: "nodes that share a log: who leads, who follows, who joins",
+    holds: "nodes that share a log; links between processes, and the map of slots",
   },
   {
     name: "engine",

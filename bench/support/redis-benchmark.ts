@@ -22,6 +22,8 @@ export interface BenchmarkLoad {
   /** Commands that a client sends before it waits. */
   readonly depth: number;
   readonly requests: number;
+  /** Default: a million. */
+  readonly keys?: number;
 }
 
 /** One of a million keys, by chance, as redis-benchmark fills it in. */
@@ -33,7 +35,7 @@ export async function runRedisBenchmark(target: Target, load: BenchmarkLoad): Pr
   const program = findServer("redis-benchmark");
   if (program === undefined) throw new Error("redis-benchmark is not installed");
   const { command, depth, requests } = load;
-  const counts = ["-c", clients, "-r", keys, "-n", requests, "-P", depth].map(String);
+  const counts = ["-c", clients, "-r", load.keys ?? keys, "-n", requests, "-P", depth].map(String);
   const before = cpuMs(target.pid);
   const { stdout } = await promisify(execFile)(program, [
     "-p",

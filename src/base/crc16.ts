@@ -19,10 +19,10 @@ const table = Uint16Array.from({ length: 256 }, (_, byte) => {
 });
 
 /** The checksum, from 0 to 0xffff. */
-export function crc16(bytes: Uint8Array): number {
+export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number {
   let crc = 0;
-  for (const byte of bytes) {
-    crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ byte] as number);
+  for (let at = start; at < end; at++) {
+    crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ (bytes[at] as number)] as number);
   }
   return crc;
 }
@@ -32,12 +32,15 @@ export function crc16(bytes: Uint8Array): number {
  * unless that is nothing: so keys can be kept together.
  */
 export function keySlot(key: Uint8Array): number {
-  return crc16(hashTag(key)) % SLOTS;
+  const open = find(key, OPEN, 0);
+  const close = find(key, CLOSE, open + 1);
+  const hasTag = close < key.length && close > open + 1;
+  return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % SLOTS;
 }
 
-function hashTag(key: Uint8Array): Uint8Array {
-  const open = key.indexOf(OPEN);
-  if (open < 0) return key;
-  const close = key.indexOf(CLOSE, open + 1);
-  return close <= open + 1 ? key : key.subarray(open + 1, close);
+/** For keys of usual lengths this is faster than indexOf(), which leaves the VM. */
+function find(bytes: Uint8Array, byte: number, from: number): number {
+  let at = from;
+  while (at < bytes.length && bytes[at] !== byte) at++;
+  return at;
 }

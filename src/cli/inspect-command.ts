@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { isCronosError } from "../base/errors.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { dataError } from "./data-error.ts";
+import { furtherShards, shardDirectory } from "../engine/shards/directories.ts";
 
 export function inspectCommand(): Command {
   return new Command("inspect")
@@ -33,6 +34,10 @@ async function inspect(dataDir: string, isJson: boolean): Promise<number> {
     const parts = { disk: new RealDisk(), verifyStore, openRows };
     const report = await inspectData(dataDir, parts);
     process.stdout.write(`${isJson ? reportJson(report) : formatReport(report)}\n`);
+    for (const shard of await furtherShards(parts.disk, dataDir)) {
+      const other = shardDirectory(dataDir, shard);
+      process.stderr.write(`cronosdb: Shard ${shard} was not looked at: inspect ${other}, too\n`);
+    }
     return report.faults.length === 0 ? exitCodes.ok : exitCodes.fault;
   } catch (error) {
     const { message } = await dataError(error, dataDir);

@@ -7,8 +7,8 @@ import { readSettings, readSettingsAgain } from "../server/config/read-settings.
 import { runServer, tellStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
 import { flagOption } from "./flag-option.ts";
-import { welcomeText } from "./welcome.ts";
-import type { Start } from "./welcome.ts";
+import { welcome } from "./welcome.ts";
+import { shardVariable } from "../server/processes/messages.ts";
 
 export function serveCommand(consoleFolder: string | undefined): Command {
   const command = new Command("serve")
@@ -38,23 +38,21 @@ async function serve(
 ): Promise<number> {
   try {
     const sources = { flags, environment: process.env, ...(file === undefined ? {} : { file }) };
-    const { values, warnings: unused } = readSettings(sources);
     const read = (): SettingValues => readSettingsAgain(sources).values;
+    const loadParts = async () => {
+      return { ...(await import("../server/server-parts.ts")).serverParts(), consoleFolder };
+    };
+    if (process.env[shardVariable] !== undefined) {
+      const { runShard } = await import("../server/processes/run-shard.ts");
+      return await runShard({ read, parts: await loadParts() });
+    }
+    const { values, warnings: unused } = readSettings(sources);
     const warnings = [...unused, ...plainTextWarnings(values)];
-    const { serverParts } = await import("../server/server-parts.ts");
     const onReady = (ready: ReadyLine, consoleUrl: string | undefined): void => {
       welcome(ready, { dataDir: values["data-dir"], consoleUrl });
     };
-    const parts = { ...serverParts(), consoleFolder };
-    return await runServer({ values, read, warnings, parts, onReady });
+    return await runServer({ values, read, warnings, parts: await loadParts(), onReady });
   } catch (error) {
     return tellStartError(error);
   }
-}
-
-/** For somebody who has typed only the program's name. */
-function welcome(ready: ReadyLine, start: Omit<Start, "program">): void {
-  if (process.argv.length > 2) return;
-  const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
-  process.stderr.write(welcomeText(ready, { ...start, program }));
 }

@@ -35,3 +35,10 @@ export function welcomeText(ready: ReadyLine, { dataDir, consoleUrl, program }: 
     "\n",
   ].join("\n");
 }
+
+/** For somebody who has typed only the program's name. */
+export function welcome(ready: ReadyLine, start: Omit<Start, "program">): void {
+  if (process.argv.length > 2) return;
+  const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
+  process.stderr.write(welcomeText(ready, { ...start, program }));
+}

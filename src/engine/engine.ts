@@ -71,6 +71,8 @@ import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
 import type { MonitorsParts } from "./events/monitor/monitors.ts";
 import { Webhooks } from "./events/webhooks/webhooks.ts";
 import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
+import { shardFigures } from "./shard-figures.ts";
+import type { ShardEngine, Shards } from "./shards/shards.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
@@ -113,6 +115,8 @@ export class Engine implements Database, StatsSource {
   readonly webhooks: Webhooks;
   /** Rates and quotas of users, keys, namespaces and databases. */
   readonly limits: Limits;
+  /** Set while this is one of several shards. */
+  shards: Shards | undefined;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -213,6 +217,7 @@ export class Engine implements Database, StatsSource {
       eventsOf: (namespace) => this.eventsOf(namespace),
       namespaceName: (id) => this.#namespaces.pathOf(id),
       namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
+      allKeys: () => this.shards?.allKeys,
       keysOf: (id) => {
         const name = this.#namespaces.pathOf(id);
         if (name === undefined) return undefined;
@@ -404,8 +409,10 @@ export class Engine implements Database, StatsSource {
   /** The same with the operations of the library. */
   converse(): Conversation {
     const [shard, namespaces, watches] = [this.#keysShard, this.#namespaces, this.#zmapWatches];
+    const session = this.openSession();
     return new Conversation({
-      session: this.openSession(),
+      session,
+      spread: this.shards?.spread(session),
       keys: this.#keyParts,
       zmap: { shard, namespaces, watches },
       documents: this.documents,
@@ -524,6 +531,12 @@ export class Engine implements Database, StatsSource {
     };
   }
 
+  get shardParts(): ShardEngine["shardParts"] {
+    const { random, warn } = this.#parts;
+    const openSession = (): Session => this.openSession();
+    return { ...this.#keyParts, shard: this.#shard, random, warn, openSession };
+  }
+
   get #keyParts(): ConstructorParameters<typeof NamespaceKeys>[0] {
     const [shard, keys, namespaces] = [this.#keysShard, this.#keys, this.#namespaces];
     return { shard, keys, namespaces, clock: this.#parts.clock };
@@ -531,32 +544,13 @@ export class Engine implements Database, StatsSource {
 
   #keysOf(namespace: string): KeysApi {
     this.#transactor.checkOutside();
-    return new NamespaceKeys(this.#keyParts, namespace);
+    return this.shards?.keysOf(namespace) ?? new NamespaceKeys(this.#keyParts, namespace);
   }
 
   async stats(): Promise<EngineStats> {
-    const log = await this.#parts.log.stats();
-    const store = this.#parts.base.stats();
-    const shard = this.#shard.stats;
-    return {
-      ...this.#events.counts(),
-      ...this.documents.counts(),
-      logBytes: log.bytes,
-      logSegments: log.segments.length,
-      logFirstIndex: log.firstIndex,
-      logHeadIndex: log.headIndex,
-      memtableBytes: shard.memtableBytes,
-      transactionsOpen: shard.transactions,
-      transactionAgeMsMax: shard.transactionAgeMsMax,
-      snapshotAgeMsMax: shard.snapshotAgeMsMax,
-      snapshotPinnedBytes: shard.snapshotPinnedBytes,
-      storeBytesOnDisk: store.bytesOnDisk,
-      storeBytesUsed: store.bytesUsed,
-      storeRows: store.rows,
-      readOnly: this.#shard.cause === undefined ? 0 : 1,
-      clockBehindMs: this.#shard.now - this.#parts.clock.now(),
-      ...this.seriesWork.figures(),
-    };
+    const own = await shardFigures(this.#shard, this.#parts);
+    const models = { ...this.#events.counts(), ...this.documents.counts() };
+    return { ...models, ...own, ...this.seriesWork.figures() };
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -569,6 +563,7 @@ export class Engine implements Database, StatsSource {
 
   async #close(): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
+    this.shards?.close();
     this.#buckets.close();
     this.limits.close();
     await this.webhooks.close();

@@ -4,6 +4,7 @@
  *   <path>/LOCK      the process that has it open (ports/lock-holder.ts); LOCK.* show that it runs
  *   <path>/records/  the log: segment files (log/segments)
  *   <path>/in-work   which events handlers of that process have (events/deliveries/in-work.ts)
+ *   <path>/shards/N/ the same for each further shard, if there are several
  *   <path>/store/    the base tree (store/lmdb), in runs/ the rows of time series (store/runs)
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -34,6 +35,7 @@ import type { SendPoints } from "./series/standing/subscription-sender.ts";
 import { recoveryReport } from "./recovery-report.ts";
 import { engineSettings } from "./settings.ts";
 import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
+import { checkWhole } from "./shards/rows.ts";
 
 /** How open() opens a database. */
 export interface OpenOptions {
@@ -53,6 +55,12 @@ export interface OpenOptions {
   readonly info?: (message: string) => void;
   /** Sends points of subscriptions (CREATE SUBSCRIPTION); without it they wait. */
   readonly sendPoints?: SendPoints;
+}
+
+/** For the server and its commands. */
+export interface ShardOpenOptions extends OpenOptions {
+  /** It may be one of several shards of a database: the caller knows what it does not see. */
+  readonly isShard?: boolean;
 }
 
 /** The parts that a simulation passes in instead of the machine's. */
@@ -75,7 +83,7 @@ export interface MemoryDatabase extends Engine {
 export function open(path: ":memory:", options: InRealTime): Promise<Engine>;
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
 export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
-export function open(path: string, options?: OpenOptions): Promise<Engine>;
+export function open(path: string, options?: ShardOpenOptions): Promise<Engine>;
 export async function open(path: string, options: OpenOptions = {}): Promise<Engine> {
   if (typeof path !== "string" || path === "") {
     throw new CronosError(
@@ -115,7 +123,7 @@ export async function openWith(clock: Clock, path: string, options: OpenOptions)
 export async function openDirectory(
   path: string,
   components: OpenComponents,
-  options: OpenOptions = {},
+  options: ShardOpenOptions = {},
 ): Promise<Engine> {
   const { disk, clock, random } = components;
   const settings = engineSettings(options.settings);
@@ -158,6 +166,12 @@ export async function openDirectory(
       },
     });
     const durationMs = clock.monotonic() - startedMs;
+    try {
+      if (options.isShard !== true) checkWhole(engine.shardParts.shard.tip, path);
+    } catch (error) {
+      await engine.close();
+      throw error;
+    }
     options.info?.(recoveryReport({ head, applied, durationMs, tornTail: log.tornTail }));
     return engine;
   } catch (error) {

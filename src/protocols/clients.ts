@@ -94,6 +94,7 @@ export class Clients {
   readonly settings = new Map<string, string>();
   readonly #clients = new Map<number, Client>();
   #lastId = 0;
+  #idStep = 1;
 
   /** `users`: clients end when theirs may not continue. */
   constructor(clock: Clock, users?: Pick<Users, "onChange">, limits?: Pick<Limits, "onChange">) {
@@ -117,7 +118,13 @@ export class Clients {
   }
 
   nextId(): number {
-    return ++this.#lastId;
+    return (this.#lastId += this.#idStep);
+  }
+
+  /** Ids are so far apart from now on, and have this remainder. */
+  numberFrom(remainder: number, step: number): void {
+    this.#lastId = this.#lastId * step + remainder;
+    this.#idStep = step;
   }
 
   add(client: Client): void {

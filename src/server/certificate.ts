@@ -22,6 +22,8 @@ const warnMsMax = 14 * 86_400_000;
 export interface CertificateParts {
   readonly clock: Clock;
   readonly log: ServerLog;
+  /** What another process has read of the files: that is used until they change. */
+  readonly checked?: CheckedTls | undefined;
 }
 
 export class Certificate implements ListenerTls {
@@ -44,13 +46,17 @@ export class Certificate implements ListenerTls {
     this.#refusals = new RareWarnings({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
     this.#seen = tlsFilesNow(files);
-    this.#current = readTls(files);
+    this.#current = parts.checked ?? readTls(files);
     this.#warn();
     this.#lookLater();
   }
 
   get content(): TlsContent {
     return this.#current.content;
+  }
+
+  get checked(): CheckedTls {
+    return this.#current;
   }
 
   /** Unix ms. */

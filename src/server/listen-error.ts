@@ -16,8 +16,9 @@ export function listenError(
       error.code === "UNAVAILABLE"
       ? "another process uses this port, or the address is not this machine's"
       : error.message;
-  return new CronosError("UNAVAILABLE", `Cannot listen on --${name}-addr ${text}: ${reason}`, {
+  const field = name === "shard" ? "shard-ports" : `${name}-addr`;
+  return new CronosError("UNAVAILABLE", `Cannot listen on --${field} ${text}: ${reason}`, {
     cause: thrown,
-    details: { field: `${name}-addr`, value: text },
+    details: { field, value: text },
   });
 }

@@ -103,15 +103,20 @@ async function listenCommands(
   return listenResp({ ...address, tls, openPort, leader, ...commandParts(context), ...commands });
 }
 
-function commandParts(context: ListenContext): Omit<RespServerOptions, "table"> {
-  const { engine, clock, log, config, clients, metrics, cluster } = context;
+type CommandContext = Pick<ListenContext, "engine" | "clock" | "log" | "clients"> &
+  Pick<ListenContext, "config" | "configNow" | "cluster" | "routing"> &
+  Partial<Pick<ListenContext, "metrics">>;
+
+export function commandParts(context: CommandContext): Omit<RespServerOptions, "table"> {
+  const { engine, clock, log, config, clients, metrics, cluster, routing } = context;
   return {
     cluster,
+    routing,
     engine,
     clock,
     clients,
     limits: engine.limits,
-    onAnswered: (durationMs, count) => metrics.respAnswered(durationMs, count),
+    onAnswered: (durationMs, count) => metrics?.respAnswered(durationMs, count),
     nodeName: config.engine.nodeId,
     documentForm: () => context.configNow().respDocuments,
     memoryBytes: () => process.memoryUsage.rss(),

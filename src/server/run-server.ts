@@ -23,6 +23,8 @@ import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
+import { furtherShards } from "../engine/shards/directories.ts";
+import { RealDisk } from "../ports/real-disk.ts";
 
 const stderrDescriptor = 2;
 /** What a shell reports for a process that a signal ended. */
@@ -60,16 +62,19 @@ export async function runServer(options: RunOptions): Promise<number> {
   const reloadTls = (files: TlsFiles): void => tls?.reload(files);
   const settings = new RunningSettings(values, { read, reloadTls, log });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
-  const signalled = endSignal(() => reloadAtSignal(settings));
+  let server: Running | EndSignal | undefined;
+  const signalled = endSignal(() => {
+    if (typeof server === "object" && server.reload !== undefined) server.reload();
+    else reloadAtSignal(settings);
+  });
   const tracing = await startTracing(config.engine.nodeId, { clock: parts.clock, log });
-  let server: Pick<Server, "stop"> | EndSignal;
   const onReady = (line: ReadyLine): void => {
     tellReady(log, config, line);
     options.onReady?.(line, consoleAddress(config, line.http));
   };
   try {
     tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });
-    const starting = start(config, { ...parts, log, tls, settings }, onReady);
+    const starting = start(values, { ...parts, log, tls, settings }, onReady);
     server = await Promise.race([starting, signalled]);
   } catch (error) {
     return tellStartError(error);
@@ -88,12 +93,31 @@ export async function runServer(options: RunOptions): Promise<number> {
   return exitCodes.ok;
 }
 
+interface Running {
+  stop(): Promise<void>;
+  /** Absent: the settings of this process are the ones that count. */
+  reload?(): void;
+}
+
 async function start(
-  config: ServerConfig,
-  parts: ServerParts,
+  values: SettingValues,
+  parts: ServerParts & { readonly tls: Certificate | undefined },
   onReady: (line: ReadyLine) => void,
-): Promise<Pick<Server, "stop">> {
-  const { cluster, isDetached } = config;
+): Promise<Running> {
+  const config = serverConfig(values);
+  const { cluster, isDetached, processes, dataDir } = config;
+  const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
+  if (isSpread && (cluster !== undefined || isDetached)) {
+    const way = "start it once with --processes 1, until the log says that all keys have moved";
+    const text = `Database in ${dataDir} has several shards, but a cluster has one: ${way}`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  if (isSpread || (processes !== "last" && processes !== 1)) {
+    const { Supervisor } = await import("./processes/supervisor.ts");
+    const supervisor = new Supervisor(config, { ...parts, values, certificate: parts.tls });
+    onReady(await supervisor.start());
+    return supervisor;
+  }
   if (isDetached) {
     const { detach } = await import("./detach.ts");
     await detach(config, parts);
@@ -122,7 +146,7 @@ export function tellStartError(error: unknown): number {
   return startExitCode(error);
 }
 
-function openLog(level: ServerConfig["logLevel"]): Logger {
+export function openLog(level: ServerConfig["logLevel"]): Logger {
   const destination = pino.destination({ fd: stderrDescriptor, sync: true });
   // A closed output, for instance of a closed terminal, is no reason to fail.
   destination.on("error", () => {});
@@ -130,7 +154,7 @@ function openLog(level: ServerConfig["logLevel"]): Logger {
   return pino({ level }, { write: (line) => destination.write(terminalLines(line)) });
 }
 
-function reloadAtSignal(settings: RunningSettings): void {
+export function reloadAtSignal(settings: RunningSettings): void {
   try {
     settings.reload();
   } catch (error) {
@@ -166,7 +190,7 @@ function endBySignal(): Promise<never> {
   return new Promise(() => {});
 }
 
-function exitOnUncaught(log: Logger): void {
+export function exitOnUncaught(log: Logger): void {
   const exit = (error: unknown): void => {
     log.fatal({ err: error }, "Uncaught error: the server stops");
     process.exit(exitCodes.fault);

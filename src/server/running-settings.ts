@@ -20,6 +20,8 @@ export interface RunningSettingsParts {
   read(): SettingValues;
   /** Uses these files from now on; or throws, and keeps the old ones. */
   reloadTls?(files: TlsFiles): void;
+  /** Called after each reload that has succeeded. */
+  onReloaded?(values: SettingValues): void;
   readonly log: {
     info(details: object, text: string): void;
     warn(details: object, text: string): void;
@@ -74,6 +76,7 @@ export class RunningSettings {
       log.warn({}, `These settings change only with a restart: ${needRestart.join(", ")}`);
     }
     if (changed.length > 0) for (const listener of this.#listeners) listener(this.#config);
+    this.#parts.onReloaded?.(this.#values);
     return { changed, needRestart };
   }
 

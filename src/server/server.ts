@@ -55,6 +55,7 @@ import type { Monitors } from "../engine/events/monitor/monitors.ts";
 import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin-service.ts";
+import type { RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -143,6 +144,8 @@ export interface ListenContext {
   readonly cluster?: (() => ClusterView) | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
+  /** With several shards. */
+  readonly routing?: RespRouting | undefined;
   readonly backup: ServerBackups["create"];
   notReady(): string | undefined;
 }
@@ -174,6 +177,17 @@ export interface ServerParts {
   readonly settings?: RunningSettings | undefined;
   /** What serves a node of a cluster for a time: see node-ports.ts. */
   readonly node?: ServedNode | undefined;
+  /** Makes the database the meta shard of several, before anything listens. */
+  readonly join?: (context: ListenContext) => Promise<JoinedShards>;
+}
+
+export interface JoinedShards {
+  readonly routing: RespRouting;
+  /** That of RESP, which all processes serve. */
+  readonly sharedPort: OpenPort;
+  notReady(): string | undefined;
+  /** Resolves when the listeners have closed, and no other process needs this shard any more. */
+  drain(listeners: Promise<void>): Promise<void>;
 }
 
 /** On a node of a cluster: what its listeners get instead of ports of their own. */
@@ -218,6 +232,7 @@ export class Server {
   readonly #delay: EventLoopDelay;
   readonly #logSyncs: RecentDurations;
   #config: ServerConfig;
+  #shards: JoinedShards | undefined;
   #ignoreReloads: (() => void) | undefined;
 
   private constructor(config: ServerConfig, parts: ServerParts, opened: OpenedParts) {
@@ -309,13 +324,15 @@ export class Server {
       backup: this.#backups.create,
       notReady: () => this.#notReady(),
     };
+    const shards = (this.#shards = await this.#parts.join?.(context));
     for (const name of listenerNames) {
       const address = config[name];
       const { node } = this.#parts;
       // Whoever sends points over UDP hears of nothing: they are for the node that leads.
       if (address === undefined || (name === "udp" && node?.leader !== undefined)) continue;
       const ports = {
-        openPort: node?.openPort(name),
+        openPort: node?.openPort(name) ?? (name === "resp" ? shards?.sharedPort : undefined),
+        routing: shards?.routing,
         leader: node?.leader?.(name),
         cluster: node?.cluster,
         transfer: node?.transfer,
@@ -399,7 +416,7 @@ export class Server {
     if (node?.leader !== undefined) {
       return node.cluster().leader === undefined ? "No node leads the database" : undefined;
     }
-    return this.#engine.notWritable();
+    return this.#engine.notWritable() ?? this.#shards?.notReady();
   }
 
   async #stop(): Promise<void> {
@@ -407,7 +424,8 @@ export class Server {
     this.#ignoreReloads?.();
     this.#delay.stop();
     const isOwn = this.#parts.node?.backups === undefined;
-    await Promise.all([this.#closeListeners(), isOwn && this.#backups.stop()]);
+    const closed = this.#closeListeners();
+    await Promise.all([this.#shards?.drain(closed) ?? closed, isOwn && this.#backups.stop()]);
     await this.#engine.close();
   }
 

@@ -38,6 +38,8 @@ export class Batch implements Pending {
   appended: "durable" | CronosError | undefined;
   /** Undefined: no sampled span waits for it. */
   spans: BatchSpans | undefined;
+  /** See Spread.copying(). They do not reject. */
+  copies: (() => Promise<void>)[] | undefined;
   readonly #hooks: (() => void)[] = [];
   #resolve!: () => void;
   #reject!: (error: unknown) => void;

@@ -209,7 +209,9 @@ export class GroupCommit {
     const start = clock.monotonic();
     const appended = this.#log.append({ index, time, epoch, chunks: batch.arena.chunks() });
     clock.write(appended);
-    appended.then(
+    const { copies } = batch;
+    const copied = copies && appended.then(() => Promise.all(copies.map((copy) => copy())));
+    (copied ?? appended).then(
       () => {
         onCommit?.(clock.monotonic() - start, batch.operations);
         batch.appended = "durable";

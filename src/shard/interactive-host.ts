@@ -23,6 +23,9 @@ export interface CommitPlace {
   readonly stamp: Uint8Array;
 }
 
+/** Runs the operation of a commit; resolves when what it wrote and saw is durable. */
+export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
+
 /** What the transaction needs of its shard. */
 export interface InteractiveHost extends ReadsHost {
   readonly turns: Turns;
@@ -30,7 +33,7 @@ export interface InteractiveHost extends ReadsHost {
   readonly now: ShardTimeMs;
   /** What one operation, such as that of commit(), may write, in bytes. */
   readonly writtenBytesMax: number;
-  execute<T>(operation: (tx: Transaction) => T): Promise<T>;
+  readonly execute: CommitRunner;
   /** Where the writes of the running operation will be. */
   place(): CommitPlace;
   /** The transaction has ended; called once. */

@@ -23,14 +23,17 @@ import type { Timer } from "../ports/clock.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import type { Pending } from "./batch.ts";
+import { anyStamp, endings, idleError, unknownStamp } from "./interactive-errors.ts";
 import { badWrite, isBug } from "./operation.ts";
-import type { CommitPlace, InteractiveHost, InteractiveOptions } from "./interactive-host.ts";
+import type { CommitPlace, CommitRunner } from "./interactive-host.ts";
+import type { InteractiveHost, InteractiveOptions } from "./interactive-host.ts";
 import { lostReads, TransactionReads } from "./transaction-reads.ts";
 import type { ReadRange } from "./transaction-reads.ts";
 import type { Assumption, Merge, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
 import type { Footprint, Turn } from "./turns.ts";
 import { WriteOverlay } from "./write-overlay.ts";
+import type { WriteSink } from "./write-overlay.ts";
 
 /** Default bound of own writes and read set together in memory, in bytes. */
 const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
@@ -143,6 +146,19 @@ export class InteractiveTransaction implements Transaction {
   /** Whether commit() would write something. */
   get hasWrites(): boolean {
     return this.#overlay.size + this.#changes.size + this.#atCommit.length > 0;
+  }
+
+  /** Shows the rows that it rests on, and those that it writes other than by modify(). */
+  showRows(reads: WriteSink, writes: WriteSink): void {
+    this.#use();
+    this.#reads.show(reads);
+    this.#overlay.replayInto(writes);
+  }
+
+  /** Whether the row was not there in the state that it reads. */
+  lacks(key: Key): boolean {
+    this.#use();
+    return this.#reads.seen.view.get(key) === undefined;
   }
 
   get(key: Key): Uint8Array | undefined {
@@ -364,12 +380,13 @@ export class InteractiveTransaction implements Transaction {
    * Applies the writes, all or none, and resolves when they are durable: with their place, or with
    * undefined if there were none. It is the end in any case.
    * Throws CONFLICT, naming a key, when something it read was written by another since it began.
+   * With `through` its reads are checked in any case, and it waits for no turns.
    */
-  async commit(): Promise<CommitPlace | undefined> {
+  async commit(through?: CommitRunner): Promise<CommitPlace | undefined> {
     this.#use();
-    this.#ended = new CronosError("CLOSED", "Transaction was ended by commit()");
+    this.#ended = endings.committed;
     this.#reads.stay();
-    if (!this.hasWrites) {
+    if (!this.hasWrites && through === undefined) {
       const { pending } = this;
       this.#release();
       if (pending !== undefined && pending.state !== "durable") await this.#becomesDurable(pending);
@@ -379,12 +396,12 @@ export class InteractiveTransaction implements Transaction {
     let isApplied = false;
     try {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
-      for (let n = 0; n < TURNS_AWAITED_MAX; n++) {
+      for (let left = through === undefined ? TURNS_AWAITED_MAX : 0; left > 0; left--) {
         const turn = this.#host.turns.inTheWay(() => this.#written(), this.#turn);
         if (turn === undefined || this.#reads.hasConflict) break;
         await turn.ended;
       }
-      return await this.#host.execute((tx) => {
+      return await (through ?? this.#host.execute)((tx) => {
         tx.onApplied(() => {
           isApplied = true;
           this.#turn?.end();
@@ -413,7 +430,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Forgets everything. Harmless after the end. */
   rollback(): void {
-    this.end(new CronosError("CLOSED", "Transaction was rolled back"));
+    this.end(endings.rolledBack);
   }
 
   /** Rolls it back for another's reason, which later calls throw. Harmless after the end. */
@@ -557,26 +574,4 @@ export class InteractiveTransaction implements Transaction {
     this.#turn?.end();
     this.#host.ended();
   }
-}
-
-function idleError(timeoutMs: number): CronosError {
-  const time = `${timeoutMs / 1_000} s`;
-  return new CronosError(
-    "TIMEOUT",
-    `Transaction was rolled back after ${time} without a command: BEGIN another one, or ROLLBACK`,
-    { details: { word: "TRANSACTION" } },
-  );
-}
-
-/** As long as a stamp. */
-function anyStamp(): Uint8Array {
-  return new Uint8Array(10);
-}
-
-function unknownStamp(): never {
-  throw new CronosError(
-    "INVALID_ARGUMENT",
-    "Stamped value cannot be read by its own transaction: it is known at commit",
-    { details: { word: "ACCESSED_UNREADABLE" } },
-  );
 }

@@ -27,7 +27,8 @@
  * Not here: what rows mean (models/), files (log/, store/), conflict checks (interactive.ts).
  */
 import { assert } from "../base/assert.ts";
-import { CronosError, toCronosError } from "../base/errors.ts";
+import { toCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
 import { shardTimeMs } from "../base/ids.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Log, LogRecord } from "../log/log.ts";
@@ -52,7 +53,10 @@ import { Operation } from "./operation.ts";
 import { replay } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
+import { calledInside, closedError, memoryFull, notLeading, notWritable } from "./shard-errors.ts";
 import type { Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
+import { RowsLocked } from "./spread.ts";
+import type { Spread } from "./spread.ts";
 import type { Transaction } from "./transaction.ts";
 import { Turns } from "./turns.ts";
 import { WatchedRows } from "./watched-rows.ts";
@@ -81,6 +85,7 @@ export class Shard {
   readonly longWrites: LongWrites;
   /** Sees each operation last, before it joins the tip, and may throw to undo it. */
   guard: ((operation: Operation) => void) | undefined;
+  spread: Spread | undefined;
   readonly #options: ShardOptions;
   readonly #log: Log;
   readonly #leadership: Leadership | undefined;
@@ -246,6 +251,10 @@ export class Shard {
     return shardTimeMs(this.#lastTime);
   }
 
+  notBefore(time: number): void {
+    this.#lastTime = Math.max(this.#lastTime, time);
+  }
+
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   get cause(): CronosError | undefined {
     return this.#disk?.cause ?? this.#cause ?? this.#flusher.cause;
@@ -269,7 +278,8 @@ export class Shard {
     if (this.#state !== "open" || this.#flusher.cause !== undefined) this.#refuse();
     // On a full disk memory does not get less before something is deleted.
     const isFull = this.#disk?.cause !== undefined;
-    if (this.#memtableBytes > this.#memoryBytesMax && !isFull) this.#refuseMemory();
+    const bytes = this.#memtableBytes;
+    if (bytes > this.#memoryBytesMax && !isFull) throw memoryFull(bytes, this.#memoryBytesMax);
     this.#commits.makeRoom();
     tx.begin(this.#commits.open.arena, this.now);
     let result: T;
@@ -277,6 +287,7 @@ export class Shard {
       result = operation(tx);
       tx.checkEnd();
       if (isFull && !tx.freesSpace) this.#refuse();
+      this.spread?.check(tx);
       this.guard?.(tx);
     } catch (error) {
       tx.undo();
@@ -285,6 +296,8 @@ export class Shard {
     const { history } = this.#transactions;
     if (history.active) tx.peek(history.noting(this.written + 1));
     if (this.#watched.active) tx.peek(this.#watched);
+    const copy = this.spread?.copying(tx);
+    if (copy !== undefined) (this.#commits.open.copies ??= []).push(copy);
     const wrote = tx.finish(this.#store);
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();
@@ -311,7 +324,13 @@ export class Shard {
     operation: (tx: Transaction) => T,
   ): Promise<T> {
     if (room !== undefined) await room;
-    const result = this.run(operation);
+    let result: T;
+    try {
+      result = this.run(operation);
+    } catch (error) {
+      if (!(error instanceof RowsLocked)) throw error;
+      return error.rerun(() => this.#executeAfter(undefined, operation));
+    }
     const batch = this.#commits.newest;
     if (batch !== undefined) await batch.settled;
     return result;
@@ -344,11 +363,7 @@ export class Shard {
 
   /** Makes the running operation fail, because it called the database; returns the error. */
   refuseInside(): CronosError {
-    const error = new CronosError(
-      "INVALID_ARGUMENT",
-      "Transaction function must not call the database: use what the function is given, " +
-        "as in tx.keys().set(…), or call the database before or after the transaction",
-    );
+    const error = calledInside();
     this.#operation.fail(error);
     return error;
   }
@@ -575,21 +590,6 @@ export class Shard {
       throw closedError();
     }
     this.#options.onRefused?.();
-    if (cause.code === "DISK_FULL") throw new CronosError(cause.code, cause.message, { cause });
-    throw new CronosError("READ_ONLY", `Shard is read-only: ${cause.message}`, { cause });
+    throw notWritable(cause);
   }
-
-  #refuseMemory(): never {
-    const state = `${this.#memtableBytes} bytes are in memory, at most ${this.#memoryBytesMax}`;
-    throw new CronosError("OVERLOADED", `Writes must wait for the base tree: ${state} may be`);
-  }
-}
-
-function notLeading(details = {}): CronosError {
-  const text = "This node does not lead the database now: ask the others";
-  return new CronosError("UNAVAILABLE", text, { details });
-}
-
-function closedError(): CronosError {
-  return new CronosError("CLOSED", "Database is closed");
 }

@@ -17,6 +17,7 @@ import type { Conflict, ReadSet } from "./commit-history.ts";
 import { ReadComparison } from "./read-refresh.ts";
 import type { Assumption, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
+import type { WriteSink } from "./write-overlay.ts";
 
 /** How often a read set is compared anew before a commit gives up: each time takes less long. */
 const REFRESHES_MAX = 3;
@@ -141,6 +142,12 @@ export class TransactionReads implements ReadSet {
     for (const key of this.keys) area.put(key);
     for (const { start, end } of this.ranges) area.deleteRange(start, end);
     return area;
+  }
+
+  /** All that it rests on, as if it were deleted. */
+  show(sink: WriteSink): void {
+    for (const key of this.#shownKeys()) sink.delete(key);
+    for (const { start, end } of this.ranges) sink.deleteRange(start, end);
   }
 
   /** Whether check() cannot tell before catchUp(). */

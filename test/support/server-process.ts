@@ -34,12 +34,14 @@ export class ServerProcess {
   readonly ready: ReadyLine;
   readonly #child: ChildProcessByStdio<null, Readable, Readable>;
   readonly #end: Promise<ProcessEnd>;
+  readonly #log: () => string;
 
   private constructor(
     child: ChildProcessByStdio<null, Readable, Readable>,
     ready: ReadyLine,
-    end: Promise<ProcessEnd>,
+    { end, log }: { readonly end: Promise<ProcessEnd>; readonly log: () => string },
   ) {
+    this.#log = log;
     this.#child = child;
     this.ready = ready;
     this.#end = end;
@@ -54,14 +56,30 @@ export class ServerProcess {
     const ports = ["--grpc-addr", ":0", "--http-addr", ":0", "--resp-addr", ":0"];
     const child = startCommand(["serve", "--data-dir", dataDir, ...ports, ...flags], options);
     const end = endOf(child);
+    let log = "";
+    child.stderr.on("data", (chunk: Buffer) => (log += String(chunk)));
     const line = once(createInterface(child.stdout), "line").then(([text]) => String(text));
     const first = await Promise.race([line, end]);
     if (typeof first !== "string") throw new Error(`Server did not start: ${first.stderr}`);
-    return new ServerProcess(child, JSON.parse(first) as ReadyLine, end);
+    return new ServerProcess(child, JSON.parse(first) as ReadyLine, { end, log: () => log });
   }
 
   get pid(): number {
     return this.#child.pid ?? 0;
+  }
+
+  get respPort(): number {
+    return Number(this.ready.resp?.split(":").at(-1));
+  }
+
+  /** With several: the newest process of each, as the log names it. */
+  get shards(): readonly { readonly pid: number; readonly port: number }[] {
+    const shards: { pid: number; port: number }[] = [];
+    const ready = /"shard":(\d+),"process":(\d+),"port":(\d+)/g;
+    for (const [, shard, pid, port] of this.#log().matchAll(ready)) {
+      shards[Number(shard)] = { pid: Number(pid), port: Number(port) };
+    }
+    return shards;
   }
 
   /** The address of a path of the HTTP interface. */
@@ -69,9 +87,10 @@ export class ServerProcess {
     return `http://${this.ready.http ?? ""}${path}`;
   }
 
-  /** Resolves when a message with this text is in the server's log from now on. */
-  logged(text: string): Promise<void> {
-    let seen = "";
+  /** Resolves when a message with this text is in the server's log from now on, or at all. */
+  logged(text: string, when: "later" | "ever" = "later"): Promise<void> {
+    let seen = when === "ever" ? this.#log() : "";
+    if (seen.includes(text)) return Promise.resolve();
     return new Promise((resolve) => {
       this.#child.stderr.on("data", (chunk: Buffer) => {
         seen += String(chunk);

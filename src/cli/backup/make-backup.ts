@@ -14,9 +14,11 @@ import { openBackup } from "./open-backup.ts";
 import { withProgress } from "./progress.ts";
 import { remoteBackup } from "./remote-backup.ts";
 import { saveToFile, saveToStream } from "./save-backup.ts";
+import { restoreBackup } from "../../engine/backup/restore-backup.ts";
+import { furtherShards } from "../../engine/shards/directories.ts";
 
 /** Copies a data directory; resolves with the last record in the copy. */
-export function makeCopy(dataDir: string, to: string): Promise<number> {
+export async function makeCopy(dataDir: string, to: string): Promise<number> {
   const parts = {
     disk: new RealDisk(),
     clock: new RealClock(),
@@ -24,7 +26,11 @@ export function makeCopy(dataDir: string, to: string): Promise<number> {
     copyTree: copyLmdbTree,
     empty: emptyDirectory,
   };
-  return backupData({ dataDir, to }, parts);
+  if ((await furtherShards(parts.disk, dataDir)).length === 0) {
+    return backupData({ dataDir, to }, parts);
+  }
+  const backup = { name: dataDir, chunks: await createBackup(dataDir, parts) };
+  return (await restoreBackup([backup], { to }, parts)).last.index;
 }
 
 export interface FileBackup {

@@ -35,7 +35,7 @@ export async function letIn(
   if (!isNode && (await findLogDirectory(disk, dataDir)) === undefined) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  const engine = await open(dataDir, { warn });
+  const engine = await open(dataDir, { warn, isShard: true });
   const { users } = engine;
   try {
     const password = asked ?? users.makePassword(DIGITS);

@@ -32,6 +32,7 @@ import type { ScramKeys } from "./scram-keys.ts";
 import { isStoredPassword } from "./stored-password.ts";
 
 const prefix: Key = "A";
+export { prefix as usersPrefix };
 const USERS_MAX = 10_000;
 const NAME_BYTES_MAX = 255;
 /** After a password could not be stored anew, how long it is not tried again. */
@@ -96,6 +97,7 @@ export class Users {
   /** Its SHA-256, for as long as it is in effect: its salted hash differs after each start. */
   #givenHash: string | undefined;
   #secret: string | undefined;
+  #isCopy = false;
 
   /** Reads all users. */
   constructor(shard: Shard, random: Random, clock?: Pick<Clock, "now">) {
@@ -108,7 +110,7 @@ export class Users {
     this.changes = new ChangeLog(shard, time);
     this.#set(defaultUser, everything);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
-    shard.attach({ rebuild: (view) => this.#rebuild(view) });
+    shard.attach({ rebuild: (view) => this.reload(view) });
   }
 
   *#stored(view: ReadView): Iterable<[name: string, state: AccessState]> {
@@ -118,8 +120,8 @@ export class Users {
     }
   }
 
-  /** On a node that follows, others have changed the users. */
-  #rebuild(view: ReadView): void {
+  /** The rows are a copy, and others have changed the users. */
+  reload(view: ReadView): void {
     const stored = new Map(this.#stored(view));
     for (const [name, found] of stored) {
       const before = this.#accounts.get(name)?.access.state;
@@ -133,6 +135,20 @@ export class Users {
     for (const name of this.#accounts.keys()) {
       if (!stored.has(name) && name !== defaultUser) this.#remove(name);
     }
+  }
+
+  /** The default user, if its password is not the stored one. */
+  get givenDefault(): AccessState | undefined {
+    return this.#isGiven ? this.default.access.state : undefined;
+  }
+
+  /** From now on the users are a copy of those of another process, with its `givenDefault`. */
+  follow(given: AccessState | undefined): void {
+    const before = this.default.access.state;
+    this.#isCopy = true;
+    this.#isGiven = given !== undefined;
+    if (given === undefined || JSON.stringify(given) === JSON.stringify(before)) return;
+    this.#tell({ account: this.#set(defaultUser, given), isDeleted: false, before });
   }
 
   #passwordsOf(name: string): string | undefined {
@@ -203,7 +219,7 @@ export class Users {
     const stored = this.#passwords.known(passwordHash(password), passwords);
     if (stored === undefined) return undefined;
     const isNew = passwords.every(isStoredPassword) && scram?.[stored] !== undefined;
-    if (!isNew) this.#renewSoon(name, password);
+    if (!isNew && !this.#isCopy) this.#renewSoon(name, password);
     return account;
   }
 

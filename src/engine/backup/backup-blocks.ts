@@ -3,7 +3,7 @@
  *
  *   backup = head, block*       the last block is `end`; nothing follows it
  *   head     0   8  "CRNSBKUP"
- *            8   4  format version, 1
+ *            8   4  format version: 1, or 2 with several shards
  *            12  4  crc32 of the bytes from 0 to 12
  *   block    0   4  crc32 of the bytes from 4 to the end, begun with that of the block before it
  *            4   4  bytes of the content
@@ -26,12 +26,13 @@ import type { LogPosition } from "../../log/segments/segment-format.ts";
 export const pieceBytes = 256 * 1024;
 const contentBytesMax = 1024 * 1024;
 const magic = Buffer.from("CRNSBKUP", "latin1");
-const formatVersion = 1;
+const formatVersions = { one: 1, shards: 2 } as const;
+export type BackupOf = keyof typeof formatVersions;
 const headBytes = 16;
 const blockHeadBytes = 12;
 const positionBytes = 32;
 
-const kinds = { file: 1, log: 2, bytes: 3, end: 4, failed: 5 } as const;
+const kinds = { file: 1, log: 2, bytes: 3, end: 4, failed: 5, shard: 6, "shard end": 7 } as const;
 
 export type BackupBlock =
   /** A file of the store begins; its path in the data directory. */
@@ -44,17 +45,19 @@ export type BackupBlock =
   /** Bytes of the file, or records of the log. */
   | { readonly kind: "bytes"; readonly bytes: Uint8Array }
   /** All is there that was written until `time`, Unix ms. */
-  | { readonly kind: "end"; readonly last: LogPosition; readonly time: number }
+  | { readonly kind: "end" | "shard end"; readonly last: LogPosition; readonly time: number }
+  /** What follows is of this shard; before the first such block, of shard 0. */
+  | { readonly kind: "shard"; readonly shard: number }
   /** The backup could not be finished. */
   | { readonly kind: "failed"; readonly reason: string };
 
 export class BlockEncoder {
   #chain = 0;
 
-  head(): Buffer {
+  head(of: BackupOf = "one"): Buffer {
     const bytes = Buffer.alloc(headBytes);
     magic.copy(bytes);
-    bytes.writeUInt32LE(formatVersion, 8);
+    bytes.writeUInt32LE(formatVersions[of], 8);
     this.#chain = crc32(bytes.subarray(0, 12));
     bytes.writeUInt32LE(this.#chain, 12);
     return bytes;
@@ -127,8 +130,8 @@ function checkedHead(head: Buffer, name: string): number {
     throw new CronosError("CORRUPTION", text);
   }
   const version = head.readUInt32LE(8);
-  if (version === formatVersion) return chain;
-  const expected = `this version of CronosDB reads ${formatVersion}`;
+  if (version === formatVersions.one || version === formatVersions.shards) return chain;
+  const expected = `this version of CronosDB reads up to ${formatVersions.shards}`;
   throw new CronosError("INVALID_ARGUMENT", `Backup ${name} has format ${version}: ${expected}`);
 }
 
@@ -145,6 +148,9 @@ function contentOf(block: BackupBlock): Uint8Array {
       return encodePosition(block.before, block.needed);
     case "bytes":
       return block.bytes;
+    case "shard":
+      return Uint8Array.of(block.shard);
+    case "shard end":
     case "end":
       return encodePosition(block.last, block.time);
     case "failed":
@@ -162,9 +168,14 @@ function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
       return { kind: "log", before: decodePosition(content), needed: numberBehind(content) };
     case kinds.bytes:
       return { kind: "bytes", bytes: content };
-    case kinds.end:
+    case kinds.shard:
+      return content.length === 1 ? { kind: "shard", shard: content.readUInt8() } : undefined;
+    case kinds["shard end"]:
+    case kinds.end: {
       if (content.length !== positionBytes) return undefined;
-      return { kind: "end", last: decodePosition(content), time: numberBehind(content) };
+      const about = { last: decodePosition(content), time: numberBehind(content) };
+      return { kind: kind === kinds.end ? "end" : "shard end", ...about };
+    }
     case kinds.failed:
       return { kind: "failed", reason: content.toString() };
     default:

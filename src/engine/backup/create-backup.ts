@@ -8,22 +8,20 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { whereStopped } from "../../cluster/stopped-node.ts";
-import { HeldRecords } from "../../log/segments/held-records.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Disk } from "../../ports/disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { encodeBackup, packed } from "./encode-backup.ts";
+import { encodeBackup } from "./encode-backup.ts";
 import { checkContinued, logTooShort } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
 import { storeBlocks } from "./store-blocks.ts";
+import { furtherShards } from "../shards/directories.ts";
+import { recordBlocks } from "./record-blocks.ts";
+import type { BackupParts } from "./record-blocks.ts";
+import { shardBlocks } from "./shard-blocks.ts";
 
-export interface BackupParts {
-  readonly disk: Disk;
-  readonly clock: Clock;
-}
+export type { BackupParts };
 
 /**
  * The bytes of a backup of the database in `dataDir`; with `since`, only of the log behind it.
@@ -35,6 +33,13 @@ export async function createBackup(
   parts: BackupParts,
   since?: BackupEnd,
 ): Promise<AsyncGenerator<Uint8Array, void>> {
+  const further = await furtherShards(parts.disk, dataDir);
+  if (further.length > 0) {
+    const blocks = shardBlocks({ dataDir, further }, parts);
+    if (since === undefined) return encodeBackup(blocks, "shards");
+    const text = "A database with several shards has only full backups: leave out --since";
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
   const directory = await findLogDirectory(parts.disk, dataDir);
   if (directory !== undefined && since !== undefined) {
     return encodeBackup(newerBlocks(directory, parts, since));
@@ -112,14 +117,6 @@ async function* logBlocks(
 ): AsyncGenerator<BackupBlock, void> {
   const time = clock.now();
   const known = (await readLogEnd(disk, segments.directory)) ?? 0;
-  const range = { after, target: Math.max(known, needed), untilTime: time };
-  const records = new HeldRecords(segments, clock, range);
-  let isBegun = false;
-  for await (const bytes of packed(records.bytes())) {
-    if (!isBegun) yield { kind: "log", before: records.before, needed };
-    isBegun = true;
-    yield { kind: "bytes", bytes };
-  }
-  if (!isBegun) yield { kind: "log", before: records.before, needed };
-  yield { kind: "end", last: records.position, time };
+  const range = { after, needed, target: Math.max(known, needed), untilTime: time };
+  yield { kind: "end", last: yield* recordBlocks(segments, clock, range), time };
 }

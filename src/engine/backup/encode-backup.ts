@@ -2,14 +2,15 @@
 import { toCronosError } from "../../base/errors.ts";
 import { Slices, turn } from "../../store/runs/slices.ts";
 import { BlockEncoder, pieceBytes } from "./backup-blocks.ts";
-import type { BackupBlock } from "./backup-blocks.ts";
+import type { BackupBlock, BackupOf } from "./backup-blocks.ts";
 
 /** What fails is told in the last block. */
 export async function* encodeBackup(
   blocks: AsyncIterable<BackupBlock>,
+  of: BackupOf = "one",
 ): AsyncGenerator<Uint8Array, void> {
   const encoder = new BlockEncoder();
-  yield encoder.head();
+  yield encoder.head(of);
   try {
     for await (const block of blocks) yield* encoder.encode(block);
   } catch (error) {

@@ -30,6 +30,8 @@ export interface BackupReceiver {
   /** The log begins behind this record. */
   log(before: LogPosition): Promise<void>;
   record(record: DecodedRecord): Promise<void>;
+  /** What gets that of a further shard. */
+  shard?(shard: number): Promise<BackupReceiver>;
 }
 
 export interface BackupSummary {
@@ -82,9 +84,21 @@ interface BackupPlace {
 }
 
 async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<BackupSummary> {
-  const reader = new BackupReader(name, place);
-  for await (const block of decodeBlocks(chunks, name)) await reader.take(block);
-  return reader.summary();
+  const meta = new BackupReader(name, place);
+  const readers = new Map([[0, meta]]);
+  let reader = meta;
+  for await (const block of decodeBlocks(chunks, name)) {
+    if (block.kind !== "shard") await reader.take(block);
+    else {
+      const known = readers.get(block.shard);
+      const receiver = known ? undefined : await place.receiver?.shard?.(block.shard);
+      reader = known ?? new BackupReader(name, { ...place, receiver });
+      readers.set(block.shard, reader);
+    }
+  }
+  const all = [...readers.values()].map((each) => each.summary());
+  const bytes = all.reduce((sum, each) => sum + each.bytes, 0);
+  return { ...meta.summary(), bytes, from: Math.max(...all.map(({ from }) => from)) };
 }
 
 class BackupReader {
@@ -126,7 +140,7 @@ class BackupReader {
       this.#needed = block.needed;
       this.#from = block.before.time;
       await this.#receiver?.log(block.before);
-    } else if (block.kind === "end") {
+    } else if (block.kind === "end" || block.kind === "shard end") {
       const { last, time } = block;
       const isWhole = this.#records?.isInRecord === false && this.#last?.index === last.index;
       if (!isWhole || this.#needed > last.index) {

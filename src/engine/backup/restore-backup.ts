@@ -21,6 +21,7 @@ import { AppendedFile } from "./appended-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 import { beginCopy, finishCopy, unfinishedLog } from "./unfinished-copy.ts";
+import { shardDirectory } from "../shards/directories.ts";
 
 export interface RestoreParts {
   readonly disk: Disk;
@@ -98,6 +99,7 @@ class RestoredDirectory implements BackupReceiver {
   #crc = 0;
   readonly #at: number;
   #log: CopiedLog | undefined;
+  readonly #shards: RestoredDirectory[] = [];
 
   constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreParts) {
     this.#to = to;
@@ -134,9 +136,19 @@ class RestoredDirectory implements BackupReceiver {
     if (record.record.time <= this.#at) await this.#log?.append(record);
   }
 
+  async shard(shard: number): Promise<BackupReceiver> {
+    const to = shardDirectory(this.#to, shard);
+    await beginCopy(this.#parts.disk, to);
+    const directory = new RestoredDirectory({ to, at: this.#at }, this.#parts);
+    this.#shards.push(directory);
+    return directory;
+  }
+
   /** Everything was received. Resolves with the last record. */
   async finish(): Promise<LogPosition> {
     const { disk } = this.#parts;
+    for (const shard of this.#shards) await shard.finish();
+    if (this.#shards.length > 0) await disk.syncDirectory(`${this.#to}/shards`);
     const log = must(this.#log);
     await log.finish();
     this.#log = undefined;
@@ -149,6 +161,7 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async close(): Promise<void> {
+    for (const shard of this.#shards) await shard.close();
     await this.#file?.close();
     await this.#log?.close();
   }

@@ -39,7 +39,16 @@ export interface ChangedKey extends ToldKey {
   readonly by: object;
 }
 
+/** The trackers in the processes of other shards. */
+export interface OtherTrackers {
+  readonly isOn: boolean;
+  changed(change: ChangedKey): void;
+  /** The first tracker here has come, or the last one has gone. */
+  toggled(): void;
+}
+
 export class KeyTracking {
+  others: OtherTrackers | undefined;
   readonly #trackers = new Map<number, KeyTracker>();
   /** Ids by namespace and key; some may be of trackers that are gone. */
   readonly #readers = new Map<Key, number | Set<number>>();
@@ -55,7 +64,7 @@ export class KeyTracking {
 
   /** Somebody tracks keys. Check this before describing a change. */
   get isOn(): boolean {
-    return this.#trackers.size > 0;
+    return this.#trackers.size > 0 || this.others?.isOn === true;
   }
 
   get trackerCount(): number {
@@ -92,6 +101,7 @@ export class KeyTracking {
   /** Tracks what it reads or, if there are some, keys with these prefixes, beside earlier ones. */
   add(tracker: KeyTracker, prefixes: readonly Key[]): void {
     this.#trackers.set(tracker.id, tracker);
+    if (this.#trackers.size === 1) this.others?.toggled();
     for (const prefix of prefixes) {
       const known = this.#prefixes.get(prefix);
       if (known === undefined) this.#prefixes.set(prefix, new Set([tracker]));
@@ -105,7 +115,9 @@ export class KeyTracking {
     for (const [prefix, trackers] of this.#prefixes) {
       if (trackers.delete(tracker) && trackers.size === 0) this.#prefixes.delete(prefix);
     }
-    if (this.#trackers.size === 0) this.#clear();
+    if (this.#trackers.size > 0) return;
+    this.#clear();
+    this.others?.toggled();
   }
 
   /** It has read keys: it hears when they change. */
@@ -129,6 +141,12 @@ export class KeyTracking {
 
   /** A key has changed, and readers see it. */
   changed(change: ChangedKey): void {
+    this.others?.changed(change);
+    this.hear(change);
+  }
+
+  /** The same for the trackers of this process alone. */
+  hear(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
     this.#tell(joinKey(keyU32(namespaceId), key), by);
     if (this.#prefixes.size === 0) return;

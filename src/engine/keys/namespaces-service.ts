@@ -145,6 +145,12 @@ export class NamespacesService {
     }
   }
 
+  /** The rows are a copy, in which paths have lost their meaning. */
+  reload(): void {
+    this.#changed();
+    this.#onMoved();
+  }
+
   /** Now for the rest of the operation, and again when what it did is the tip. */
   #changes(tx: Transaction): void {
     this.#changed();

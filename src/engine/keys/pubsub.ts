@@ -30,12 +30,16 @@ export interface ToldKey {
 
 /** A subscriber. Called while the message is published: must be quick and must not throw. */
 export interface Subscriber {
+  /** It stands for one in the process of another shard. */
+  readonly isRemote?: boolean;
   receive(message: PubSubMessage): void;
 }
 
 type Subscribers = Map<string, Set<Subscriber>>;
 
 export class PubSub {
+  /** Told when a subscription of this process begins (1) or ends (-1). */
+  onChange: ((kind: SubscriptionKind, name: string, change: 1 | -1) => void) | undefined;
   readonly #subscribers: Readonly<Record<SubscriptionKind, Subscribers>> = {
     channel: new Map(),
     pattern: new Map(),
@@ -47,12 +51,19 @@ export class PubSub {
     const known = subscribers.get(name);
     if (known === undefined) subscribers.set(name, new Set([subscriber]));
     else known.add(subscriber);
+    if (subscriber.isRemote !== true) this.onChange?.(kind, name, 1);
   }
 
   unsubscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
     const known = this.#subscribers[kind].get(name);
-    known?.delete(subscriber);
-    if (known?.size === 0) this.#subscribers[kind].delete(name);
+    if (known?.delete(subscriber) !== true) return;
+    if (known.size === 0) this.#subscribers[kind].delete(name);
+    if (subscriber.isRemote !== true) this.onChange?.(kind, name, -1);
+  }
+
+  /** The subscribers of this process to this very name. */
+  own(kind: SubscriptionKind, name: string): Subscriber[] {
+    return [...(this.#subscribers[kind].get(name) ?? [])].filter((each) => each.isRemote !== true);
   }
 
   /**

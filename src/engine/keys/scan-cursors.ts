@@ -18,15 +18,22 @@ interface Place {
 export class ScanCursors {
   readonly #places = new Map<number, Place>();
   #last: number;
+  #step = 1;
 
   /** `first` is larger than any cursor of an earlier run, such as Unix ms. */
   constructor(first: number) {
     this.#last = first;
   }
 
+  /** Cursors are so far apart from now on, and have this remainder. */
+  numberFrom(remainder: number, step: number): void {
+    this.#last = this.#last * step + remainder;
+    this.#step = step;
+  }
+
   /** The cursor, never 0, for a listing of the rows `of` to continue from `from`. */
   add(of: Key, from: Key): number {
-    this.#last++;
+    this.#last += this.#step;
     this.#places.set(this.#last, { of, from });
     if (this.#places.size > CURSORS_MAX) {
       for (const oldest of this.#places.keys()) {

@@ -86,8 +86,8 @@ export class Limits {
     this.#subjects = new Subjects({
       ...parts,
       onChange: () => this.#changed(),
-      onRefused: (kind, limit) => {
-        this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + 1);
+      onRefused: (kind, limit, count) => {
+        this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
     });
     this.#quotas = new Quotas(parts, this.#subjects);
@@ -101,6 +101,21 @@ export class Limits {
 
   close(): void {
     this.#quotas.close();
+  }
+
+  /** The rows are a copy, and were changed. */
+  reload(): void {
+    this.#subjects.reload(this.#parts.shard.tip);
+  }
+
+  /** In no order. */
+  get subjects(): readonly Subject[] {
+    return kindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
+  }
+
+  /** Bytes that count for a subject's quota on this shard. */
+  storedHere(subject: Subject): number {
+    return this.#quotas.storedHere(subject);
   }
 
   /** Reports when limits were set or removed. */
@@ -253,7 +268,7 @@ export class Limits {
   }
 
   #used(subject: Subject, limit: LimitName): number {
-    if (limit === "connections") return subject.connections.size;
+    if (limit === "connections") return subject.connectionCount;
     const { rate } = subject.rates.find((each) => each.limit === limit) ?? {};
     return rate?.used(this.#parts.clock.monotonic()) ?? this.#quotas.used(subject, limit);
   }

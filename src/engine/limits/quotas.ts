@@ -126,6 +126,16 @@ export class Quotas {
     return storageOf(use);
   }
 
+  /** Of a namespace with a quota of storage, without what other shards have. */
+  storedHere(subject: Subject): number {
+    const use = this.#uses.get(subject);
+    if (use?.rows === undefined) return 0;
+    this.#followNamespaces();
+    use.rows.begin();
+    if (use.topics.isOld) use.topics.count();
+    return use.rows.bytes + use.topics.bytes;
+  }
+
   /** Throws LIMIT_EXCEEDED if a database has used up its storage. */
   checkDatabase(name: string): void {
     const subject = this.#subjects.of("databases").get(name);
@@ -218,6 +228,6 @@ export class Quotas {
   }
 }
 
-function storageOf({ rows, topics }: NamespaceUse): number {
-  return (rows?.bytes ?? 0) + topics.bytes;
+function storageOf({ subject, rows, topics }: NamespaceUse): number {
+  return (rows?.bytes ?? 0) + topics.bytes + subject.elsewhere.storageBytes;
 }

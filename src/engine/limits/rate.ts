@@ -9,6 +9,8 @@ const SECOND_MS = 1_000;
 
 export class Rate {
   readonly perSecond: number;
+  /** All that was taken. */
+  total = 0;
   #left: number;
   #filledAt: number;
   /** What was taken in the second that began at `#secondAt`, and in the one before. */
@@ -33,6 +35,7 @@ export class Rate {
     this.#advance(now);
     this.#left -= amount;
     this.#taken += amount;
+    this.total += amount;
   }
 
   /** About what was taken in the last second. */

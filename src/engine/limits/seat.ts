@@ -12,8 +12,8 @@ export class Seat {
 
   /** The first of them that has no room for it. */
   lacking(subjects: readonly Subject[]): Subject | undefined {
-    return subjects.find(({ max, connections }) => {
-      const isFull = connections.size >= (max.connections ?? Infinity);
+    return subjects.find(({ max, connections, connectionCount }) => {
+      const isFull = connectionCount >= (max.connections ?? Infinity);
       return isFull && !connections.has(this.#connection);
     });
   }

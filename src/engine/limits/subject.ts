@@ -36,12 +36,18 @@ export class Subject implements SubjectName {
   /** With how many seats each has: see seat.ts. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
-  readonly #onRefused: (limit: LimitName) => void;
+  /** What it uses in the processes of other shards. */
+  elsewhere = { connections: 0, storageBytes: 0 };
+  readonly #onRefused: (limit: LimitName, count: number) => void;
 
-  constructor({ kind, name }: SubjectName, onRefused: (limit: LimitName) => void) {
+  constructor({ kind, name }: SubjectName, onRefused: (limit: LimitName, count: number) => void) {
     this.kind = kind;
     this.name = name;
     this.#onRefused = onRefused;
+  }
+
+  get connectionCount(): number {
+    return this.connections.size + this.elsewhere.connections;
   }
 
   /** A rate with a new value begins without debt. */
@@ -58,9 +64,9 @@ export class Subject implements SubjectName {
     });
   }
 
-  countRefusal(limit: LimitName): void {
-    this.refused.set(limit, (this.refused.get(limit) ?? 0) + 1);
-    this.#onRefused(limit);
+  countRefusal(limit: LimitName, count = 1): void {
+    this.refused.set(limit, (this.refused.get(limit) ?? 0) + count);
+    this.#onRefused(limit, count);
   }
 
   /** Counts a refusal, and returns its error. */

@@ -20,6 +20,7 @@ import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-n
 import { Subject } from "./subject.ts";
 
 const prefix: Key = "L";
+export { prefix as limitsPrefix };
 export const SUBJECTS_MAX = 10_000;
 const NAME_BYTES_MAX = 1_800;
 
@@ -27,7 +28,7 @@ export interface SubjectsParts {
   readonly shard: Shard;
   readonly clock: Pick<Clock, "monotonic">;
   readonly onChange: () => void;
-  readonly onRefused: (kind: SubjectKind, limit: LimitName) => void;
+  readonly onRefused: (kind: SubjectKind, limit: LimitName, count: number) => void;
 }
 
 export class Subjects {
@@ -40,11 +41,11 @@ export class Subjects {
   constructor(parts: SubjectsParts) {
     this.#parts = parts;
     this.#load(parts.shard.tip);
-    parts.shard.attach({
-      rebuild: (view) => {
-        if (this.#load(view)) parts.onChange();
-      },
-    });
+    parts.shard.attach({ rebuild: (view) => this.reload(view) });
+  }
+
+  reload(view: ReadView): void {
+    if (this.#load(view)) this.#parts.onChange();
   }
 
   get size(): number {
@@ -125,7 +126,8 @@ export class Subjects {
   #set(name: SubjectName, max: LimitValues): Subject {
     const { clock, onRefused } = this.#parts;
     const key = rowKey(name);
-    const subject = this.#all.get(key) ?? new Subject(name, (limit) => onRefused(name.kind, limit));
+    const refused = (limit: LimitName, count: number): void => onRefused(name.kind, limit, count);
+    const subject = this.#all.get(key) ?? new Subject(name, refused);
     subject.change(max, clock.monotonic());
     this.#all.set(key, subject);
     this.#byKind.get(name.kind)?.set(lookupName(name), subject);

@@ -19,13 +19,23 @@ import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { NamespaceKeys } from "../keys/namespace-keys.ts";
 import type { NamespaceKeysOptions } from "../keys/namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
-import type { Session } from "./session.ts";
+import type { Session, Transactions } from "./session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { NamespaceZMap } from "../keys/namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "../keys/namespace-zmap.ts";
 
+/** A session whose keys are on several shards. */
+export interface SpreadSession {
+  readonly transactions: Transactions;
+  keysOf(namespace: string): KeysApi;
+  /** To be called before the transaction uses other data than keys. */
+  useOwn(): void;
+  close(): void;
+}
+
 export interface ConversationParts {
   readonly session: Session;
+  readonly spread?: SpreadSession | undefined;
   readonly keys: Omit<NamespaceKeysOptions, "shard">;
   readonly zmap: NamespaceZMapOptions;
   readonly documents: Documents;
@@ -37,9 +47,11 @@ export interface ConversationParts {
 
 export class Conversation {
   readonly #parts: ConversationParts;
+  readonly #transactions: Transactions;
 
   constructor(parts: ConversationParts) {
     this.#parts = parts;
+    this.#transactions = parts.spread?.transactions ?? parts.session;
   }
 
   /** The transaction that the caller began and did not end, also if it has ended automatically. */
@@ -55,8 +67,8 @@ export class Conversation {
   /** While it is exclusive, all other writes wait: see Session.begin(). */
   async begin(isExclusive = false): Promise<void> {
     const { session } = this.#parts;
-    if (session.transaction !== undefined) session.rollback(session.transaction);
-    await session.begin(isExclusive);
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    await this.#transactions.begin(isExclusive);
   }
 
   /**
@@ -66,10 +78,10 @@ export class Conversation {
   async commit(token: Key): Promise<void> {
     const { session } = this.#parts;
     if (session.transaction !== undefined) {
-      await session.commit(session.transaction, token);
+      await this.#transactions.commit(session.transaction, token);
       return;
     }
-    const { stamp } = await session.outcomeOf(token);
+    const { stamp } = await this.#transactions.outcomeOf(token);
     if (stamp !== undefined) return;
     const state = "was not done, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
@@ -77,12 +89,13 @@ export class Conversation {
 
   async rollback(): Promise<void> {
     const { session } = this.#parts;
-    if (session.transaction !== undefined) session.rollback(session.transaction);
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     await session.settled();
   }
 
   /** Rolls back what is open. */
   close(): void {
+    this.#parts.spread?.close();
     this.#parts.session.reset();
   }
 
@@ -93,7 +106,7 @@ export class Conversation {
     };
     const { shard } = zmap;
     return {
-      keys: new NamespaceKeys({ ...keys, shard: { execute } }, name),
+      keys: this.#spreadKeys(name) ?? new NamespaceKeys({ ...keys, shard: { execute } }, name),
       zmap: new NamespaceZMap(
         { ...zmap, shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() } },
         name,
@@ -120,11 +133,20 @@ export class Conversation {
     session.blindly((tx) => run(this.#parts.eventsIn(tx, id)), heldBytes);
   }
 
+  #spreadKeys(namespace: string): KeysApi | undefined {
+    if (this.#parts.spread !== undefined) this.#checkBegun();
+    return this.#parts.spread?.keysOf(namespace);
+  }
+
+  #checkBegun(): void {
+    if (this.transaction !== undefined) return;
+    throw new CronosError("INVALID_ARGUMENT", "Transaction must begin before it is used");
+  }
+
   #sessionIn(namespace: string): Session {
-    const { session } = this.#parts;
-    if (session.transaction === undefined) {
-      throw new CronosError("INVALID_ARGUMENT", "Transaction must begin before it is used");
-    }
+    const { session, spread } = this.#parts;
+    this.#checkBegun();
+    spread?.useOwn();
     // The session checks that it is still there at commit, and names it in conflicts.
     if (session.namespaceName !== namespace) session.useNamespace(namespace);
     void session.namespace;

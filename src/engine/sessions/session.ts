@@ -21,7 +21,7 @@ import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Pending } from "../../shard/batch.ts";
-import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -57,6 +57,9 @@ export interface SessionHost {
   readonly metrics: EngineMetrics;
   readonly warnings: RareWarnings;
 }
+
+/** What begins and ends the transactions of a session: itself, or with several shards another. */
+export type Transactions = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
 
 export class Session {
   readonly #shard: Shard;
@@ -128,7 +131,12 @@ export class Session {
     this.#namespaceCheckedIn = undefined;
   }
 
-  /** The same, but it is looked up when it is needed: it may be made later. */
+  /** Throws as useNamespace() does. */
+  findNamespace(name: string): SessionNamespace {
+    return this.namespaces.find(this.#shard.tip, name);
+  }
+
+  /** As useNamespace(), but it is looked up when it is needed: it may be made later. */
   enterNamespace(name: string): void {
     if (name === globalNamespace.name) this.#namespace = globalNamespace;
     else this.#namespace = { id: UNKNOWN_ID, name };
@@ -324,13 +332,14 @@ export class Session {
   async commit(
     transaction: InteractiveTransaction,
     token?: Key,
+    through?: CommitRunner,
   ): Promise<CommitPlace | undefined> {
     this.transaction = undefined;
     try {
       if (token !== undefined && transaction.hasWrites) {
         transaction.atCommit((tx) => void rememberDone(tx, token), TOKEN_ROWS_BYTES);
       }
-      return await transaction.commit();
+      return await transaction.commit(through);
     } catch (error) {
       transaction.rollback();
       if (!isCronosError(error, "CONFLICT")) throw error;

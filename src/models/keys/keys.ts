@@ -21,6 +21,7 @@ import {
 } from "./header.ts";
 import type { KeyType } from "./header.ts";
 import { KeyError, wrongType } from "./key-error.ts";
+import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** Something durable that happened to a key. */
@@ -304,7 +305,13 @@ export function countKeys(view: ReadView, space: Keyspace): number {
   return countsOf(view.get(space.countKey)).keys;
 }
 
-/** How many of them expire some time. */
+/** The same of all namespaces together. */
+export function countAllKeys(view: ReadView): number {
+  const counts = Array.from(view.range(countPrefix, countPrefixEnd), ([, row]) => countsOf(row));
+  return counts.reduce((sum, { keys }) => sum + keys, 0);
+}
+
+/** How many of a namespace's keys expire some time. */
 export function countTimedKeys(view: ReadView, space: Keyspace): number {
   return countsOf(view.get(space.countKey)).timed;
 }
@@ -315,7 +322,7 @@ export interface KeyCounts {
   readonly timed: number;
 }
 
-function addToCount(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
+export function addToCount(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
   // Without reading it in the transaction: two that add keys do not conflict.
   tx.modify(space.countKey, (before) => {
     const { keys, timed } = countsOf(before);
@@ -328,7 +335,7 @@ export function putCounts(tx: Transaction, space: Keyspace, counts: KeyCounts): 
   tx.put(space.countKey, countsRow(counts));
 }
 
-function countsOf(row: Uint8Array | undefined): KeyCounts {
+export function countsOf(row: Uint8Array | undefined): KeyCounts {
   if (row === undefined) return { keys: 0, timed: 0 };
   const bytes = asBuffer(row);
   return { keys: bytes.readUIntLE(0, 6), timed: bytes.readUIntLE(6, 6) };

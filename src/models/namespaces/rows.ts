@@ -12,7 +12,7 @@
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU8 } from "../../base/key.ts";
 
-const childKind: Key = `N${keyU8(1)}`;
+export const childKind: Key = `N${keyU8(1)}`;
 const NAME_AT = 6;
 
 export const nextIdKey: Key = `N${keyU8(0)}`;

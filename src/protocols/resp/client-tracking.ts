@@ -13,7 +13,7 @@ import type { ToldKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { keysOf } from "./command-keys.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
-import type { Tracking, TrackingOptions } from "./command.ts";
+import type { SentCommand, Tracking, TrackingOptions } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
 import { withSecondWord } from "./subcommands.ts";
@@ -29,6 +29,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   readonly #client: RespClient;
   readonly #keys: KeyTracking;
   #options: TrackingOptions;
+  #aheadCount = 0;
 
   /** Begins to track. */
   constructor(client: RespClient, options: TrackingOptions) {
@@ -66,10 +67,21 @@ export class ClientTracking implements KeyTracker, Tracking {
   /** The client has done a command. */
   ran(spec: CommandSpec, args: readonly Buffer[]): void {
     const { session, queue } = this.#client;
+    if (this.#aheadCount > 0) return;
     if (this.#countsReads) this.#remember(withSecondWord(spec, args), args);
     // The choice is about the next command, or the next transaction.
     const isOver = queue === undefined && !session.isAtomic && spec.name !== "client";
     if (isOver) this.isChosen = false;
+  }
+
+  willRun(commands: readonly SentCommand[]): () => void {
+    for (const { spec, args } of this.#aheadCount === 0 && this.#countsReads ? commands : []) {
+      this.#remember(withSecondWord(spec, args), args);
+    }
+    this.#aheadCount++;
+    return () => {
+      if (--this.#aheadCount === 0 && commands[0]?.spec.name !== "client") this.isChosen = false;
+    };
   }
 
   mayKnow(about: ToldKey): boolean {
@@ -79,15 +91,14 @@ export class ClientTracking implements KeyTracker, Tracking {
   forget(keys: readonly Key[] | undefined): void {
     const { redirect } = this.#options;
     const client = this.#client;
-    const target = redirect === 0 ? client : client.server.clients.get(redirect);
-    if (target === undefined || !isOfResp(target)) {
-      this.isBroken = true;
-      if (client.version === 3) client.connection.push(brokenPush(redirect));
-    } else if (target.version === 3) {
-      target.connection.push(invalidation(3, keys));
-    } else if (redirect !== 0 && target.isSubscribed) {
-      target.connection.push(invalidation(2, keys));
+    const { clients, routing } = client.server;
+    if (redirect !== 0 && routing?.isElsewhere(redirect) === true) {
+      return routing.invalidate(redirect, keys);
     }
+    const target = redirect === 0 ? client : clients.get(redirect);
+    if (invalidateFor(target, keys, redirect !== 0)) return;
+    this.isBroken = true;
+    if (client.version === 3) client.connection.push(brokenPush(redirect));
   }
 
   get #countsReads(): boolean {
@@ -104,6 +115,19 @@ export class ClientTracking implements KeyTracker, Tracking {
     if (session.transaction !== undefined) this.forget(keys);
     else this.#keys.remember(this, session.namespace.id, keys);
   }
+}
+
+/** Tells a client which keys to drop; returns whether there is such a client. */
+export function invalidateFor(
+  target: Client | undefined,
+  keys: readonly Key[] | undefined,
+  isRedirected: boolean,
+): boolean {
+  if (target === undefined || !isOfResp(target)) return false;
+  if (target.version === 3 || (isRedirected && target.isSubscribed)) {
+    target.connection.push(invalidation(target.version, keys));
+  }
+  return true;
 }
 
 /** Whether a user may hear what happens to a key. */

@@ -10,7 +10,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mayKnow } from "./client-tracking.ts";
 import type { ClientConnection, CommandQueue, CommandSpec } from "./command.ts";
-import type { NamedConsumption } from "./command.ts";
+import type { CommandRouter, NamedConsumption } from "./command.ts";
 import type { ReplyMode, RespClient, RespServer } from "./command.ts";
 import type { Tracking } from "./command.ts";
 import type { CommandCounts } from "./command-stats.ts";
@@ -29,6 +29,7 @@ export interface ClientIdentity {
   readonly localAddress: string;
   readonly connectedAt: number;
   readonly encoder: MessageEncoder;
+  readonly consumes?: Set<NamedConsumption>;
 }
 
 export class ConnectedClient implements RespClient {
@@ -61,7 +62,8 @@ export class ConnectedClient implements RespClient {
   readonly attributes: SessionAttributes;
   readonly seat = new Seat();
   readonly subscriptions: Subscriptions;
-  readonly consumes = new Set<NamedConsumption>();
+  readonly consumes: Set<NamedConsumption>;
+  router: CommandRouter | undefined;
   readonly protocol = "resp";
   tracking: Tracking | undefined;
   cancelWait: ((why: WaitEnd) => void) | undefined;
@@ -71,6 +73,8 @@ export class ConnectedClient implements RespClient {
     this.server = server;
     this.id = identity.id;
     this.session = identity.session;
+    this.consumes = identity.consumes ?? new Set();
+    this.router = server.routing?.routerFor(this);
     this.attributes = defaultSessionAttributes(server.documentForm?.());
     this.connection = identity.connection;
     this.remoteAddress = identity.remoteAddress;
@@ -123,7 +127,7 @@ export class ConnectedClient implements RespClient {
       psub: subscriptions.size("pattern"),
       ssub: subscriptions.size("shard"),
       multi: this.queue === undefined ? -1 : this.queue.commands.length,
-      watch: this.session.watchedCount,
+      watch: this.router?.watchedCount ?? this.session.watchedCount,
       qbuf: input,
       oll: output === 0 ? 0 : 1,
       omem: output,
@@ -195,12 +199,14 @@ export class ConnectedClient implements RespClient {
     this.cancelWait?.("gone");
     this.seat.leave();
     this.queue = undefined;
+    this.router?.reset?.();
     this.session.reset();
     this.subscriptions.clear();
     this.tracking?.end();
     this.tracking = undefined;
     for (const hook of this.#resetHooks.splice(0)) hook();
     this.consumes.clear();
+    delete this.attributes.routing;
     Object.assign(this.attributes, defaultSessionAttributes(this.server.documentForm?.()));
     this.name = "";
     this.replyMode = "on";

@@ -18,7 +18,8 @@ import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Seat } from "../../engine/limits/seat.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Shards } from "../../engine/shards/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderRoute } from "../leader-route.ts";
@@ -125,6 +126,40 @@ export interface SentCommand {
 /** With what the server counts of it. */
 export interface CountedCommand extends SentCommand {
   readonly counts: CommandCounts;
+  /** Runs in the place of its handler: on several shards. */
+  readonly run?: () => Promise<void>;
+}
+
+/** Runs the commands of a client where their data is: see routing/. */
+export interface CommandRouter {
+  /** As a handler; it may also leave the reply to ClientConnection.expect(). */
+  run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
+  /** Throws if MULTI must not queue it. */
+  checkQueued?(command: SentCommand): void;
+  readonly transactions?: Transactions;
+  readonly watchedCount?: number;
+  unwatch?(): void;
+  reset?(): void;
+}
+
+/** Of a database with several shards. */
+export interface RespRouting {
+  readonly shards: Pick<Shards, "links" | "routes">;
+  routerFor(client: RespClient): CommandRouter;
+  /** Where clients of Redis Cluster reach a shard. */
+  portOf(shard: number): number | undefined;
+  /** Whether the id is one of another process. */
+  isElsewhere(id: number): boolean;
+  /** Tells such a client which keys to drop from a cache. */
+  invalidate(id: number, keys: readonly Key[] | undefined): void;
+}
+
+/** The place of replies that come from another process, among those of a connection. */
+export interface ExpectedReplies {
+  /** Some that have come wait behind earlier ones. */
+  readonly isHeld: boolean;
+  /** The next so many. */
+  fill(bytes: Buffer, count: number): void;
 }
 
 /** Commands by name. */
@@ -178,6 +213,9 @@ export interface RespServer {
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
+  readonly routing: RespRouting | undefined;
+  /** This is the port of one shard, for clients of Redis Cluster. */
+  readonly redirects: boolean;
   /** The log of denied requests. */
   readonly accessLog: AccessLog;
   /** Unix ms. */
@@ -235,6 +273,11 @@ export interface Tracking {
   readonly isBroken: boolean;
   /** The client has done a command. */
   ran(spec: CommandSpec, args: readonly Buffer[]): void;
+  /**
+   * Instead of that, for commands on several shards: their keys may change before the reply. The
+   * result is to be called when they are done.
+   */
+  willRun(commands: readonly SentCommand[]): () => void;
   end(): void;
 }
 
@@ -247,6 +290,10 @@ export interface ClientConnection {
    * if the connection ended first.
    */
   whenSent(tell: (isSent: boolean) => void): void;
+  /** Keeps a place for the reply of the running command: in `last`, if nothing has followed it. */
+  expect?(last: ExpectedReplies | undefined): ExpectedReplies;
+  /** Bytes that the client has not taken, of those that could be sent. */
+  readonly socketBytes?: number;
   /** Closes once the replies until now are sent. */
   closeSoon(): void;
   /** Closes at once. */
@@ -300,6 +347,7 @@ export interface RespClient extends Client {
   readonly consumes: Set<NamedConsumption>;
   readonly attributes: SessionAttributes;
   tracking: Tracking | undefined;
+  router: CommandRouter | undefined;
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
   /** Set while a command waits for others: ends that. */

@@ -20,7 +20,7 @@ import { isTracing } from "../../ports/tracing.ts";
 import type { ClientSocket, RelayedConnection } from "../open-port.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandSpans } from "./command-spans.ts";
-import type { ClientConnection, CommandSpec, SentCommand } from "./command.ts";
+import type { ClientConnection, CommandSpec, ExpectedReplies, SentCommand } from "./command.ts";
 import { dispatch, isRefused } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
 import { isHttp } from "./http-request.ts";
@@ -32,7 +32,7 @@ import { ReplyWriter } from "./reply-writer.ts";
 import type { ReplySlab } from "./reply-writer.ts";
 import { Relay, requestOf } from "./relay.ts";
 import type { ListeningServer } from "./resp-server.ts";
-import { noteTime } from "./run-command.ts";
+import { noteTime, TIMED_EVERY } from "./run-command.ts";
 
 /** Waiting requests above which no more are read while a command waits. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
@@ -50,9 +50,6 @@ const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 const QUIET_MS = 50;
 /** The longest that this takes. */
 const LINGER_MS = 5_000;
-
-/** Of the fast commands that arrive together one in so many is timed, beside the first. */
-const TIMED_EVERY = 16;
 
 /** What the connections of a listener write with. */
 export interface SharedOutput {
@@ -107,6 +104,8 @@ export class Connection implements ClientConnection {
   /** Place of the first reply that depends on what is in flight, and how many follow it. */
   #dependentFrom = -1;
   #dependents = 0;
+  /** How often earlier replies have left the writer while a command ran. */
+  #flushes = 0;
   /** Pushes that came while a command was done: they follow its reply. */
   #pushes: Buffer[] = [];
 
@@ -165,7 +164,9 @@ export class Connection implements ClientConnection {
 
   push(bytes: Buffer): void {
     if (this.#gone || this.#hasLeft) return;
-    if (this.#executing) {
+    // What comes from another process may overtake the reply that it belongs behind.
+    const isRouted = this.client.router !== undefined && this.#waiting;
+    if (this.#executing || (isRouted && !this.#blocked && !this.#held)) {
       this.#pushes.push(bytes);
       return;
     }
@@ -175,6 +176,18 @@ export class Connection implements ClientConnection {
 
   whenSent(tell: (isSent: boolean) => void): void {
     this.#output.whenSent(tell);
+  }
+
+  expect(last: ExpectedReplies | undefined): ExpectedReplies {
+    if (this.#reply.length > 0) {
+      this.#flushes++;
+      this.#flush();
+    }
+    return this.#output.expect(last);
+  }
+
+  get socketBytes(): number {
+    return this.#output.socketBytes;
   }
 
   closeSoon(): void {
@@ -396,6 +409,7 @@ export class Connection implements ClientConnection {
     const reply = this.#reply;
     const before = reply.length;
     const { errors } = reply;
+    const flushes = this.#flushes;
     if (client.replyMode === "skip-next") client.replyMode = "skip-this";
     const spans = this.#spans;
     const done = spans ? spans.dispatch(client, request) : dispatch(client, request, reply);
@@ -404,7 +418,7 @@ export class Connection implements ClientConnection {
         const passed = this.#loggedIn(this.#relay, request, { before, errors });
         if (passed !== undefined) return passed;
       }
-      this.#replied(before);
+      this.#replied(this.#flushes === flushes ? before : 0);
       return undefined;
     }
     this.#blocked = request.spec?.flags.includes("blocking") === true;
@@ -462,6 +476,7 @@ export class Connection implements ClientConnection {
       this.#blocked = false;
       this.#timeSeen = -1;
       if (this.#gone) return this.#spans?.end();
+      if (this.#pushes.length > 0) this.#writePushes();
       const done = next?.();
       if (done === undefined) this.#work();
       else this.#wait(done);

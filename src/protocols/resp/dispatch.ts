@@ -67,7 +67,8 @@ function queueOrRun(
   request.counts = client.counts;
   const command = request as CountedCommand;
   if (client.queue?.take(command, reply) === true) return undefined;
-  return runCommand(client, command, reply);
+  const { router } = client;
+  return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
 }
 
 interface Failing {
@@ -93,6 +94,7 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
     if (spec.subcommands !== undefined) checkSubcommand(spec, args);
     checkAccess(client, spec, args);
     checkInTransaction(client, spec, args);
+    if (client.queue !== undefined) client.router?.checkQueued?.({ name, spec, args });
     const { limits } = client.server;
     if (limits?.isOn === true) admitCommand(client, limits, { name, spec, args });
     return spec;
@@ -105,6 +107,7 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
     // An EXEC that is rejected ends the transaction, if there is one.
     client.queue = undefined;
     client.session.unwatch();
+    client.router?.unwatch?.();
     const reason = errorText(error).replace(/^[A-Z]+ /, "");
     throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`, { cause: error });
   }

@@ -1,6 +1,7 @@
 /** The nodes of the database, as clients of Redis and Kronotop know them. */
+import { SLOTS } from "../../base/crc16.ts";
 import { sha256 } from "../../base/sha256.ts";
-import type { RespClient } from "./command.ts";
+import type { RespClient, RespServer } from "./command.ts";
 
 /** Hexadecimal digits of a node's id. */
 const ID_DIGITS = 40;
@@ -50,4 +51,36 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
     return [{ id: nodeId(name), ...addressOf(text), ...about }];
   });
   return nodes.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
+}
+
+export function isCluster({ cluster, redirects }: RespServer): boolean {
+  return cluster !== undefined || redirects;
+}
+
+export interface KnownShard {
+  /** First and last slot of each. */
+  readonly ranges: readonly (readonly [number, number])[];
+  /** The one that leads first. */
+  readonly nodes: readonly KnownNode[];
+  readonly isUp: boolean;
+}
+
+/** To clients of Redis Cluster each process of a machine is a node. */
+export function knownShards(client: RespClient): readonly KnownShard[] {
+  const { routing, nodeName } = client.server;
+  if (routing === undefined) {
+    const nodes = knownNodes(client);
+    return [{ ranges: [[0, SLOTS - 1]], nodes, isUp: nodes.some(({ isLeader }) => isLeader) }];
+  }
+  const { links, routes: { map } } = routing.shards;
+  const settled = map.settled().ranges;
+  return [...new Set([...map.shards, links.own])].map((shard) => {
+    const port = routing.portOf(shard);
+    const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
+    const node = { id: nodeId(`${nodeName}/${shard}`), host: address(client).host, ...about };
+    const own = settled.filter(([, , owner]) => owner === shard);
+    const ranges = own.map(([first, last]) => [first, last] as const);
+    const nodes = port === undefined ? [] : [{ ...node, port }];
+    return { ranges, nodes, isUp: links.to(shard) !== undefined };
+  });
 }

@@ -26,7 +26,16 @@ interface DoneCommand {
   readonly args: readonly Buffer[];
 }
 
+/** Those in the processes of other shards. */
+interface OtherMonitors {
+  readonly isOn: boolean;
+  show(line: Buffer): void;
+  /** One here has come or gone. */
+  toggled(): void;
+}
+
 export class Monitors {
+  others: OtherMonitors | undefined;
   readonly #clock: Clock;
   readonly #clients = new Set<Monitor>();
 
@@ -35,6 +44,11 @@ export class Monitors {
   }
 
   get isOn(): boolean {
+    return this.#clients.size > 0 || this.others?.isOn === true;
+  }
+
+  /** One is in this process. */
+  get isOwn(): boolean {
     return this.#clients.size > 0;
   }
 
@@ -46,7 +60,11 @@ export class Monitors {
   add(client: Monitor): void {
     if (this.#clients.has(client)) return;
     this.#clients.add(client);
-    client.onReset(() => this.#clients.delete(client));
+    this.others?.toggled();
+    client.onReset(() => {
+      this.#clients.delete(client);
+      this.others?.toggled();
+    });
   }
 
   /** A command was done. Those for administrators may hold what nobody else should see. */
@@ -56,6 +74,11 @@ export class Monitors {
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
     const words = withoutSecrets([name, ...args]).map(quoted).join(" ");
     const line = Buffer.from(`+${time} [0 ${address}] ${words}\r\n`, "latin1");
+    this.others?.show(line);
+    this.show(line);
+  }
+
+  show(line: Buffer): void {
     for (const client of this.#clients) client.connection.push(line);
   }
 }

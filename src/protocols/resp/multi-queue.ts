@@ -43,10 +43,14 @@ export class MultiQueue implements CommandQueue {
     }
     // The arguments are views of what arrived, which would stay in memory with them.
     const copies = args.map((arg) => Buffer.from(arg));
-    this.#commands.push({ name: Buffer.from(name), spec, args: copies, counts });
-    this.mayWrite ||= mayWrite(spec);
+    this.add({ name: Buffer.from(name), spec, args: copies, counts });
     reply.queued();
     return true;
+  }
+
+  add(command: CountedCommand): void {
+    this.#commands.push(command);
+    this.mayWrite ||= mayWrite(command.spec);
   }
 
   refused(): void {
@@ -59,25 +63,30 @@ export class MultiQueue implements CommandQueue {
     const { clock } = client.server;
     let since = clock.monotonic();
     for (const request of this.#commands) {
-      const { spec, args } = request;
-      const before = reply.length;
-      try {
-        checkAccess(client, spec, args);
-        const done = runCommand(client, request, reply);
-        if (done !== undefined) {
-          // No client is left to get the reply.
-          done.catch(() => undefined);
-          throw new ReplyError(`ERR ${spec.name} must not wait inside MULTI`);
-        }
-      } catch (error) {
-        if (error instanceof TransactionError) throw error;
-        if (isCronosError(error, "LIMIT_EXCEEDED")) throw error;
-        reply.rewind(before);
-        reply.error(errorText(error));
-      }
+      runQueued(client, request, reply);
       const now = clock.monotonic();
       noteTime(client, request, now - since);
       since = now;
     }
+  }
+}
+
+/** Writes one reply, be it an error; throws what undoes all commands of the queue. */
+export function runQueued(client: RespClient, request: CountedCommand, reply: ReplyWriter): void {
+  const { spec, args } = request;
+  const before = reply.length;
+  try {
+    checkAccess(client, spec, args);
+    const done = runCommand(client, request, reply);
+    if (done !== undefined) {
+      // No client is left to get the reply.
+      done.catch(() => undefined);
+      throw new ReplyError(`ERR ${spec.name} must not wait inside MULTI`);
+    }
+  } catch (error) {
+    if (error instanceof TransactionError) throw error;
+    if (isCronosError(error, "LIMIT_EXCEEDED")) throw error;
+    reply.rewind(before);
+    reply.error(errorText(error));
   }
 }

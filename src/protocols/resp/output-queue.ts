@@ -1,6 +1,6 @@
 /**
- * What is to be sent on a socket, in order. An entry may have to wait until something is durable;
- * all behind it wait too.
+ * What is to be sent on a socket, in order. An entry may have to wait until something is durable,
+ * or for another process; all behind it wait too.
  *
  *   add, addWhen ─▶ entries ─ ready, and all before it ─▶ outgoing ─ end of the turn ─▶ socket
  *
@@ -9,10 +9,28 @@
  * awake, and what came to be sent in one turn on one socket is one write.
  */
 import type { ClientSocket } from "../open-port.ts";
+import type { ExpectedReplies } from "./command.ts";
 
-interface Entry {
-  bytes: Buffer;
-  ready: boolean;
+class Entry implements ExpectedReplies {
+  /** What has come of it, and was not sent. */
+  readonly pieces: Buffer[] = [];
+  /** How many replies it still waits for. */
+  left = 0;
+  readonly #filled: (bytes: Buffer) => void;
+
+  constructor(filled: (bytes: Buffer) => void) {
+    this.#filled = filled;
+  }
+
+  get isHeld(): boolean {
+    return this.pieces.length > 0;
+  }
+
+  fill(bytes: Buffer, count: number): void {
+    this.pieces.push(bytes);
+    this.left -= count;
+    this.#filled(bytes);
+  }
 }
 
 export interface OutputListener {
@@ -70,11 +88,16 @@ export class OutputQueue {
     return this.#entries.length === 0 && this.#outgoing.length === 0;
   }
 
+  /** Bytes that the client has not taken, of those that could be sent. */
+  get socketBytes(): number {
+    return this.#socket.writableLength;
+  }
+
   /** Sends `bytes` behind what waits. */
   add(bytes: Buffer): void {
+    if (this.#entries.length > 0) return this.expect(undefined).fill(bytes, 1);
     this.#waitingBytes += bytes.length;
-    if (this.#entries.length === 0) this.#send(bytes);
-    else this.#entries.push({ bytes, ready: true });
+    return this.#send(bytes);
   }
 
   /**
@@ -82,18 +105,24 @@ export class OutputQueue {
    * error.
    */
   addWhen(settled: Promise<void>, bytes: Buffer, instead: (error: unknown) => Buffer): void {
-    const entry: Entry = { bytes, ready: false };
-    this.#entries.push(entry);
+    const entry = this.expect(undefined);
+    const fill = (given: Buffer): void => {
+      this.#waitingBytes -= bytes.length;
+      entry.fill(given, 1);
+    };
     this.#waitingBytes += bytes.length;
-    settled.then(
-      () => this.#ready(entry),
-      (error: unknown) => {
-        this.#waitingBytes -= entry.bytes.length;
-        entry.bytes = instead(error);
-        this.#waitingBytes += entry.bytes.length;
-        this.#ready(entry);
-      },
-    );
+    settled.then(() => fill(bytes), (error: unknown) => fill(instead(error)));
+  }
+
+  /** See ClientConnection. */
+  expect(last: ExpectedReplies | undefined): ExpectedReplies {
+    let entry = this.#entries.at(-1);
+    if (entry === undefined || entry !== last || entry.left === 0) {
+      entry = new Entry(this.#filled);
+      this.#entries.push(entry);
+    }
+    entry.left++;
+    return entry;
   }
 
   /** Resolves with whether everything that is added until the end of the turn was sent. */
@@ -127,15 +156,15 @@ export class OutputQueue {
     };
   }
 
-  #ready(entry: Entry): void {
-    entry.ready = true;
-    for (;;) {
-      const first = this.#entries[0];
-      if (first === undefined || !first.ready) return;
+  readonly #filled = (bytes: Buffer): void => {
+    this.#waitingBytes += bytes.length;
+    for (let first = this.#entries[0]; first !== undefined; first = this.#entries[0]) {
+      for (const piece of first.pieces) this.#send(piece);
+      first.pieces.length = 0;
+      if (first.left > 0) return;
       this.#entries.shift();
-      this.#send(first.bytes);
     }
-  }
+  };
 
   #send(bytes: Buffer): void {
     if (this.#outgoing.push(bytes) === 1) this.#turn.add(this);

@@ -39,6 +39,8 @@ export interface RespServerOptions {
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
+  readonly routing?: RespServer["routing"];
+  readonly redirects?: boolean;
   /** Called with the latency of a number of commands. */
   readonly onAnswered?: (durationMs: number, commands: number) => void;
 }
@@ -59,6 +61,8 @@ export class ListeningServer implements RespServer {
   readonly onAnswered: RespServerOptions["onAnswered"];
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;
+  readonly routing: RespServer["routing"];
+  readonly redirects: boolean;
   readonly nodeName: string;
   readonly clientsMax: number;
   readonly documentForm: RespServerOptions["documentForm"];
@@ -78,6 +82,8 @@ export class ListeningServer implements RespServer {
     this.limits = options.limits;
     this.leader = options.leader;
     this.cluster = options.cluster;
+    this.routing = options.routing;
+    this.redirects = options.redirects ?? false;
     this.table = options.table;
     this.allCommands = options.allCommands ?? options.table;
     this.onFault = options.onFault;

@@ -7,18 +7,20 @@ import { keysMissed, tellMissed } from "./missed-keys.ts";
 import type { CountedCommand, RespClient, SentCommand } from "./command.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
+/** Of the fast commands that arrive together one in so many is timed, beside the first. */
+export const TIMED_EVERY = 16;
+
 export function runCommand(
   client: RespClient,
   command: CountedCommand,
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const { spec, args } = command;
-  const missed = client.server.engine.keyspaceEvents.tellsMisses
-    ? keysMissed(client, spec, args)
-    : undefined;
+  const { spec, args, run } = command;
+  const tellsMisses = client.server.engine.keyspaceEvents.tellsMisses && run === undefined;
+  const missed = tellsMisses ? keysMissed(client, spec, args) : undefined;
   let done: void | Promise<void>;
   try {
-    done = spec.handler(client, args, reply);
+    done = run === undefined ? spec.handler(client, args, reply) : run();
   } catch (error) {
     failed(client, command);
     throw error;

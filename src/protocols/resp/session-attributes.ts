@@ -7,6 +7,8 @@ export interface SessionAttributes {
   /** Default LIMIT of a query. */
   limit: number;
   objectIdFormat: "bytes" | "hex";
+  /** On the port of a shard: who finds the shards of keys. Absent: the client. */
+  routing?: "client" | "server";
 }
 
 /** What a new connection has, with documents in this form. */

@@ -14,6 +14,8 @@ import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+import { SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { parseProcesses, parseShardPorts } from "./shard-settings.ts";
 
 export interface Setting {
   /** The name of the value in help texts. */
@@ -209,6 +211,18 @@ export const declaration = {
     default: "off",
     help: "Address of RESP for operators: KR.ADMIN, INFO, CONFIG, ACL and others, no data",
     check: address,
+  },
+  processes: {
+    form: "count",
+    default: "last",
+    help: "Processes that share the keys; auto: one for each core; last: as before, at first 1",
+    check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
+  },
+  "shard-ports": {
+    form: "port",
+    default: "auto",
+    help: "First of the shards' ports for clients of Redis Cluster; auto: the one after RESP's",
+    check: parsed(parseShardPorts, "a port, auto or off"),
   },
   cluster: {
     form: "servers",

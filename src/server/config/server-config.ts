@@ -13,6 +13,7 @@ import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import { formatListenAddress, isLoopback } from "./listen-address.ts";
 import type { AllowedHost } from "./allowed-hosts.ts";
+import type { Processes, ShardPorts } from "./shard-settings.ts";
 
 export interface ServerConfig {
   readonly dataDir: string;
@@ -54,6 +55,8 @@ export interface ServerConfig {
   readonly webhookHosts: readonly AllowedHost[];
   /** Absent: the server makes no backups by itself. */
   readonly backups?: BackupSchedule;
+  readonly processes: Processes;
+  readonly shardPorts: ShardPorts;
   /** Absent: the database stands alone. */
   readonly cluster?: ClusterConfig;
   /** It stands alone from now on; a cluster is asked for the rest of its log at most. */
@@ -145,6 +148,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     ratesIntervalMs: values["rates-interval"],
     webhookHosts: values["webhook-hosts"],
     ...backupSchedule(values),
+    ...shardConfig(values),
     ...clusterConfig(values),
     isDetached: values.detach,
   });
@@ -177,6 +181,13 @@ function webConfig(
     httpPrefix: values["http-prefix"] === "off" ? "" : values["http-prefix"],
     console: values.console,
   };
+}
+
+function shardConfig(values: SettingValues): Pick<ServerConfig, "processes" | "shardPorts"> {
+  const { processes, "shard-ports": shardPorts } = values;
+  const isOne = processes === "last" || processes === 1;
+  if (isOne || (values.cluster === "off" && !values.detach)) return { processes, shardPorts };
+  throw refused("processes", String(processes), "A node of a cluster has one shard");
 }
 
 function publicAddress(address: string): Pick<ServerConfig, "mongoPublicAddress"> {

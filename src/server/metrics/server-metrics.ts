@@ -17,6 +17,8 @@ import type { HttpObservation } from "../../protocols/http/http-server.ts";
 import type { BackupCounts } from "../scheduled-backups.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
+import { ShardMetrics } from "./shard-metrics.ts";
+import type { ShardReport } from "../../engine/shards/shards.ts";
 
 const gauges = {
   topics: "Topics",
@@ -122,6 +124,8 @@ export class ServerMetrics implements EngineMetrics {
   );
   #onLogSync: ((durationMs: number) => void) | undefined;
   readonly #limitMetrics: LimitMetrics;
+  readonly #shardMetrics = new ShardMetrics(this.#registry);
+  #shards = async (): Promise<readonly ShardReport[]> => [];
   #limits: () => readonly LimitFigures[] = () => [];
   #mongoClients: () => number = () => 0;
   readonly #grpcCalls: Counter<"method" | "code">;
@@ -246,6 +250,10 @@ export class ServerMetrics implements EngineMetrics {
     this.#limits = observe;
   }
 
+  observeShards(observe: () => Promise<readonly ShardReport[]>): void {
+    this.#shards = observe;
+  }
+
   /** Sets the source of the UDP metrics. */
   observeUdp(observe: () => UdpCounts): void {
     this.#udp = observe;
@@ -256,6 +264,7 @@ export class ServerMetrics implements EngineMetrics {
     const stats = await source.stats();
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
     this.#limitMetrics.set(this.#limits());
+    this.#shardMetrics.set(await this.#shards());
     return { contentType: this.#registry.contentType, text: await this.describe() };
   }
 

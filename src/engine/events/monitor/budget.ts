@@ -3,6 +3,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Tally } from "../../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import type { AllKeys } from "../../shards/all-keys.ts";
 
 const ANSWER_MS = 200;
 const TURN_MS = 3;
@@ -13,6 +14,8 @@ export interface MonitorParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
+  /** Undefined: all keys are on this shard. */
+  readonly allKeys?: () => AllKeys | undefined;
 }
 
 export class Budget {

@@ -21,6 +21,7 @@ import type { MonitorParts } from "./budget.ts";
 import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
 import { isOfDeadLetters, unfinishedStates } from "./job.ts";
 import type { JobRow } from "./job.ts";
+import type { AllKeys } from "../../shards/all-keys.ts";
 
 /** What one operation changes, and about the bytes that it rewrites for that. */
 const STEP_EVENTS = 500;
@@ -33,6 +34,7 @@ const SAMPLE_KEY_BYTES = 500;
 export interface StepParts extends MonitorParts {
   /** Undefined: the namespace was removed. */
   readonly keysOf: (namespaceId: number) => KeyContext | undefined;
+  readonly namespaceName: (namespaceId: number) => string | undefined;
 }
 
 export interface JobStep {
@@ -46,7 +48,25 @@ export interface JobStep {
 /** Throws NOT_FOUND if the namespace, the topic or the group is gone. */
 export function nextStep(parts: StepParts, job: JobRow): JobStep {
   const taken = new Taken(job);
-  const { scanned, isOver, cursor, change } = stepOf(parts, { job, taken });
+  return stepTo(parts, { job, taken }, stepOf(parts, { job, taken }));
+}
+
+/** Of a job about keys that are on several shards. They are deleted when it resolves. */
+export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeys): Promise<JobStep> {
+  const namespace = parts.namespaceName(job.namespaceId);
+  if (namespace === undefined) throw namespaceRemoved();
+  const taken = new Taken(job);
+  const found: Key[] = [];
+  const place = { namespace, prefix: binary(job.filter.prefix ?? "") };
+  const take = taker(taken, found);
+  const { scanned, next } = await all.slice(place, { from: job.keys ?? "", take });
+  if (job.dryRun !== true && found.length > 0) await all.delete(namespace, found);
+  const stepped = { scanned, isOver: next === undefined, cursor: { keys: next }, change: () => {} };
+  return stepTo(parts, { job, taken }, stepped);
+}
+
+function stepTo(parts: StepParts, { job, taken }: Stepping, stepped: Stepped): JobStep {
+  const { scanned, isOver, cursor, change } = stepped;
   const matched = job.matched + taken.count;
   const isDone = isOver || matched >= (job.limit ?? Infinity);
   const row: JobRow = {
@@ -119,11 +139,9 @@ function stepOf(parts: StepParts, stepping: Stepping): Stepped {
 
 function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepped {
   const keys = keysOf(job.namespaceId);
-  if (keys === undefined) throw new CronosError("NOT_FOUND", "The job's namespace was removed");
+  if (keys === undefined) throw namespaceRemoved();
   const found: Key[] = [];
-  const take = ({ key }: ListedKey): Taking => {
-    return taken.addKey(key) && found.push(key) > 0 ? "taken" : "stop";
-  };
+  const take = taker(taken, found);
   const scan = { ...keys, prefix: binary(job.filter.prefix ?? "") };
   const { scanned, next } = scanKeySlice(shard.tip, scan, { from: job.keys ?? "", take });
   const change = (tx: Transaction): void => {
@@ -131,6 +149,14 @@ function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepp
     for (const key of found) deleteKey(tx, keys, key);
   };
   return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
+}
+
+function taker(taken: Taken, found: Key[]): (listed: ListedKey) => Taking {
+  return ({ key }) => (taken.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
+}
+
+function namespaceRemoved(): CronosError {
+  return new CronosError("NOT_FOUND", "The job's namespace was removed");
 }
 
 /** What is published, or dies, after this time is left alone. */

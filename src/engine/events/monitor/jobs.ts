@@ -8,7 +8,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EngineMetrics } from "../../metrics.ts";
 import { isOver } from "./job.ts";
 import type { JobRequest, JobRow, JobState } from "./job.ts";
-import { nextStep } from "./job-step.ts";
+import { nextStep, spreadStep } from "./job-step.ts";
 import type { StepParts } from "./job-step.ts";
 
 /** Of real ones, and of dry runs. */
@@ -177,7 +177,12 @@ export class Jobs {
   }
 
   async #step(job: JobRow): Promise<number> {
-    const { row, count, change } = nextStep(this.#parts, job);
+    const parts = this.#parts;
+    const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
+    const step = all === undefined ? nextStep(parts, job) : await spreadStep(parts, job, all);
+    const { row, count, change } = step;
+    // It was cancelled meanwhile.
+    if (all !== undefined && this.#rows.get(job.id) !== job) return count;
     // What has only been looked at may be looked at again after a restart.
     if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);

@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import { PageRoom } from "../../../models/events/topics/page-size.ts";
 import { levelOf, neighbourOf, placeOf, scanKeySlice } from "../../../models/keys/key-levels.ts";
-import type { KeyScan, ListedKey, Taking } from "../../../models/keys/key-levels.ts";
+import type { KeyScan, KeySlice, ListedKey, Taking } from "../../../models/keys/key-levels.ts";
 import { Keyspace, LONG_BYTES } from "../../../models/keys/rows.ts";
 import { ruleSetsOf } from "../../auth/access.ts";
 import { binary } from "../../auth/guarded-events.ts";
@@ -49,9 +49,12 @@ export async function listKeys(
   const page = new Page({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
   const budget = new Budget(parts);
+  const [all, place] = [parts.allKeys?.(), { namespace: viewer.namespace, prefix }];
   const first = query.after === undefined ? placeOf(prefix) : placeIn(query.after, isPlace);
   for (let from = readableFrom(first, starts); from !== undefined; ) {
-    const { next } = scanKeySlice(parts.shard.tip, scan, { from, take: (key) => page.take(key) });
+    const taking = { from, take: (key: ListedKey) => page.take(key) };
+    const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
+    const { next }: KeySlice = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.goOn()))) {
       return { levels: page.levels, items: page.items, next: tokenOf(from) };
@@ -59,10 +62,12 @@ export async function listKeys(
   }
   const { levels, items } = page;
   if (levels.length + items.length > 0 || query.after !== undefined) return { levels, items };
-  const [before, behind] = [true, false].map((reverse) => {
+  const neighbours = [true, false].map(async (reverse) => {
     const isShown = (key: Key): boolean => key.length < LONG_BYTES && isText(key) && isWanted(key);
-    return neighbourOf(parts.shard.tip, scan, { reverse, isWanted: isShown });
+    const way = { reverse, isWanted: isShown };
+    return all === undefined ? neighbourOf(parts.shard.tip, scan, way) : all.neighbour(place, way);
   });
+  const [before, behind] = await Promise.all(neighbours);
   return { levels, items, before, behind };
 }
 

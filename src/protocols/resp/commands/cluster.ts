@@ -1,12 +1,12 @@
 /**
- * CLUSTER, for clients of Redis Cluster: one node has every slot, the one that leads; those that
- * follow are its replicas. Keys of different slots may be used together.
+ * CLUSTER, for clients of Redis Cluster. With one shard the node that leads has every slot, and
+ * those that follow are its replicas. With several, each has the slots that the map gives it.
  */
 import { keySlot, SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
-import { knownNodes, nodeId } from "../known-nodes.ts";
+import { knownShards, nodeId } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { replyMap, subcommandHandler } from "../subcommands.ts";
@@ -31,7 +31,10 @@ const subcommands: readonly SubcommandSpec[] = [
     name: "myid",
     arity: 2,
     summary: "Returns the id of this node",
-    handler: ({ server }, _args, reply) => reply.text(nodeId(server.nodeName)),
+    handler: (client, _args, reply) => {
+      const own = knownShards(client).flatMap(({ nodes }) => nodes).find(({ isSelf }) => isSelf);
+      reply.text(own?.id ?? nodeId(client.server.nodeName));
+    },
   },
   {
     name: "links",
@@ -94,56 +97,64 @@ function accepted(
 }
 
 function slots(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const nodes = knownNodes(client);
-  reply.array(nodes.length === 0 ? 0 : 1);
-  if (nodes.length === 0) return;
-  reply.array(2 + nodes.length);
-  reply.integer(0);
-  reply.integer(SLOTS - 1);
-  for (const { host, port, id } of nodes) {
-    reply.array(4);
-    reply.text(host);
-    reply.integer(port);
-    reply.text(id);
-    reply.array(0);
+  const all = knownShards(client).flatMap(({ ranges, nodes }) => {
+    return nodes.length === 0 ? [] : ranges.map((range) => ({ range, nodes }));
+  });
+  reply.array(all.length);
+  for (const { range, nodes } of all.sort((a, b) => a.range[0] - b.range[0])) {
+    reply.array(2 + nodes.length);
+    for (const slot of range) reply.integer(slot);
+    for (const { host, port, id } of nodes) {
+      reply.array(4);
+      reply.text(host);
+      reply.integer(port);
+      reply.text(id);
+      reply.array(0);
+    }
   }
 }
 
 function shards(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const nodes = knownNodes(client);
-  reply.array(1);
-  reply.map(2);
-  reply.text("slots");
-  reply.array(2);
-  reply.integer(0);
-  reply.integer(SLOTS - 1);
-  reply.text("nodes");
-  reply.array(nodes.length);
-  for (const { id, host, port, isLeader, index } of nodes) {
-    const role = isLeader ? "master" : "replica";
-    replyMap(reply, [
-      ["id", id],
-      ["port", port],
-      ["ip", host],
-      ["endpoint", host],
-      ["role", role],
-      ["replication-offset", index],
-      ["health", "online"],
-    ]);
+  const all = knownShards(client);
+  reply.array(all.length);
+  for (const { ranges, nodes, isUp } of all) {
+    reply.map(2);
+    reply.text("slots");
+    reply.array(2 * ranges.length);
+    for (const slot of ranges.flat()) reply.integer(slot);
+    reply.text("nodes");
+    reply.array(nodes.length);
+    for (const { id, host, port, isLeader, index } of nodes) {
+      replyMap(reply, [
+        ["id", id],
+        ["port", port],
+        ["ip", host],
+        ["endpoint", host],
+        ["role", isLeader ? "master" : "replica"],
+        ["replication-offset", index],
+        ["health", isUp || !isLeader ? "online" : "failed"],
+      ]);
+    }
   }
 }
 
 function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const known = knownNodes(client);
-  const leader = known.find(({ isLeader }) => isLeader);
-  const lines = known.map(({ id, host, port, isLeader, isSelf }) => {
-    const flags = `${isSelf ? "myself," : ""}${isLeader ? "master" : "slave"}`;
-    const master = isLeader ? "-" : (leader?.id ?? "-");
-    const range = isLeader ? ` 0-${SLOTS - 1}` : "";
-    const place = `${host}:${port}@${port + BUS_OFFSET}`;
-    return `${id} ${place} ${flags} ${master} 0 0 0 connected${range}\n`;
+  const lines = knownShards(client).flatMap(({ ranges, nodes, isUp }) => {
+    const leader = nodes.find(({ isLeader }) => isLeader);
+    const owned = ranges.map(([first, last]) => ` ${first}-${last}`).join("");
+    return nodes.map(({ id, host, port, isLeader, isSelf }) => {
+      const flags = `${isSelf ? "myself," : ""}${isLeader ? "master" : "slave"}`;
+      const master = isLeader ? "-" : (leader?.id ?? "-");
+      const state = isLeader ? `${isUp ? "" : "dis"}connected${owned}` : "connected";
+      return `${id} ${host}:${port}@${port + BUS_OFFSET} ${flags} ${master} 0 0 0 ${state}\n`;
+    });
   });
   reply.text(lines.join(""));
+}
+
+/** Of COUNTKEYSINSLOT and GETKEYSINSLOT with their second word; -1 if it is none. */
+export function slotAskedFor([, slot]: readonly Buffer[]): number {
+  return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOTS ? Number(String(slot)) : -1;
 }
 
 /** Most keys of a namespace for commands by slot: they read all keys. */
@@ -180,15 +191,15 @@ function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: Reply
 }
 
 function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const known = knownNodes(client);
+  const known = knownShards(client);
   const lines = {
-    cluster_state: known.some(({ isLeader }) => isLeader) ? "ok" : "fail",
+    cluster_state: known.every(({ isUp }) => isUp) ? "ok" : "fail",
     cluster_slots_assigned: SLOTS,
     cluster_slots_ok: SLOTS,
     cluster_slots_pfail: 0,
     cluster_slots_fail: 0,
-    cluster_known_nodes: known.length,
-    cluster_size: 1,
+    cluster_known_nodes: known.flatMap(({ nodes }) => nodes).length,
+    cluster_size: known.filter(({ ranges }) => ranges.length > 0).length,
     cluster_current_epoch: 0,
     cluster_my_epoch: 0,
     cluster_stats_messages_sent: 0,

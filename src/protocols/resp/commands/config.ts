@@ -224,7 +224,7 @@ function set(
   }
   const at = changes.findIndex(([name]) => name === "requirepass");
   const password = at < 0 ? undefined : newPassword(client, keyAt(args, 2 * at + 1));
-  const restore = apply(server, changes);
+  const restore = applySettings(server, changes);
   if (password === undefined) return reply.ok();
   const { users } = server.engine;
   const deed = { operation: "changed the password", detail: users.default.name };
@@ -239,7 +239,10 @@ function set(
 }
 
 /** Returns a function that restores what there was. */
-function apply(server: RespServer, changes: readonly (readonly [string, string])[]): () => void {
+export function applySettings(
+  server: RespServer,
+  changes: readonly (readonly [string, string])[],
+): () => void {
   const undo: (() => void)[] = [];
   const restore = (): void => {
     for (const each of undo.toReversed()) each();

@@ -6,7 +6,7 @@ import { productVersion } from "../../../base/product-version.ts";
 import { averageTtl } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countTimedKeys } from "../../../models/keys/keys.ts";
 import type { CommandSpec, RespClient, RespServer } from "../command.ts";
-import { knownNodes } from "../known-nodes.ts";
+import { isCluster, knownNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
 
@@ -16,7 +16,7 @@ type Fact = readonly [name: string, value: string | number];
 const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>> = {
   server: ({ server }) => [
     ["redis_version", redisVersion],
-    ["redis_mode", server.cluster === undefined ? "standalone" : "cluster"],
+    ["redis_mode", isCluster(server) ? "cluster" : "standalone"],
     ["server_name", "cronosdb"],
     ["cronosdb_version", productVersion],
     ["arch_bits", 64],
@@ -95,7 +95,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
       return [`latency_percentiles_usec_${counts.name.toLowerCase()}`, times.join(",")];
     });
   },
-  cluster: ({ server }) => [["cluster_enabled", server.cluster === undefined ? 0 : 1]],
+  cluster: ({ server }) => [["cluster_enabled", isCluster(server) ? 1 : 0]],
   keyspace: ({ session, account: { access } }) => {
     // Clients call INFO before they select a namespace: fields without permission are left out.
     const name = Buffer.from(session.namespaceName).toString("latin1");

@@ -73,8 +73,7 @@ function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function scan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const cursor = cursorOf(argumentAt(args, 0));
-  const options = scanOptions(args, { from: 1, withType: true });
+  const { cursor, options } = scanRequest(args);
   const { cursors } = session.keys().watcher;
   const of = session.keys().space.headers;
   const prefix = options.match === undefined ? "" : globPrefix(options.match);
@@ -88,7 +87,12 @@ function scan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   for (const { key } of found) reply.binary(key);
 }
 
-function isWanted({ match, type: name }: ScanOptions, key: Key, type: number): boolean {
+export function scanRequest(args: readonly Buffer[]): { cursor: number; options: ScanOptions } {
+  const cursor = cursorOf(argumentAt(args, 0));
+  return { cursor, options: scanOptions(args, { from: 1, withType: true }) };
+}
+
+export function isWanted({ match, type: name }: ScanOptions, key: Key, type: number): boolean {
   if (name !== undefined && typeNames.get(name) !== type) return false;
   return match === undefined || globMatches(match, key);
 }

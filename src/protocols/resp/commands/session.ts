@@ -53,6 +53,7 @@ function list({ attributes }: RespClient, reply: ReplyWriter): void {
     ["input_type", attributes.inputType],
     ["limit", attributes.limit],
     ["object_id_format", attributes.objectIdFormat],
+    ...(attributes.routing === undefined ? [] : [["routing", attributes.routing] as const]),
   ]);
 }
 
@@ -73,6 +74,10 @@ function set({ attributes }: RespClient, name: string, value: string): void {
     case "object_id_format":
       if (lower !== "bytes" && lower !== "hex") throw invalid("object id format", value);
       attributes.objectIdFormat = lower;
+      break;
+    case "routing":
+      if (lower !== "client" && lower !== "server") throw invalid("routing", value);
+      attributes.routing = lower;
       break;
     default:
       throw new ReplyError(`ERR Invalid session attribute: '${name}'`);

@@ -91,7 +91,8 @@ function parsed({ server }: RespClient, args: readonly Buffer[]): Words {
         throw new ReplyError("ERR A client can only redirect to a single other client");
       }
       words.redirect = clientId(String(value));
-      if (server.clients.get(words.redirect) === undefined) {
+      const isElsewhere = server.routing?.isElsewhere(words.redirect) === true;
+      if (server.clients.get(words.redirect) === undefined && !isElsewhere) {
         throw new ReplyError("ERR The client ID you want redirect to does not exist");
       }
       at++;

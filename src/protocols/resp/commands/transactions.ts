@@ -11,7 +11,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { Session, Transactions } from "../../../engine/sessions/session.ts";
 import { checkToken, rememberDone } from "../../../models/commits/commit-tokens.ts";
 import { versionOfStamp } from "../../../shard/group-commit.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
@@ -150,10 +150,14 @@ function begin(
   if (session.transaction !== undefined && session.transaction.endedBy === undefined) {
     throw new ReplyError("TRANSACTION there is already a transaction in progress.");
   }
-  const begun = session.begin(isExclusive(args));
+  const begun = transactionsOf(client).begin(isExclusive(args));
   if (begun !== undefined) return begun.then(() => reply.ok());
   reply.ok();
   return undefined;
+}
+
+function transactionsOf({ router, session }: RespClient): Transactions {
+  return router?.transactions ?? session;
 }
 
 function isExclusive(args: readonly Buffer[]): boolean {
@@ -177,7 +181,7 @@ function commit(
     return undefined;
   }
   if (transaction !== undefined) {
-    return session.commit(transaction, token).then(
+    return transactionsOf(client).commit(transaction, token).then(
       (place) => replyPlace(reply, returning, place?.stamp),
       (error: unknown) => {
         if (!isCronosError(error, "CONFLICT")) throw error;
@@ -186,7 +190,7 @@ function commit(
     );
   }
   if (token === undefined) throw new ReplyError(none);
-  return session.outcomeOf(token).then(({ stamp }) => {
+  return transactionsOf(client).outcomeOf(token).then(({ stamp }) => {
     if (stamp === undefined) throw new ReplyError(notDone);
     replyPlace(reply, returning, stamp);
   });
@@ -221,7 +225,7 @@ function replyPlace(
 function rollback(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
   if (session.transaction === undefined) throw new ReplyError(none);
-  session.rollback(session.transaction);
+  transactionsOf(client).rollback(session.transaction);
   reply.ok();
 }
 

@@ -1,0 +1,35 @@
+/** Holds processes to a share of a core each, so that few cores show what more would do. */
+import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
+
+const PERIOD_US = 20_000;
+/** Version 1 of cgroups has a tree for each controller. */
+const isOld = existsSync("/sys/fs/cgroup/cpu/cpu.cfs_quota_us");
+const root = isOld ? "/sys/fs/cgroup/cpu" : "/sys/fs/cgroup";
+
+export class CpuQuotas {
+  readonly #groups: string[] = [];
+
+  /** Returns false if this user may not make cgroups. */
+  limit(pid: number, share: number): boolean {
+    const group = `${root}/cronosdb-bench-${pid}`;
+    const quota = Math.round(PERIOD_US * share);
+    const files = isOld
+      ? { "cpu.cfs_period_us": PERIOD_US, "cpu.cfs_quota_us": quota }
+      : { "cpu.max": `${quota} ${PERIOD_US}` };
+    try {
+      mkdirSync(group);
+      this.#groups.push(group);
+      for (const [name, value] of Object.entries({ ...files, "cgroup.procs": pid })) {
+        writeFileSync(`${group}/${name}`, String(value), { flag: "r+" });
+      }
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** When the processes have ended. */
+  remove(): void {
+    for (const group of this.#groups.splice(0)) rmdirSync(group);
+  }
+}

@@ -1,0 +1,31 @@
+/** The records of a log as blocks of a backup. */
+import { HeldRecords } from "../../log/segments/held-records.ts";
+import type { HeldRange } from "../../log/segments/held-records.ts";
+import type { HeldSegments } from "../../log/segments/held-segments.ts";
+import type { LogPosition } from "../../log/segments/segment-format.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { BackupBlock } from "./backup-blocks.ts";
+import { packed } from "./encode-backup.ts";
+
+export interface BackupParts {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
+/** `needed`: see the block "log". Returns the last record. */
+export async function* recordBlocks(
+  segments: HeldSegments,
+  clock: Clock,
+  { needed, ...range }: HeldRange & { readonly needed: number },
+): AsyncGenerator<BackupBlock, LogPosition> {
+  const records = new HeldRecords(segments, clock, range);
+  let isBegun = false;
+  for await (const bytes of packed(records.bytes())) {
+    if (!isBegun) yield { kind: "log", before: records.before, needed };
+    isBegun = true;
+    yield { kind: "bytes", bytes };
+  }
+  if (!isBegun) yield { kind: "log", before: records.before, needed };
+  return records.position;
+}

@@ -1,0 +1,319 @@
+/**
+ * What one client has on one shard: a session, and in it this shard's part of its transaction.
+ * coordinator.ts drives it.
+ *
+ *   idle ── begin() ──▶ open ── prepare(), commit() or rollback() ──▶ idle
+ *
+ * A transaction whose keys are known at the beginning, such as EXEC, has its lock from then on and
+ * meets no conflicts. Any other takes it at the end, and is checked then.
+ */
+import type { Key } from "../../base/key.ts";
+import { KeyNames } from "../../models/keys/key-names.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Session } from "../sessions/session.ts";
+import type { Decisions } from "./decisions.ts";
+import { covers } from "./key-locks.ts";
+import type { KeyLock, LockRequest } from "./key-locks.ts";
+import { processGone, slotsMoved, voided, withoutQuotas } from "./own-shard.ts";
+import type { OwnShard } from "./own-shard.ts";
+import type { Prepared } from "./prepared.ts";
+
+/** How long a lock is kept for a coordinator that says nothing. */
+const LOCK_MS_MAX = 10_000;
+const allKeys: LockRequest = { names: undefined, isWrite: true };
+
+export interface BeginRequest {
+  /** Of the transaction, on all shards. */
+  readonly id: string;
+  /** Of the map that it goes by. */
+  readonly version: number;
+  readonly lock?: LockRequest | undefined;
+  readonly isExclusive?: boolean;
+  /** Of one with a lock: it is an EXEC, or it moves keys to their owner. */
+  readonly purpose?: "exec" | "move" | undefined;
+}
+
+export interface CommitRequest {
+  readonly token?: Key | undefined;
+  /** Other shards have prepared it, or it only reads on several; absent: it is only here. */
+  readonly among?: "writers" | "readers" | undefined;
+}
+
+export interface Committed {
+  readonly place: CommitPlace | undefined;
+  /** See `results`. */
+  readonly results: readonly Buffer[];
+}
+
+/** What a command is about. */
+export interface KeyNeed {
+  /** In the session's namespace. Undefined: all keys. */
+  readonly keys: readonly Key[] | undefined;
+  readonly isWrite: boolean;
+  /** Of the map that it was routed by. */
+  readonly version: number;
+}
+
+export interface BranchHost extends OwnShard {
+  readonly prepared: Prepared;
+  readonly decisions: Decisions;
+  /** The branches that are open, by the ids of their transactions. */
+  readonly open: Map<string, Branch>;
+  /** What to wait for until these keys of a namespace are here, if they exist: see mover.ts. */
+  fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
+}
+
+interface Open extends Omit<BeginRequest, "lock"> {
+  lock: KeyLock | undefined;
+  timer: Timer | undefined;
+  /** Keys may arrive that its snapshot does not have. */
+  mayMiss: boolean;
+  isEnding: boolean;
+}
+
+export class Branch {
+  readonly session: Session;
+  /** Replies of what runs at commit; they go to the coordinator then. */
+  results: Buffer[] = [];
+  /** Called when the client is gone. */
+  onClose: (() => void) | undefined;
+  /** Called when the transaction with this id has ended here because slots move. */
+  onMoved: ((id: string) => void) | undefined;
+  readonly #host: BranchHost;
+  readonly #coordinator: number;
+  #open: Open | undefined;
+
+  constructor(host: BranchHost, session: Session, coordinator: number) {
+    this.#host = host;
+    this.session = session;
+    this.#coordinator = coordinator;
+  }
+
+  /** Whether a command needs no admit(). */
+  isCalm(version: number): boolean {
+    const {
+      locks,
+      routes: { map },
+    } = this.#host;
+    return locks.isEmpty && !map.isMoving && map.version === version && !this.#open?.mayMiss;
+  }
+
+  /** Runs a command when its keys are here and nobody else holds them; mostly at once. */
+  admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
+    const open = this.#open;
+    if (open?.lock !== undefined) return run();
+    const { locks } = this.#host;
+    this.#checkMap(need.version);
+    const { space } = this.session.keys();
+    const lock = { names: need.keys?.map((key) => space.header(key)), isWrite: need.isWrite };
+    const fetched = need.keys && this.#host.fetch(space.namespaceId, need.keys);
+    const go = (): T => {
+      this.#checkMap(need.version);
+      if (open?.mayMiss === true) this.#checkSeen(lock.names);
+      return run();
+    };
+    // A snapshot does not change.
+    const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
+    if (fetched === undefined && isFree) return go();
+    return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
+  }
+
+  /** Resolves with whether something that the session watches has changed, for an EXEC. */
+  async begin(request: BeginRequest): Promise<boolean> {
+    const { routes, locks, shard } = this.#host;
+    this.rollback();
+    const open: Open = {
+      ...request,
+      lock: undefined,
+      timer: undefined,
+      mayMiss: false,
+      isEnding: false,
+    };
+    this.#open = open;
+    this.#host.open.set(open.id, this);
+    await routes.reached(open.version);
+    this.#stillOpen(open);
+    const wanted = request.isExclusive === true ? allKeys : request.lock;
+    open.lock = wanted && locks.take(wanted);
+    await open.lock?.granted;
+    this.#stillOpen(open);
+    routes.check(open.version);
+    this.keepAlive();
+    if (request.lock === undefined) {
+      await this.#beginInteractive(open);
+      return false;
+    }
+    this.session.transaction = shard.begin();
+    return open.purpose === "exec" && this.session.watchedChanged();
+  }
+
+  async #beginInteractive(open: Open): Promise<void> {
+    const { routes, shard } = this.#host;
+    open.mayMiss = routes.map.isMoving;
+    await this.session.begin(open.isExclusive);
+    const { transaction } = this.session;
+    if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
+    this.#stillOpen(open);
+    transaction?.checkAtCommit(() => this.#checkMap(open.version, open));
+    if (open.isExclusive !== true) return;
+    // It has taken too long, and goes on as any other.
+    void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** The client is at work on another shard. */
+  keepAlive(): void {
+    const { transaction } = this.session;
+    if (transaction?.endedBy === undefined) transaction?.savepoint(() => {});
+    const open = this.#open;
+    if (open?.lock === undefined) return;
+    open.timer?.cancel();
+    open.timer = this.#host.clock.after(LOCK_MS_MAX, () => {
+      this.session.transaction?.end(voided("it held its keys for too long"));
+      if (!open.isEnding) this.#unlock(open);
+    });
+  }
+
+  /** Runs operations beside the transaction, on keys that it holds. */
+  whileLocked<T>(run: () => T): T {
+    const lock = this.#open?.lock;
+    if (lock === undefined) throw voided("it held its keys for too long");
+    this.keepAlive();
+    return this.#host.locks.as(lock, run);
+  }
+
+  /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
+  async prepare(decider: number): Promise<void> {
+    await this.#end(undefined, (operation, open, lock) => {
+      const promised = { id: open.id, decider, coordinator: this.#coordinator, lock };
+      const durable = this.#host.prepared.add(promised, operation);
+      open.lock = undefined;
+      return durable;
+    });
+  }
+
+  async commit({ token, among }: CommitRequest): Promise<Committed> {
+    const { shard, locks, decisions } = this.#host;
+    const { open, transaction } = this.#ending();
+    const { results } = this;
+    if (among === undefined && open.lock === undefined) {
+      const committed = this.session.commit(transaction, token);
+      return { place: await committed.finally(() => this.#close(open)), results };
+    }
+    if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
+    const { hasWrites } = transaction;
+    const place = await this.#end(token, (operation, _open, lock) => {
+      // What only reads is done on a full disk, too.
+      if (hasWrites) locks.as(lock, () => shard.run(operation));
+      const durable = hasWrites ? shard.tipDurable() : this.#host.prepared.tryOut(operation);
+      if (open.purpose === "move") {
+        // Until then readers see what was there, which for a key that moves here is wrong.
+        open.lock = undefined;
+        durable.then(lock.release, lock.release);
+      }
+      this.#unlock(open);
+      return durable;
+    });
+    return { place: hasWrites ? place : undefined, results };
+  }
+
+  /** Harmless without a transaction. */
+  rollback(): void {
+    const { transaction } = this.session;
+    if (transaction !== undefined) this.session.rollback(transaction);
+    if (this.#open !== undefined) this.#close(this.#open);
+  }
+
+  /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
+  async #end(
+    token: Key | undefined,
+    store: (operation: (tx: Transaction) => void, open: Open, lock: KeyLock) => Promise<void>,
+  ): Promise<CommitPlace | undefined> {
+    const { shard, locks } = this.#host;
+    const { open, transaction } = this.#ending();
+    try {
+      const needed = footprintOf(transaction);
+      const lock = (open.lock ??= locks.take(needed));
+      if (!covers(lock, needed)) throw voided("its namespace was changed meanwhile");
+      await lock.granted;
+      const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
+      if (waitsForRoom) await shard.room();
+      this.#stillOpen(open);
+      return await this.session.commit(transaction, token, async (operation) => {
+        this.#stillOpen(open);
+        let result: ReturnType<typeof operation> | undefined;
+        const run = () => store((tx) => void (result = operation(tx)), open, lock);
+        await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
+        return result as ReturnType<typeof operation>;
+      });
+    } finally {
+      if (this.#open === open) this.rollback();
+    }
+  }
+
+  #ending(): { readonly open: Open; readonly transaction: InteractiveTransaction } {
+    const [open, { transaction }] = [this.#open, this.session];
+    if (open === undefined || transaction === undefined) throw ended();
+    const { endedBy } = transaction;
+    if (endedBy !== undefined) {
+      this.rollback();
+      throw endedBy;
+    }
+    open.isEnding = true;
+    return { open, transaction };
+  }
+
+  #stillOpen(open: Open): void {
+    if (this.#open !== open) throw ended();
+  }
+
+  #checkMap(version: number, open = this.#open): void {
+    const { routes } = this.#host;
+    if (open === undefined) routes.check(version);
+    else if (open.version !== routes.map.version) this.#fail();
+  }
+
+  /** A key that has arrived since the beginning would look as if it did not exist. */
+  #checkSeen(names: readonly Key[] | undefined): void {
+    const { transaction } = this.session;
+    const { tip } = this.#host.shard;
+    const isMissed = (name: Key): boolean => {
+      return tip.get(name) !== undefined && transaction?.lacks(name) === true;
+    };
+    if (names === undefined || names.some(isMissed)) this.#fail();
+  }
+
+  #fail(): never {
+    const error = voided(slotsMoved);
+    this.session.transaction?.end(error);
+    if (this.#open !== undefined) this.onMoved?.(this.#open.id);
+    throw error;
+  }
+
+  #unlock(open: Open): void {
+    open.timer?.cancel();
+    open.lock?.release();
+    open.lock = undefined;
+  }
+
+  #close(open: Open): void {
+    this.#unlock(open);
+    this.#host.open.delete(open.id);
+    if (this.#open !== open) return;
+    this.#open = undefined;
+    this.results = [];
+  }
+}
+
+function footprintOf(transaction: InteractiveTransaction): LockRequest {
+  const [all, written] = [new KeyNames(), new KeyNames()];
+  transaction.showRows(all.reads, written);
+  const names = all.names && written.names && [...all.names, ...written.names];
+  return { names, isWrite: written.names?.size !== 0 };
+}
+
+function ended(): Error {
+  return voided(processGone);
+}

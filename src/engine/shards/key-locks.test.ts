@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { covers, KeyLocks } from "./key-locks.ts";
+
+const write = (...names: string[]) => ({ names, isWrite: true });
+const read = (...names: string[]) => ({ names, isWrite: false });
+const everything = { names: undefined, isWrite: true };
+
+test("KeyLocks grants in the order of taking; readers do not wait for readers", async () => {
+  const locks = new KeyLocks();
+  const granted: number[] = [];
+  const all = [read("a"), read("a", "b"), write("b"), read("b"), everything, write("c")].map(
+    (request, at) => {
+      const lock = locks.take(request);
+      void Promise.resolve(lock.granted).then(() => granted.push(at));
+      return lock;
+    },
+  );
+  for (const [at, expected] of [
+    [1, 2],
+    [2, 3],
+    [3, 4],
+    [0, 4],
+    [4, 5],
+    [5, 6],
+  ] as const) {
+    await Promise.resolve();
+    await Promise.resolve();
+    assert.deepEqual(granted, [0, 1, 2, 3, 4, 5].slice(0, expected));
+    all[at]?.release();
+  }
+  assert.ok(locks.isEmpty);
+});
+
+test("a lock that is given up while it waits lets nobody pass those before it", async () => {
+  const locks = new KeyLocks();
+  const [first, second, third] = [
+    locks.take(write("a")),
+    locks.take(write("a")),
+    locks.take(write("a")),
+  ];
+  second.release();
+  assert.ok(!locks.as(third, () => locks.isFree(write("a"))));
+  assert.ok(locks.as(first, () => locks.isFree(write("a"))));
+  first.release();
+  await third.granted;
+  assert.ok(locks.as(third, () => locks.isFree(write("a"))));
+});
+
+test("covers() wants every name, and the right to write", () => {
+  assert.ok(covers(write("a", "b"), read("a")) && covers(everything, everything));
+  assert.ok(!covers(read("a"), write("a")) && !covers(write("a"), write("b")));
+  assert.ok(!covers(write("a"), everything));
+});

@@ -1,0 +1,167 @@
+/**
+ * The keys that transactions over several shards hold on this one. Locks are granted in the order
+ * in which they were taken; those that only read do not wait for each other.
+ *
+ *   waiting ── no earlier lock is in the way ──▶ granted ── release() ──▶ gone
+ *
+ * A transaction takes one lock on each of its shards, from the highest number down, so nobody
+ * waits in a circle. Whoever holds none, as a single command, takes one only to wait in line.
+ */
+import type { Key } from "../../base/key.ts";
+import { KeyNames } from "../../models/keys/key-names.ts";
+import type { Operation } from "../../shard/operation.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+
+export interface LockRequest {
+  /** See key-names.ts. Undefined: all keys. */
+  readonly names: readonly Key[] | undefined;
+  readonly isWrite: boolean;
+}
+
+export interface KeyLock extends LockRequest {
+  /** Undefined: it was granted at once. */
+  readonly granted: Promise<void> | undefined;
+  /** Harmless when repeated. Before it is granted, it keeps its place until then. */
+  readonly release: () => void;
+}
+
+interface Entry extends KeyLock {
+  granted: Promise<void> | undefined;
+  grant: (() => void) | undefined;
+  /** How many it waits for, and those that wait for it. */
+  before: number;
+  readonly behind: Entry[];
+  isReleased: boolean;
+}
+
+export class KeyLocks {
+  readonly #entries = new Set<Entry>();
+  /** Oldest first. */
+  readonly #byName = new Map<Key, Entry[]>();
+  readonly #ofAll = new Set<Entry>();
+  /** That of the running operation. */
+  #own: KeyLock | undefined;
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0;
+  }
+
+  /** Whether it can be done now, within this turn. */
+  isFree(request: LockRequest): boolean {
+    if (this.isEmpty) return true;
+    const isInTheWay = (entry: Entry): boolean => {
+      return entry.before === 0 && entry !== this.#own && conflict(entry, request);
+    };
+    const { names } = request;
+    if (names === undefined) return ![...this.#entries].some(isInTheWay);
+    for (const entry of this.#ofAll) if (isInTheWay(entry)) return false;
+    return !names.some((name) => this.#byName.get(name)?.some(isInTheWay));
+  }
+
+  take({ names: given, isWrite }: LockRequest): KeyLock {
+    const names = given && [...new Set(given)];
+    const earlier = this.#earlier({ names, isWrite });
+    const entry: Entry = {
+      names,
+      isWrite,
+      granted: undefined,
+      grant: undefined,
+      before: earlier.size,
+      behind: [],
+      isReleased: false,
+      release: () => {
+        entry.isReleased = true;
+        if (entry.before === 0) this.#remove(entry);
+      },
+    };
+    if (earlier.size > 0) entry.granted = new Promise((resolve) => (entry.grant = resolve));
+    for (const each of earlier) each.behind.push(entry);
+    this.#entries.add(entry);
+    if (names === undefined) this.#ofAll.add(entry);
+    for (const name of names ?? []) {
+      const queue = this.#byName.get(name);
+      if (queue === undefined) this.#byName.set(name, [entry]);
+      else queue.push(entry);
+    }
+    return entry;
+  }
+
+  /** Runs operations of the holder of a lock. */
+  as<T>(lock: KeyLock, run: () => T): T {
+    const outer = this.#own;
+    this.#own = lock;
+    try {
+      return run();
+    } finally {
+      this.#own = outer;
+    }
+  }
+
+  /** Runs something when it has its turn. The keys are locked until it returns. */
+  async inTurn<T>(request: LockRequest, run: () => T | Promise<T>): Promise<T> {
+    const lock = this.take(request);
+    await lock.granted;
+    try {
+      return this.as(lock, run);
+    } finally {
+      lock.release();
+    }
+  }
+
+  /** Throws RowsLocked if the operation writes what another holds. */
+  check(operation: Operation): void {
+    if (this.isEmpty) return;
+    const written = new KeyNames();
+    operation.peek(written);
+    const request = { names: written.names && [...written.names], isWrite: true };
+    if (request.names?.length === 0 || this.isFree(request)) return;
+    throw new RowsLocked((run) => this.inTurn(request, run));
+  }
+
+  #earlier(request: LockRequest): Set<Entry> {
+    const { names } = request;
+    const all = names === undefined ? this.#entries : names.length > 0 ? this.#ofAll : [];
+    const earlier = new Set([...all].filter((entry) => conflict(entry, request)));
+    for (const name of names ?? []) {
+      const queue = this.#byName.get(name) ?? [];
+      for (let at = queue.length - 1; at >= 0; at--) {
+        const entry = queue[at] as Entry;
+        if (conflict(entry, request)) earlier.add(entry);
+        // It waits for all before it.
+        if (entry.isWrite) break;
+      }
+    }
+    return earlier;
+  }
+
+  #remove(first: Entry): void {
+    const gone = [first];
+    for (const entry of gone) {
+      if (!this.#entries.delete(entry)) continue;
+      this.#ofAll.delete(entry);
+      for (const name of entry.names ?? []) {
+        const queue = this.#byName.get(name) as Entry[];
+        if (queue.length === 1) this.#byName.delete(name);
+        else queue.splice(queue.indexOf(entry), 1);
+      }
+      for (const next of entry.behind) {
+        if (--next.before > 0) continue;
+        next.grant?.();
+        if (next.isReleased) gone.push(next);
+      }
+    }
+  }
+}
+
+function conflict(entry: LockRequest, request: LockRequest): boolean {
+  return (entry.isWrite || request.isWrite) && entry.names?.length !== 0;
+}
+
+/** Whether who holds the one may do the other. */
+export function covers(lock: LockRequest, { names, isWrite }: LockRequest): boolean {
+  if (names?.length === 0) return true;
+  if (isWrite && !lock.isWrite) return false;
+  if (lock.names === undefined || names === undefined) return lock.names === undefined;
+  const held = new Set(lock.names);
+  return names.every((name) => held.has(name));
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { must } from "../../base/assert.ts";
+
+test("users and namespaces are in all processes when their change is answered", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [admin, ann] = [all.connect(1), all.connect(2)];
+  await admin.pipeline("ACL SETUSER ann on nopass +@all ~* ns:shop", "NAMESPACE CREATE shop");
+  const [, b] = all.keys();
+  const answers = await ann.pipeline("AUTH ann x", "NAMESPACE USE shop", `SET ${b} 1`);
+  assert.deepEqual(answers, ["OK", "OK", "OK"]);
+  await all.connect(2).call("AUTH nobody x");
+  await all.settle();
+  assert.equal(all.engine(0).users.denials.entries[0]?.entry.user, "nobody");
+  await admin.call("ACL DELUSER ann");
+  await all.settle();
+  assert.ok(ann.isClosed);
+});
+
+test("a process that was down gets what it has missed, and purges namespaces", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const admin = all.connect(0);
+  const [, b, c] = all.keys();
+  await admin.pipeline("NAMESPACE CREATE shop", "NAMESPACE USE shop", `MSET ${b} 1 ${c} 1`);
+  all.kill(2);
+  await admin.pipeline("NAMESPACE USE global", "NAMESPACE REMOVE shop", "NAMESPACE PURGE shop");
+  all.engine(0).users.requirePassword("secret");
+  await all.restart(2);
+  assert.deepEqual(all.keyCounts(), [0, 0, 0]);
+  for (const shard of [1, 2]) {
+    const answers = await all.connect(shard).pipeline("PING", "AUTH secret", "PING");
+    assert.deepEqual(answers, ["-NOAUTH Authentication required.", "OK", "PONG"]);
+  }
+});
+
+test("a shard that is empty, or another one, does not serve", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  all.kill(1);
+  all.kill(2);
+  all.storages.splice(1, 2, all.newStorage(), must(all.storages[1]));
+  await assert.rejects(all.until(all.open(1)), /shards\/1 is empty, but should have keys/);
+  await assert.rejects(all.until(all.open(2)), /shards\/2 does not belong/);
+});

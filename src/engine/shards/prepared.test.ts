@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import type { TestContext } from "node:test";
+import { closed } from "../../../test/support/pipe-client.ts";
+
+/** Shard 2 has prepared a write of its key; shard 1, which decides, is paused before it can. */
+async function inDoubt(t: TestContext) {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b, c] = all.keys();
+  const client = all.connect(0);
+  await client.pipeline("BEGIN", `SET ${b} 1`, `SET ${c} 1 PX 60000`);
+  all.lives[1]?.clock.pause();
+  const commit = client.call("COMMIT");
+  await all.settle();
+  return { all, b, c, commit };
+}
+
+test("Prepared holds its keys over a restart, and commits when it hears of that", async (t) => {
+  const { all, b, c, commit } = await inDoubt(t);
+  await all.restart(2, "power loss");
+  const [reader, other] = [all.connect(2), all.connect(2)];
+  const read = reader.call(`GET ${c}`);
+  assert.ok(await all.waits(read));
+  assert.equal(await other.call(`SET ${all.keyOn(2, "other")} 1`), "OK");
+  all.lives[1]?.clock.resume();
+  assert.deepEqual(await all.until(Promise.all([commit, read])), ["OK", "1"]);
+  assert.deepEqual(await other.pipeline(`GET ${b}`, "DBSIZE"), ["1", "3"]);
+  await all.time.advance(60_000);
+  assert.deepEqual(all.keyCounts(), [0, 1, 1]);
+});
+
+test("it is dropped when the decider has ended before its commit", async (t) => {
+  const { all, b, c, commit } = await inDoubt(t);
+  await all.restart(1, "power loss");
+  assert.equal(await commit, closed);
+  assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), [undefined, undefined]);
+});
+
+test("it needs no coordinator", async (t) => {
+  const { all, b, c } = await inDoubt(t);
+  all.kill(0);
+  all.lives[1]?.clock.resume();
+  assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), ["1", "1"]);
+});

@@ -1,0 +1,151 @@
+/**
+ * The transactions that this shard has promised to commit if another decides so. Each has a row,
+ * and holds its lock until its end is durable, also over restarts.
+ *
+ *   add() ─▶ prepared ── the coordinator tells, or the decider is asked ─▶ finishing ─▶ gone
+ *
+ * The decider is asked after a restart, when the coordinator is gone or does not know, and when it
+ * takes too long.
+ */
+import { must } from "../../base/assert.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Decisions } from "./decisions.ts";
+import type { KeyLock } from "./key-locks.ts";
+import { persist, withoutQuotas } from "./own-shard.ts";
+import type { OwnShard } from "./own-shard.ts";
+import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
+import { preparedKind, rowsOf } from "./rows.ts";
+
+const PATIENCE_MS = 5_000;
+
+export interface Promised {
+  readonly id: string;
+  readonly decider: number;
+  /** The process that is to tell the outcome. */
+  readonly coordinator: number | undefined;
+  /** Granted; released here from now on. */
+  readonly lock: KeyLock;
+}
+
+interface Entry extends Promised {
+  /** Notifications of its changes. They are lost with the process, as those of any write are. */
+  readonly hooks: readonly (() => void)[];
+  readonly timer: Timer;
+  isAsking: boolean;
+  finishing: Promise<void> | undefined;
+}
+
+export class Prepared {
+  readonly #own: OwnShard;
+  readonly #decisions: Decisions;
+  readonly #entries = new Map<string, Entry>();
+  readonly #trials = new Trials();
+
+  constructor(own: OwnShard, decisions: Decisions) {
+    this.#own = own;
+    this.#decisions = decisions;
+    for (const [id, row] of rowsOf(own.shard.tip, preparedKind)) {
+      const { decider, lock } = preparedHead(row);
+      this.#remember({ id, decider, coordinator: undefined, lock: own.locks.take(lock) }, []);
+    }
+    own.links.onUp((shard) =>
+      this.#resolveAll(({ decider, coordinator }) => {
+        return decider === shard && coordinator === undefined;
+      }),
+    );
+    own.links.onDown((shard) => this.#resolveAll(({ coordinator }) => coordinator === shard));
+  }
+
+  get ids(): readonly string[] {
+    return [...this.#entries.keys()];
+  }
+
+  /**
+   * Runs the operation of a commit on the side and stores what it writes. If this throws, the lock
+   * is still the caller's. The promise is made when the result resolves.
+   */
+  add(promised: Promised, operation: (tx: Transaction) => void): Promise<void> {
+    const { shard } = this.#own;
+    const trial = this.#trials.run(shard.now, shard.tip, operation);
+    shard.guard?.(trial.operation);
+    const row = encodePrepared(promised, trial, shard.tip);
+    shard.run((tx) => {
+      if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
+      tx.put(preparedKind + promised.id, row);
+    });
+    const entry = this.#remember(promised, hooksOf(trial.operation));
+    return shard.tipDurable().catch((error: unknown) => {
+      this.#forget(entry);
+      throw error;
+    });
+  }
+
+  /** Runs an operation that only checks, whatever the state of the disk. */
+  async tryOut(operation: (tx: Transaction) => void): Promise<void> {
+    const { shard } = this.#own;
+    const trial = this.#trials.run(shard.now, shard.tip, operation).operation;
+    await shard.tipDurable();
+    for (const hook of hooksOf(trial)) hook();
+  }
+
+  /**
+   * Applies it or drops it. Resolves when that is durable, or has to wait for the disk: readers
+   * wait for the lock then.
+   */
+  finish(id: string, isCommitted: boolean): Promise<void> | undefined {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return undefined;
+    entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
+      void persist(this.#own, () => this.#finish(entry, isCommitted));
+    });
+    return entry.finishing;
+  }
+
+  /** Asks the decider, until it answers. */
+  resolve(id: string): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined || entry.isAsking) return;
+    entry.isAsking = true;
+    void persist(this.#own, async () => {
+      if (entry.finishing !== undefined || !this.#entries.has(id)) return;
+      await this.finish(id, await this.#decisions.outcomeOf(id, entry.decider));
+    });
+  }
+
+  async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
+    const { shard, locks, keys } = this.#own;
+    const key = preparedKind + entry.id;
+    const finish = (tx: Transaction): void => {
+      tx.useReserve();
+      if (isCommitted) applyPrepared(tx, must(tx.get(key)), keys);
+      if (isCommitted) for (const hook of entry.hooks) tx.onDurable(hook);
+      tx.delete(key);
+    };
+    withoutQuotas(shard, () => locks.as(entry.lock, () => shard.run(finish)));
+    await shard.tipDurable();
+    this.#forget(entry);
+  }
+
+  #remember(promised: Promised, hooks: Entry["hooks"]): Entry {
+    const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
+    const entry = { ...promised, hooks, timer, isAsking: false, finishing: undefined };
+    this.#entries.set(promised.id, entry);
+    return entry;
+  }
+
+  #forget({ id, timer, lock }: Entry): void {
+    timer.cancel();
+    this.#entries.delete(id);
+    lock.release();
+  }
+
+  #resolveAll(isMeant: (entry: Entry) => boolean): void {
+    for (const entry of this.#entries.values()) if (isMeant(entry)) this.resolve(entry.id);
+  }
+}
+
+function hooksOf(operation: Operation): readonly (() => void)[] {
+  return [...operation.takeAppliedHooks(), ...operation.takeDurableHooks()];
+}

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+
+test("the library's keys are those that RESP has, on whichever shard", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const { keys } = all.engine(0).namespace("global");
+  const [a, b, c] = all.keys("é");
+  assert.deepEqual(await keys.set(b, "1", { get: true }), { stored: true, old: undefined });
+  assert.equal(await keys.increment(b, 2n), 3n);
+  await Promise.all([keys.hash.set(c, { f: "1" }), keys.set(a, "x", { ex: 5 })]);
+  await assert.rejects(keys.get(c), { code: "INVALID_ARGUMENT", message: /wrong kind/ });
+  assert.deepEqual(all.keyCounts(), [1, 1, 1]);
+  const found: string[] = [];
+  for await (const key of keys.scan({ match: "é*", type: "string" })) found.push(String(key));
+  assert.deepEqual(found, [a, b].sort());
+  assert.deepEqual([await keys.exists(a, b, b), await keys.delete(a, b, c, "none")], [3, 3]);
+  await assert.rejects(all.engine(0).namespace("none").keys.get(c), { code: "NOT_FOUND" });
+});
+
+test("a transaction of the library has keys of all shards, and ordered maps", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b, c] = all.keys();
+  const conversation = all.engine(0).converse();
+  const transfer = async (token: string, between: () => Promise<unknown>): Promise<void> => {
+    await conversation.begin();
+    const { keys, zmap } = conversation.namespace("global");
+    await keys.increment(b, -1n);
+    await keys.increment(c);
+    await zmap.set(token, "1");
+    await between();
+    await conversation.commit(token);
+  };
+  const other = all.connect(1);
+  await assert.rejects(
+    transfer("first", () => other.call(`SET ${c} 5`)),
+    { code: "CONFLICT" },
+  );
+  await transfer("second", async () => {});
+  await conversation.commit("second");
+  const answers = await other.pipeline(`MGET ${b} ${c}`, "ZGET first", "ZGET second");
+  assert.deepEqual(answers, [["-1", "6"], undefined, "1"]);
+});

@@ -1,0 +1,75 @@
+/** A key with all that belongs to it, on its way to another shard. Nobody is notified here. */
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { bodyAt, headerExpiry, headerType, keyTypes } from "./header.ts";
+import { putHeader, removeKey } from "./keys.ts";
+import type { KeyContext, KeyWatcher } from "./keys.ts";
+import type { Keyspace } from "./rows.ts";
+
+/** What is behind the hash's prefix in the key of a field's row, and the row's value. */
+export type FieldRow = readonly [tail: Key, value: Uint8Array];
+
+export interface KeyCopy {
+  readonly header: Uint8Array;
+  readonly fields: readonly FieldRow[];
+}
+
+/** Of the key with this header; of its fields only those that make about so many bytes. */
+export function copyOf(
+  view: ReadView,
+  space: Keyspace,
+  { key, header, bytesMax }: { key: Key; header: Uint8Array; bytesMax?: number },
+): KeyCopy {
+  const isHash = headerType(header) === keyTypes.hash;
+  const fields = isHash ? fieldRows(view, space.hashFields(key), { bytesMax }) : [];
+  return { header: Buffer.from(header), fields };
+}
+
+/** The rows with the prefix of a hash behind one of them, until they make so many bytes. */
+export function fieldRows(
+  view: ReadView,
+  prefix: Key,
+  { after, bytesMax = Infinity }: { after?: Key | undefined; bytesMax?: number | undefined },
+): FieldRow[] {
+  const rows: FieldRow[] = [];
+  let bytes = 0;
+  const start = after === undefined ? prefix : `${prefix}${after}\0`;
+  for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
+    rows.push([row.slice(prefix.length), Buffer.from(value)]);
+    bytes += row.length + value.length;
+    if (bytes >= bytesMax) break;
+  }
+  return rows;
+}
+
+/** Replaces the key by a copy of it; without one, removes it. */
+export function replaceKey(
+  tx: Transaction,
+  { space, now, watcher }: KeyContext,
+  { key, copy }: { readonly key: Key; readonly copy: KeyCopy | undefined },
+): void {
+  const keys = { space, now, watcher: silent(watcher) };
+  const row = tx.get(space.header(key));
+  if (row !== undefined) removeKey(tx, keys, { key, row });
+  if (copy === undefined) return;
+  const { header, fields } = copy;
+  const body = header.subarray(bodyAt(header));
+  const about = { type: headerType(header), expiry: headerExpiry(header), bodyBytes: body.length };
+  putHeader(tx, keys, { key, ...about, before: undefined }).set(body);
+  const prefix = space.hashFields(key);
+  for (const [tail, value] of fields) tx.put(prefix + tail, value);
+}
+
+function silent(watcher: KeyWatcher): KeyWatcher {
+  return {
+    reads: watcher.reads,
+    enabled: false,
+    changed: () => {},
+    get nextExpiry() {
+      return watcher.nextExpiry;
+    },
+    expiresAt: (time) => watcher.expiresAt(time),
+  };
+}

@@ -1,0 +1,46 @@
+/**
+ * Which keys some rows belong to. A key is named by the row of its header, which has its namespace.
+ * Rows of other models, and those that only follow from keys (expiry, counts), belong to none.
+ */
+import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
+import { countPrefix, expiryPrefix, fieldKind, headerKind } from "./rows.ts";
+
+/** Where the namespace's id ends in a row key. */
+const NAMESPACE_END = 6;
+
+export class KeyNames implements WriteSink {
+  /** Undefined: it may be any key. */
+  names: Set<Key> | undefined = new Set();
+
+  /** The same for rows that were read: the count depends on all keys. */
+  readonly reads: WriteSink = {
+    put: (row) => this.reads.delete(row),
+    delete: (row) => (row.startsWith(countPrefix) ? (this.names = undefined) : this.put(row)),
+    deleteRange: (start, end) => this.deleteRange(start, end),
+  };
+
+  put(row: Key): void {
+    if (row.startsWith(headerKind)) this.names?.add(row);
+    else if (row.startsWith(fieldKind)) this.names?.add(hashOf(row).name);
+  }
+
+  delete(row: Key): void {
+    this.put(row);
+  }
+
+  deleteRange(start: Key, end: Key | undefined): void {
+    if (start >= expiryPrefix || (end !== undefined && end <= headerKind)) return;
+    const isOfHash = start.startsWith(fieldKind) && start.length > NAMESPACE_END;
+    const hash = isOfHash ? hashOf(start) : undefined;
+    if (hash !== undefined && end !== undefined && end <= hash.end) this.names?.add(hash.name);
+    else this.names = undefined;
+  }
+}
+
+function hashOf(field: Key): { readonly name: Key; readonly end: Key } {
+  const { bytes, next } = readKeyBytes(field, NAMESPACE_END);
+  const name = headerKind + field.slice(fieldKind.length, NAMESPACE_END) + bytes;
+  return { name, end: keyAfterPrefix(field.slice(0, next)) as Key };
+}

@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+
+test("SCAN has the keys of all shards in order, whichever process gets its cursor", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const keys = Array.from({ length: 700 }, (_, n) => `key:${n}`).sort();
+  const clients = [0, 1, 2].map((shard) => all.connect(shard));
+  await clients[0]?.pipeline("SET other 1", ...keys.map((key) => `SET ${key} 1`));
+  const found: string[] = [];
+  let [cursor, calls] = ["0", 0];
+  do {
+    const page = await clients[calls++ % 3]?.call(`SCAN ${cursor} MATCH key:* COUNT 300`);
+    const [next, some] = page as [string, string[]];
+    found.push(...some);
+    cursor = next;
+  } while (cursor !== "0");
+  assert.deepEqual([found, calls], [keys, 3]);
+  assert.equal(await clients[1]?.call("FLUSHDB"), "OK");
+  assert.deepEqual(all.keyCounts(), [0, 0, 0]);
+});
+
+test("INFO, SLOWLOG and CLIENT are about all processes", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, b, c] = all.keys();
+  const [admin, other] = [all.connect(1), all.connect(2)];
+  await other.pipeline(
+    "CONFIG SET slowlog-log-slower-than 0",
+    `SET ${a} 1 EX 10`,
+    `SET ${b} 1`,
+    `SET ${c} 1`,
+  );
+  const info = String(await admin.call("INFO all"));
+  const lines = ["connected_clients:2\r", "used_memory_human:3.00K", "cmdstat_set:calls=3,"];
+  for (const line of [...lines, "db0:keys=3,expires=1,avg_ttl=10000"])
+    assert.ok(info.includes(line), line);
+  const slow = (await admin.call("SLOWLOG GET -1")) as string[][][];
+  assert.equal(slow.filter((entry) => entry[3]?.[0] === "SET").length, 3);
+  assert.equal(
+    String(await admin.call("CLIENT LIST"))
+      .trim()
+      .split("\n").length,
+    2,
+  );
+  assert.equal(await admin.call(`CLIENT KILL ID ${String(await other.call("CLIENT ID"))}`), "1");
+  assert.equal(await admin.call("CLIENT KILL 1.2.3.4:5"), "-ERR No such client");
+  assert.ok(other.isClosed);
+});

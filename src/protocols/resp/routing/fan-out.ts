@@ -1,0 +1,154 @@
+/** Commands that run on all shards, or in all processes, and how their replies become one. */
+import { globPrefix } from "../../../base/glob.ts";
+import type { Key } from "../../../base/key.ts";
+import { META } from "../../../cluster/slot-map.ts";
+import type { ListedSlice } from "../../../engine/shards/key-operations.ts";
+import { KeyPlan, sliceOver } from "../../../engine/shards/several-keys.ts";
+import { keyTypes } from "../../../models/keys/header.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { isWanted, scanRequest } from "../commands/scan.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { mergeInfo } from "./merge-info.ts";
+import type { Parts } from "./parts.ts";
+import { isWrite, nameOf } from "./places.ts";
+import { bytesIn, firstError, itemsIn, numberIn } from "./read-reply.ts";
+
+interface Merging {
+  readonly replies: readonly Buffer[];
+  readonly args: readonly Buffer[];
+  readonly client: RespClient;
+}
+
+type Merge = (reply: ReplyWriter, merging: Merging) => void;
+
+const zero = Buffer.from(":0\r\n");
+
+const first: Merge = (reply, { replies }) => reply.raw(replies[0] as Buffer);
+
+const sum: Merge = (reply, { replies }) => {
+  reply.integer(replies.reduce((total, each) => total + numberIn(each), 0));
+};
+
+/** By command; others have the first reply. */
+const merges: Readonly<Record<string, Merge>> = {
+  dbsize: sum,
+  getapproximatesize: sum,
+  "client|unblock": sum,
+  "slowlog|len": sum,
+  "client|kill": (reply, merging) => (merging.args.length === 2 ? first : sum)(reply, merging),
+  "client|list": (reply, { replies }) => reply.verbatim(replies.map(bytesIn).join("")),
+  info: (reply, { replies }) =>
+    reply.verbatim(mergeInfo(replies.map((each) => String(bytesIn(each))))),
+  "memory|stats": (reply, { replies }) => {
+    const all = replies.map(itemsIn);
+    const [names = []] = all;
+    reply.map(names.length / 2);
+    for (let at = 0; at < names.length; at += 2) {
+      reply.raw(names[at] as Buffer);
+      reply.integer(all.reduce((total, items) => total + numberIn(items[at + 1] ?? zero), 0));
+    }
+  },
+  keys: (reply, { replies }) => {
+    const keys = replies.flatMap(itemsIn).map((item) => bytesIn(item).toString("latin1"));
+    reply.array(keys.length);
+    for (const key of keys.sort()) reply.binary(key);
+  },
+  randomkey: (reply, { replies, client }) => {
+    const found = replies.filter((each) => numberIn(each) >= 0);
+    const { random } = client.session.keys().watcher;
+    reply.raw(found[random.below(Math.max(1, found.length))] ?? (replies[0] as Buffer));
+  },
+  "slowlog|get": (reply, { replies, args }) => {
+    const timeOf = (entry: Buffer): number => numberIn(itemsIn(entry)[1] as Buffer);
+    const all = replies.flatMap(itemsIn).sort((a, b) => timeOf(b) - timeOf(a));
+    const count = Number(String(args[1] ?? 10));
+    const shown = count < 0 ? all : all.slice(0, count);
+    reply.array(shown.length);
+    for (const entry of shown) reply.raw(entry);
+  },
+};
+
+/** A command whose place is "keyspace". */
+export async function onKeyspace(
+  parts: Parts,
+  command: SentCommand,
+  reply: ReplyWriter,
+): Promise<void> {
+  if (command.spec.name === "scan") return scan(parts, command.args, reply);
+  const { coordinator, client } = parts;
+  const plan = new KeyPlan(coordinator).addAll();
+  plan.isWrite = isWrite(command);
+  const replies = await plan.atomically(async () => {
+    for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
+    const all = await Promise.all(plan.shards.map((shard) => parts.part(shard, command)));
+    throwIfError(all);
+    return all;
+  });
+  (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
+}
+
+/** A command whose place is "all". Processes that are down have no clients. */
+export async function inAllProcesses(
+  parts: Parts,
+  command: SentCommand,
+  reply: ReplyWriter,
+): Promise<void> {
+  const { links, client } = parts;
+  const name = nameOf(command);
+  if (name === "config|set") return configure(parts, command, reply);
+  const asked = [links.own, ...links.others].map((shard) => parts.part(shard, command));
+  const all = (await Promise.allSettled(asked)).flatMap((each) => {
+    return each.status === "fulfilled" ? [each.value] : [];
+  });
+  // Only one process has a certain client, and not all have the transaction.
+  const replies = all.filter((each) => firstError([each]) === undefined);
+  if (replies.length === 0) throwIfError(all);
+  (merges[name] ?? first)(reply, { replies, args: command.args, client });
+}
+
+/** The meta shard checks the values, and is the only one that stores a password. */
+async function configure(parts: Parts, command: SentCommand, reply: ReplyWriter): Promise<void> {
+  await parts.links.whenUp(META);
+  throwIfError([await parts.part(META, command)]);
+  const words = command.args.slice(1).map(String);
+  const settings = words.flatMap((name, at) => {
+    const isName = at % 2 === 0 && name.toLowerCase() !== "requirepass";
+    return isName ? [[name.toLowerCase(), words[at + 1] ?? ""] as const] : [];
+  });
+  await parts.shared.configure(settings);
+  reply.ok();
+}
+
+async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): Promise<void> {
+  const {
+    coordinator,
+    client: { session },
+    shared,
+  } = parts;
+  const { cursor, options } = scanRequest(args);
+  const { namespace } = session;
+  const of = session.keys().space.headers;
+  const prefix = globPrefix(options.match ?? "");
+  const found: Key[] = [];
+  let from: Key | undefined = await shared.placeOf(cursor, of);
+  for (let limit = options.count; limit > 0 && from !== undefined;) {
+    const { keys, next }: ListedSlice = await sliceOver(coordinator, namespace, {
+      prefix,
+      from,
+      limit,
+    });
+    for (const { key, type } of keys) if (isWanted(options, key, keyTypes[type])) found.push(key);
+    limit -= Math.max(1, keys.length);
+    from = next;
+  }
+  reply.array(2);
+  reply.text(from === undefined ? "0" : String(shared.cursors.add(of, from)));
+  reply.array(found.length);
+  for (const key of found) reply.binary(key);
+}
+
+function throwIfError(replies: readonly Buffer[]): void {
+  const error = firstError(replies);
+  if (error !== undefined) throw new ReplyError(error.toString("utf8", 1, error.length - 2));
+}

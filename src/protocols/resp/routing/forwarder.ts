@@ -1,0 +1,174 @@
+/**
+ * The commands of one client on their way to other shards. Those of a pipeline do not wait for each
+ * other: their replies have their places in the connection's output, and fill them when they come.
+ */
+import { shardDown } from "../../../cluster/links.ts";
+import type { Coordinator } from "../../../engine/shards/coordinator.ts";
+import type { Shards } from "../../../engine/shards/shards.ts";
+import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
+import type { BatchKind } from "./guest.ts";
+import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
+import { processGone } from "../../../engine/shards/own-shard.ts";
+
+/** Commands without a reply, and their bytes, above which the next one waits. */
+const COMMANDS_MAX = 1024;
+const BYTES_MAX = 4 * 1024 * 1024;
+
+export interface ForwarderHost {
+  readonly shards: Shards;
+  remoteOf(client: RespClient, number: number, shard: number): RemoteGuest;
+  /** The guests of a coordinator have ended. */
+  forget(number: number): void;
+}
+
+export class Forwarder {
+  readonly coordinator: Coordinator;
+  /** To be counted up when the client's context may have changed. */
+  context = 0;
+  readonly #client: RespClient;
+  readonly #host: ForwarderHost;
+  readonly #remotes: (RemoteGuest | undefined)[] = [];
+  #sending: Sending = { kind: "commands", mapVersion: -1, context: -1 };
+  #count = 0;
+  #bytes = 0;
+  /** That of the last command. */
+  #run: Run | undefined;
+  #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
+
+  constructor(client: RespClient, host: ForwarderHost) {
+    this.#client = client;
+    this.#host = host;
+    this.coordinator = host.shards.coordinate(client.session);
+  }
+
+  get isFull(): boolean {
+    return this.#count >= COMMANDS_MAX || this.#bytes >= BYTES_MAX;
+  }
+
+  /** Resolves when all that forward() has sent is answered; undefined: it is. */
+  idle(): Promise<void> | undefined {
+    if (this.#count === 0) return undefined;
+    if (this.#idle === undefined) {
+      let resolve = (): void => {};
+      const promise = new Promise<void>((own) => (resolve = own));
+      this.#idle = { promise, resolve };
+    }
+    return this.#idle.promise;
+  }
+
+  /** The same object for as long as the shard has all that the client has sent there. */
+  guestOn(shard: number): RemoteGuest {
+    const known = this.#remotes[shard];
+    if (known !== undefined && !known.isLost) return known;
+    if (this.#host.shards.links.to(shard) === undefined) throw shardDown(shard);
+    this.coordinator.reach(shard);
+    return (this.#remotes[shard] = this.#host.remoteOf(
+      this.#client,
+      this.coordinator.client,
+      shard,
+    ));
+  }
+
+  /** Sends a command whose reply goes to the connection, which must be able to expect() it. */
+  forward(shard: number, command: SentCommand, isWrite: boolean): void {
+    const guest = this.guestOn(shard);
+    const last = this.#run?.guest === guest ? this.#run : undefined;
+    const expected = this.#client.connection.expect?.(last?.expected) as ExpectedReplies;
+    const run = expected === last?.expected ? last : this.#newRun(guest, expected);
+    run.left++;
+    // What a transaction has sent is gone with it.
+    run.mayHaveRun ||= isWrite && !this.coordinator.isOpen;
+    this.#count++;
+    for (const arg of command.args) this.#bytes += arg.length;
+    guest.send(command, this.#how("commands"));
+  }
+
+  /** Sends a command and resolves with its reply. Rejects if that is lost. */
+  ask(shard: number, command: Omit<SentCommand, "spec">, kind: BatchKind): Promise<Buffer> {
+    this.#run = undefined;
+    return this.guestOn(shard).ask(command, this.#how(kind));
+  }
+
+  /** Sends a command for the EXEC that follows. */
+  queue(shard: number, command: Omit<SentCommand, "spec">): void {
+    this.guestOn(shard).send(command, this.#how("queued"));
+  }
+
+  /** When all is answered: a client that has gone may have sent writes before. */
+  close(): void {
+    const close = (): void => {
+      this.coordinator.close();
+      this.#host.forget(this.coordinator.client);
+      for (const remote of this.#remotes) remote?.end();
+    };
+    const idle = this.idle();
+    if (idle === undefined) close();
+    else void idle.then(close);
+  }
+
+  #how(kind: BatchKind): Sending {
+    const { version: mapVersion } = this.coordinator.map;
+    const { context } = this;
+    const last = this.#sending;
+    const isSame = last.kind === kind && last.mapVersion === mapVersion && last.context === context;
+    return isSame ? last : (this.#sending = { kind, mapVersion, context });
+  }
+
+  #newRun(guest: RemoteGuest, expected: ExpectedReplies): Run {
+    const { routes } = this.#host.shards;
+    const run = new Run(guest, expected, this.#answered);
+    routes.enter();
+    guest.expect(run);
+    return (this.#run = run);
+  }
+
+  readonly #answered = (run: Run, count: number, isLost: boolean): void => {
+    // No error could say that nobody knows; a server of one shard would be gone, too.
+    if (isLost && run.mayHaveRun) this.#client.connection.destroy();
+    if (run.left === 0) this.#host.shards.routes.leave();
+    this.#count -= count;
+    if (this.#count > 0) return;
+    this.#bytes = 0;
+    this.#idle?.resolve();
+    this.#idle = undefined;
+  };
+}
+
+/** Commands for one shard that follow each other. */
+class Run implements Waiter {
+  left = 0;
+  mayHaveRun = false;
+  readonly guest: RemoteGuest;
+  readonly expected: ExpectedReplies;
+  readonly #tell: (run: Run, count: number, isLost: boolean) => void;
+
+  constructor(
+    guest: RemoteGuest,
+    expected: ExpectedReplies,
+    tell: (run: Run, count: number, isLost: boolean) => void,
+  ) {
+    this.guest = guest;
+    this.expected = expected;
+    this.#tell = tell;
+  }
+
+  get isHeld(): boolean {
+    return this.expected.isHeld;
+  }
+
+  take(bytes: Buffer, count: number): void {
+    this.expected.fill(bytes, count);
+    this.#tell(this, count, false);
+  }
+
+  lost(): void {
+    const count = this.left;
+    this.left = 0;
+    this.#tell(this, count, true);
+    this.expected.fill(Buffer.concat(Array.from({ length: count }, () => lostReply)), count);
+  }
+}
+
+/** For what has certainly changed nothing. */
+export const processEnded = `TRYAGAIN Nothing was done, send it again: ${processGone}`;
+const lostReply = Buffer.from(`-${processEnded}\r\n`);

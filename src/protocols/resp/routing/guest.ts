@@ -1,0 +1,342 @@
+/**
+ * A client of another process on this shard. Its commands come in batches and run in order; their
+ * replies go back when they are durable, and pushes between them.
+ *
+ * No command runs while more than WINDOW_BYTES of replies have not left the other process: a client
+ * that does not read costs no more here than on a connection.
+ */
+import { must } from "../../../base/assert.ts";
+import { Fifo } from "../../../base/fifo.ts";
+import type { Branch } from "../../../engine/shards/branch.ts";
+import type { Routes } from "../../../engine/shards/routes.ts";
+import type { WaitEnd } from "../../clients.ts";
+import { ConnectedClient } from "../client.ts";
+import type { ClientConnection, CommandSpec, CountedCommand } from "../command.ts";
+import type { NamedConsumption } from "../command.ts";
+import { dispatch } from "../dispatch.ts";
+import { MultiQueue } from "../multi-queue.ts";
+import { RequestParser, requestLimits } from "../parser.ts";
+import { errorText } from "../reply-error.ts";
+import { ReplyWriter } from "../reply-writer.ts";
+import type { ReplySlab } from "../reply-writer.ts";
+import type { ListeningServer } from "../resp-server.ts";
+import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
+import { withSecondWord } from "../subcommands.ts";
+import { admitted, enterContext, errorReply, runAtCommit } from "./run-here.ts";
+import type { ClientContext, Here } from "./run-here.ts";
+
+const WINDOW_BYTES = 2 * 1024 * 1024;
+const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
+
+/**
+ *   commands   as if the client had sent them here
+ *   parts      of commands that the other process has checked and counted
+ *   queued     MULTI and its commands, for an EXEC that follows; they have no replies
+ *   commit     to run when the transaction commits here; the replies only say that
+ */
+export type BatchKind = "commands" | "parts" | "queued" | "commit";
+
+export interface GuestIdentity {
+  readonly id: number;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+}
+
+/** The context is given when it is not that of the batch before. */
+export type Batch = readonly [
+  kind: BatchKind,
+  mapVersion: number,
+  commands: Buffer,
+  context?: ClientContext & GuestIdentity & { readonly isTracking: boolean },
+];
+
+/** What a guest sends to the process of its client. */
+export interface GuestOutput {
+  /** `ends`: where each of them ends. */
+  replies(bytes: Buffer, ends: readonly number[]): void;
+  push(bytes: Buffer): void;
+  consumes(all: readonly NamedConsumption[]): void;
+}
+
+export interface GuestParts {
+  readonly server: ListeningServer;
+  readonly routes: Routes;
+  readonly branch: Branch;
+  readonly slab: ReplySlab;
+  readonly output: GuestOutput;
+}
+
+export class Guest implements ClientConnection, Here {
+  readonly client: ConnectedClient;
+  readonly branch: Branch;
+  version = 0;
+  readonly #parts: GuestParts;
+  readonly #batches = new Fifo<Batch>();
+  readonly #parser = new RequestParser(batchLimits);
+  readonly #reply: ReplyWriter;
+  #kind: BatchKind = "commands";
+  #knownName: Buffer | undefined;
+  #known: CommandSpec | undefined;
+  #ends: number[] = [];
+  /** The first of these that depends on what is not durable. */
+  #dependent = -1;
+  /** What is sent last, while some of it waits for the disk. */
+  #sending: Promise<void> | undefined;
+  #pushes: Buffer[] = [];
+  readonly #curious: ((isSent: boolean) => void)[] = [];
+  #untimed = 0;
+  #unreadBytes = 0;
+  #isWorking = false;
+  #isWaiting = false;
+  #isGone = false;
+
+  constructor(parts: GuestParts, identity: GuestIdentity) {
+    const { server, branch, output } = parts;
+    this.#parts = parts;
+    this.branch = branch;
+    this.#reply = new ReplyWriter(parts.slab);
+    this.#reply.onError = server.clients.stats.error;
+    this.client = new ConnectedClient(server, {
+      ...identity,
+      session: branch.session,
+      connection: this,
+      connectedAt: server.clock.now(),
+      encoder: server.encoder,
+      consumes: new ToldSet((all) => output.consumes(all)),
+    });
+    this.client.router = {
+      run: (command, reply) => {
+        if (branch.isCalm(this.version)) return runCommand(this.client, command, reply);
+        const run = () => (this.#isGone ? undefined : runCommand(this.client, command, reply));
+        return admitted(this, command, run);
+      },
+    };
+  }
+
+  take(batch: Batch): void {
+    this.#batches.push(batch);
+    this.#work();
+  }
+
+  /** So many bytes have left the other process. */
+  read(bytes: number): void {
+    this.#unreadBytes -= bytes;
+    this.#work();
+  }
+
+  cancel(why: WaitEnd): void {
+    // A command that has just come may not wait yet.
+    this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
+  }
+
+  destroy(): void {
+    this.#isGone = true;
+    this.client.reset();
+    for (const tell of this.#curious.splice(0)) tell(false);
+  }
+
+  closeSoon(): void {}
+
+  isBlocked(): boolean {
+    return false;
+  }
+
+  get waitingBytes(): { readonly input: number; readonly output: number } {
+    return { input: 0, output: this.#unreadBytes };
+  }
+
+  push(bytes: Buffer): void {
+    this.#pushes.push(bytes);
+    if (!this.#isWorking) this.#sendPushes();
+  }
+
+  whenSent(tell: (isSent: boolean) => void): void {
+    if (this.#isGone) tell(false);
+    else this.#curious.push(tell);
+  }
+
+  sent(): void {
+    for (const tell of this.#curious.splice(0)) tell(true);
+  }
+
+  #work(): void {
+    if (this.#isWorking) return;
+    this.#isWorking = true;
+    while (!this.#isWaiting && !this.#isGone) {
+      if (this.#unreadBytes + this.#reply.length > WINDOW_BYTES) break;
+      if (this.#parser.next()) this.#do();
+      else if (!this.#nextBatch()) break;
+    }
+    this.#isWorking = false;
+    this.#flush();
+  }
+
+  #nextBatch(): boolean {
+    const batch = this.#batches.shift();
+    if (batch === undefined) return false;
+    const [kind, version, commands, context] = batch;
+    this.#kind = kind;
+    this.version = version;
+    this.#parser.push(commands);
+    if (context !== undefined) {
+      enterContext(this.client, context);
+      this.#reply.version = context.version;
+      // Writes that are on their way will not be told.
+      if (context.isTracking) this.client.session.seeNewest();
+    }
+    const reached = this.#parts.routes.reached(version);
+    if (reached !== undefined) this.#wait(reached);
+    return true;
+  }
+
+  #do(): void {
+    const { name, args } = this.#parser;
+    const { client } = this;
+    const { table, clients } = this.#parts.server;
+    if (name !== this.#knownName) [this.#knownName, this.#known] = [name, table.find(name)];
+    const spec = must(this.#known);
+    const isWrite = spec.flags.includes("write") || spec.name === "exec";
+    const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
+    if (this.#kind === "commands" && room === undefined) {
+      return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
+    }
+    const command = { name, spec, args, counts: clients.stats.of(withSecondWord(spec, args).name) };
+    if (this.#kind === "queued") {
+      if (client.queue instanceof MultiQueue) client.queue.add(command);
+      else client.queue = new MultiQueue();
+      return undefined;
+    }
+    const run =
+      this.#kind === "commands" ? () => this.#dispatch(command) : () => this.#part(command);
+    return this.#answer(room === undefined ? run() : room.then(run));
+  }
+
+  #dispatch(command: CountedCommand): void | Promise<void> {
+    const { client } = this;
+    const { clock, clients } = this.#parts.server;
+    const { flags } = command.spec;
+    const isSampled = this.#untimed++ % TIMED_EVERY === 0 || clients.timesAll;
+    const isTimed = isSampled || !flags.includes("fast");
+    const since = isTimed && !flags.includes("blocking") ? clock.monotonic() : undefined;
+    const done = dispatch(client, command, this.#reply);
+    if (command.spec.name === "exec") return this.#endQueue(done);
+    if (since === undefined) return done;
+    const note = (): void => noteTime(client, command, clock.monotonic() - since);
+    return done === undefined ? note() : done.then(note);
+  }
+
+  /** An EXEC that was not admitted must not leave its queue behind. */
+  #endQueue(done?: void | Promise<void>): void | Promise<void> {
+    if (done !== undefined) return done.then(() => this.#endQueue());
+    this.client.queue = undefined;
+    return this.client.session.unwatch();
+  }
+
+  #part(command: CountedCommand): void | Promise<void> {
+    const reply = this.#reply;
+    let before = reply.length;
+    const fail = (error: unknown): void => {
+      reply.rewind(before);
+      reply.error(errorText(error));
+    };
+    try {
+      if (this.#kind === "commit") {
+        runAtCommit(this, command);
+        return reply.ok();
+      }
+      const run = () => command.spec.handler(this.client, command.args, reply);
+      const done = admitted(this, command, run);
+      // Earlier replies have left the writer by then.
+      before = 0;
+      return done?.catch(fail);
+    } catch (error) {
+      return fail(error);
+    }
+  }
+
+  #answer(done: void | Promise<void>): void {
+    if (done === undefined) this.#replied();
+    else this.#wait(done.then(() => this.#replied()));
+  }
+
+  #replied(): void {
+    if (this.#dependent < 0 && this.client.session.pending) this.#dependent = this.#ends.length;
+    this.#ends.push(this.#reply.length);
+  }
+
+  #wait(promise: Promise<void>): void {
+    this.#isWaiting = true;
+    const goOn = (): void => {
+      this.#isWaiting = false;
+      this.#work();
+    };
+    promise.then(goOn, goOn);
+  }
+
+  #flush(): void {
+    const [ends, dependent] = [this.#ends, this.#dependent];
+    if (ends.length > 0) {
+      const { output } = this.#parts;
+      const bytes = this.#reply.take() ?? Buffer.alloc(0);
+      this.#ends = [];
+      this.#dependent = -1;
+      this.#unreadBytes += bytes.length;
+      const settled = dependent < 0 ? undefined : this.client.session.settled();
+      this.#send(settled, (failure) => {
+        if (failure === undefined) return output.replies(bytes, ends);
+        const [kept, error] = [ends[dependent - 1] ?? 0, errorReply(failure.error)];
+        const errors = ends.slice(dependent).map(() => error);
+        const others = errors.map((_, at) => kept + (at + 1) * error.length);
+        const changed = Buffer.concat([bytes.subarray(0, kept), ...errors]);
+        this.#unreadBytes += changed.length - bytes.length;
+        return output.replies(changed, [...ends.slice(0, dependent), ...others]);
+      });
+    }
+    this.#sendPushes();
+  }
+
+  #sendPushes(): void {
+    for (const push of this.#pushes.splice(0)) {
+      this.#unreadBytes += push.length;
+      this.#send(undefined, () => this.#parts.output.push(push));
+    }
+  }
+
+  /** Behind all before it, once `settled` has settled. */
+  #send(settled: Promise<void> | undefined, send: (failure?: { error: unknown }) => void): void {
+    const before = this.#sending;
+    if (settled === undefined && before === undefined) return send();
+    const ready = before === undefined ? must(settled) : before.then(() => settled);
+    const end = (failure?: { error: unknown }): void => {
+      if (this.#sending === sending) this.#sending = undefined;
+      send(failure);
+    };
+    const sending: Promise<void> = ready.then(
+      () => end(),
+      (error: unknown) => end({ error }),
+    );
+    this.#sending = sending;
+  }
+}
+
+/** The process of the client lists what it consumes, and ends it when its user may not. */
+class ToldSet extends Set<NamedConsumption> {
+  readonly #tell: (all: readonly NamedConsumption[]) => void;
+
+  constructor(tell: (all: readonly NamedConsumption[]) => void) {
+    super();
+    this.#tell = tell;
+  }
+
+  override add(item: NamedConsumption): this {
+    super.add(item);
+    this.#tell([...this]);
+    return this;
+  }
+
+  override delete(item: NamedConsumption): boolean {
+    const wasThere = super.delete(item);
+    this.#tell([...this]);
+    return wasThere;
+  }
+}

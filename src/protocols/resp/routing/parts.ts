@@ -1,0 +1,75 @@
+/** What a command on several shards is made with, for one client. */
+import { keySlot } from "../../../base/crc16.ts";
+import type { Links } from "../../../cluster/links.ts";
+import type { Coordinator } from "../../../engine/shards/coordinator.ts";
+import type { Shards } from "../../../engine/shards/shards.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { Forwarder } from "./forwarder.ts";
+import type { ForwarderHost } from "./forwarder.ts";
+import { keyArguments } from "./places.ts";
+import { admitted, errorReply, replyOf } from "./run-here.ts";
+import type { Here } from "./run-here.ts";
+import type { SharedClients } from "./shared-clients.ts";
+
+/** Of a command whose keys are on several shards. */
+export const SEVERAL = -1;
+
+export interface PartsHost extends ForwarderHost {
+  readonly shared: SharedClients;
+}
+
+export class Parts implements Here {
+  readonly client: RespClient;
+  readonly shards: Shards;
+  readonly links: Links;
+  readonly shared: SharedClients;
+  readonly forwarder: Forwarder;
+  readonly coordinator: Coordinator;
+
+  constructor(client: RespClient, host: PartsHost) {
+    this.client = client;
+    this.shards = host.shards;
+    this.links = host.shards.links;
+    this.shared = host.shared;
+    this.forwarder = new Forwarder(client, host);
+    this.coordinator = this.forwarder.coordinator;
+  }
+
+  get branch(): Here["branch"] {
+    return this.coordinator.branch;
+  }
+
+  get version(): number {
+    return this.coordinator.map.version;
+  }
+
+  /** The shard that has all keys of a command, or SEVERAL. */
+  ownerOf(command: SentCommand): number {
+    const { map } = this.coordinator;
+    const {
+      spec: { keys },
+      args,
+    } = command;
+    if (keys?.first === 1 && keys.last === 1) return map.ownerOf(keySlot(args[0] as Buffer));
+    let owner: number | undefined;
+    for (const key of keyArguments(command)) {
+      const own = map.ownerOf(keySlot(key));
+      if (owner !== undefined && own !== owner) return SEVERAL;
+      owner = own;
+    }
+    return owner ?? this.links.own;
+  }
+
+  /** The reply of a command's handler on one shard, be it an error. Rejects if it is lost. */
+  async part(shard: number, command: SentCommand): Promise<Buffer> {
+    if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");
+    const { client } = this;
+    try {
+      return await replyOf(client, (reply) => {
+        return admitted(this, command, () => command.spec.handler(client, command.args, reply));
+      });
+    } catch (error) {
+      return errorReply(error);
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../../base/assert.ts";
+import { commandTable } from "../commands.ts";
+import { placeOf } from "./places.ts";
+
+function place(text: string): string {
+  const [name = Buffer.alloc(0), ...args] = text.split(" ").map((word) => Buffer.from(word));
+  return placeOf({ spec: must(commandTable.find(name)), args });
+}
+
+test("placeOf() goes by the group, the command and its second word", () => {
+  const places = {
+    keys: ["GET k", "OBJECT ENCODING k", "MEMORY USAGE k"],
+    keyspace: ["SCAN 0", "FLUSHALL"],
+    meta: ["ZGET k", "BUCKET.LIST", "ACL SETUSER u", "NAMESPACE CREATE n", "SERIES.STREAM"],
+    all: ["INFO", "CLIENT list", "CONFIG SET a b"],
+    shared: ["SUBSCRIBE c", "CLIENT TRACKING ON"],
+    here: ["PING", "ACL WHOAMI", "NAMESPACE USE n", "CONFIG GET a", "WAIT 0 0", "OBJECT HELP"],
+  };
+  for (const [expected, commands] of Object.entries(places)) {
+    for (const command of commands) assert.equal(place(command), expected, command);
+  }
+});
+
+test("every command that runs where its keys are says which they are", () => {
+  for (const spec of commandTable.all) {
+    if (placeOf({ spec, args: [] }) === "keys") assert.ok(spec.keys?.first, spec.name);
+  }
+});

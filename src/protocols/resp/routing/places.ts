@@ -1,0 +1,90 @@
+/**
+ * Where a command runs when the database has several shards.
+ *
+ *   keys       on the shards that have its keys
+ *   keyspace   on all shards that have keys, as one transaction
+ *   meta       on the meta shard, which has all other data
+ *   all        in all processes, each of which has its own clients and counts
+ *   shared     here; it is answered when the other processes have heard of it
+ *   here       in the process that the client is connected to
+ */
+import { keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { keysOf } from "../command-keys.ts";
+import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
+import { mayWrite } from "../client-pause.ts";
+import { findSubcommand, withSecondWord } from "../subcommands.ts";
+
+export type Place = "keys" | "keyspace" | "meta" | "all" | "shared" | "here";
+
+const ofGroups: Readonly<Record<CommandGroup, Place>> = {
+  string: "keys",
+  hash: "keys",
+  generic: "keys",
+  zmap: "meta",
+  document: "meta",
+  event: "meta",
+  namespace: "meta",
+  connection: "here",
+  server: "here",
+  pubsub: "here",
+  transactions: "here",
+  session: "here",
+  cluster: "here",
+};
+
+/** Those that differ from their group. */
+const names: Readonly<Record<Place, string>> = {
+  keys: "memory|usage",
+  keyspace: "dbsize flushall flushdb keys randomkey scan",
+  meta: "acl getreadversion kr.admin tick volume.admin",
+  all: `
+    client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
+    getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset
+    snapshotread`,
+  shared: `
+    client|tracking monitor psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe`,
+  here: `
+    acl|cat acl|genpass acl|whoami namespace|current namespace|use object|help wait`,
+};
+
+const named: ReadonlyMap<string, Place> = new Map(
+  (Object.keys(names) as Place[]).flatMap((place) => {
+    return names[place]
+      .trim()
+      .split(/\s+/)
+      .map((name) => [name, place] as const);
+  }),
+);
+
+const known = new WeakMap<CommandSpec, Place>();
+
+export function placeOf({ spec, args }: Omit<SentCommand, "name">): Place {
+  let place = known.get(spec);
+  if (place === undefined) {
+    place = named.get(spec.name.toLowerCase()) ?? ofGroups[spec.group];
+    known.set(spec, place);
+  }
+  return spec.subcommands === undefined ? place : (named.get(nameOf({ spec, args })) ?? place);
+}
+
+/** In small letters, with its second word: config|get. */
+export function nameOf({ spec, args: [second] }: Omit<SentCommand, "name">): string {
+  const word = spec.subcommands && second && findSubcommand(spec, second)?.name;
+  return word === undefined ? spec.name.toLowerCase() : `${spec.name.toLowerCase()}|${word}`;
+}
+
+/** Of a command whose place is "keys", or WATCH. */
+export function keyArguments({ spec, args }: Omit<SentCommand, "name">): readonly Buffer[] {
+  return keysOf(withSecondWord(spec, args), args);
+}
+
+export function keyNames(command: SentCommand): Key[] {
+  return keyArguments(command).map(keyFromBytes);
+}
+
+/** Some commands on documents write without saying so. */
+export function isWrite({ spec, args }: SentCommand): boolean {
+  const command = withSecondWord(spec, args);
+  return mayWrite(command) || command.name === "BUCKET.ADVANCE" || spec.name === "BUCKET.AGGREGATE";
+}

@@ -1,0 +1,43 @@
+/** Reads replies that other processes have written, to make one of them. */
+const ERROR = 0x2d;
+/** Types with a length and so many bytes; with a count and so many replies. */
+const sized = new Set("$=");
+const counted: Readonly<Record<string, number>> = { "*": 1, "~": 1, "%": 2 };
+
+export function firstError(replies: readonly Buffer[]): Buffer | undefined {
+  return replies.find((reply) => reply[0] === ERROR);
+}
+
+/** An integer, or the length or count of something. Negative for a null. */
+export function numberIn(reply: Buffer, at = 0): number {
+  const text = reply.toString("latin1", at + 1, reply.indexOf("\r", at));
+  return text === "" ? -1 : Number(text);
+}
+
+/** Of a bulk or verbatim string. */
+export function bytesIn(reply: Buffer): Buffer {
+  const start = reply.indexOf("\n") + 1;
+  return reply.subarray(reply[0] === 0x3d ? start + "txt:".length : start, -2);
+}
+
+/** Of an array or a map: its replies. */
+export function itemsIn(reply: Buffer): Buffer[] {
+  const items: Buffer[] = [];
+  for (let at = reply.indexOf("\n") + 1; at < reply.length;) {
+    const end = endOf(reply, at);
+    items.push(reply.subarray(at, end));
+    at = end;
+  }
+  return items;
+}
+
+function endOf(reply: Buffer, start: number): number {
+  const type = String.fromCharCode(reply[start] as number);
+  const next = reply.indexOf("\n", start) + 1;
+  if (sized.has(type)) return numberIn(reply, start) < 0 ? next : next + numberIn(reply, start) + 2;
+  const factor = counted[type];
+  let at = next;
+  if (factor === undefined) return at;
+  for (let left = factor * numberIn(reply, start); left > 0; left--) at = endOf(reply, at);
+  return at;
+}

@@ -1,0 +1,179 @@
+/**
+ * The other end of a guest (guest.ts): sends the commands of a client to one shard, as one batch
+ * for all that it sends in a row, and gives each reply to whoever waits for it.
+ */
+import { Fifo } from "../../../base/fifo.ts";
+import { lostAnswer } from "../../../cluster/link.ts";
+import type { WaitEnd } from "../../clients.ts";
+import type { NamedConsumption, RespClient, SentCommand } from "../command.ts";
+import { ReplyWriter } from "../reply-writer.ts";
+import type { ReplySlab } from "../reply-writer.ts";
+import type { Batch, BatchKind, GuestOutput } from "./guest.ts";
+import { contextOf } from "./run-here.ts";
+
+/** Replies are reported as read in portions of at least this size. */
+const READ_BYTES_MIN = 128 * 1024;
+/** Not taken by the client, above which nothing counts as read. */
+const SOCKET_BYTES_MAX = 1024 * 1024;
+const LOOK_AGAIN_MS = 5;
+
+/** Waits for the replies to commands that follow each other. */
+export interface Waiter {
+  /** How many are still to come. */
+  left: number;
+  /** Whether what it was given waits behind other replies. */
+  readonly isHeld: boolean;
+  take(bytes: Buffer, count: number): void;
+  /** The others will not come. */
+  lost(): void;
+}
+
+/** What is sent to the guest. */
+export interface GuestInput {
+  take(batch: Batch): void;
+  read(bytes: number): void;
+  cancel(why: WaitEnd): void;
+  sent(): void;
+}
+
+export interface Sending {
+  readonly kind: BatchKind;
+  readonly mapVersion: number;
+  /** Another number whenever the client's context may have changed. */
+  readonly context: number;
+}
+
+export class RemoteGuest implements GuestOutput {
+  /** The client gets pushes from there, and would not notice that they have ended. */
+  isSubscribed = false;
+  isLost = false;
+  readonly #client: RespClient;
+  readonly #input: GuestInput;
+  readonly #commands: ReplyWriter;
+  readonly #waiters = new Fifo<Waiter>();
+  /** Of the commands that are not sent yet. */
+  #batch: readonly [BatchKind, number, Batch[3]] | undefined;
+  #context = -1;
+  #lastServed: Waiter | undefined;
+  #unreadBytes = 0;
+  #isLooking = false;
+
+  constructor(client: RespClient, input: GuestInput, slab: ReplySlab) {
+    this.#client = client;
+    this.#input = input;
+    this.#commands = new ReplyWriter(slab);
+  }
+
+  /** Its reply is for the waiter that was added last. */
+  send({ name, args }: Omit<SentCommand, "spec">, { kind, mapVersion, context }: Sending): void {
+    const batch = this.#batch;
+    if (batch?.[0] !== kind || batch[1] !== mapVersion || context !== this.#context) {
+      this.#flush();
+      this.#batch = [kind, mapVersion, context === this.#context ? undefined : this.#describe()];
+      this.#context = context;
+      if (batch === undefined) void soon.then(this.#flush);
+    }
+    const commands = this.#commands;
+    commands.array(args.length + 1);
+    commands.bulk(name);
+    for (const arg of args) commands.bulk(arg);
+  }
+
+  expect(waiter: Waiter): void {
+    this.#waiters.push(waiter);
+  }
+
+  /** Sends a command; rejects if the answer is lost. */
+  ask(command: Omit<SentCommand, "spec">, sending: Sending): Promise<Buffer> {
+    this.send(command, sending);
+    return new Promise((take, reject) => {
+      this.expect({ left: 1, isHeld: false, take, lost: () => reject(lostAnswer()) });
+    });
+  }
+
+  cancel(why: WaitEnd): void {
+    this.#flush();
+    this.#input.cancel(why);
+  }
+
+  /** The reply of a command that has waited has left for the client. */
+  sent(): void {
+    if (!this.isLost) this.#input.sent();
+  }
+
+  replies(bytes: Buffer, ends: readonly number[]): void {
+    for (let at = 0; at < ends.length;) {
+      const waiter = this.#waiters.peek();
+      if (waiter === undefined) break;
+      const count = Math.min(waiter.left, ends.length - at);
+      const isAll = count === ends.length;
+      const own = isAll ? bytes : bytes.subarray(at === 0 ? 0 : ends[at - 1], ends[at + count - 1]);
+      at += count;
+      waiter.left -= count;
+      if (waiter.left === 0) this.#waiters.shift();
+      this.#lastServed = waiter;
+      waiter.take(own, count);
+    }
+    this.#arrived(bytes.length);
+  }
+
+  push(bytes: Buffer): void {
+    this.#client.connection.push(bytes);
+    this.#arrived(bytes.length);
+  }
+
+  consumes(all: readonly NamedConsumption[]): void {
+    const { consumes } = this.#client;
+    consumes.clear();
+    for (const each of all) consumes.add(each);
+  }
+
+  /** The link has ended, and the guest with it. */
+  lost(): void {
+    if (this.isSubscribed) this.#client.connection.destroy();
+    this.end();
+  }
+
+  /** Nothing more comes or goes. */
+  end(): void {
+    this.isLost = true;
+    while (this.#waiters.size > 0) this.#waiters.shift()?.lost();
+  }
+
+  readonly #flush = (): void => {
+    const [batch, commands] = [this.#batch, this.#commands.take()];
+    this.#batch = undefined;
+    if (batch === undefined || commands === undefined || this.isLost) return;
+    const [kind, version, context] = batch;
+    this.#input.take(context ? [kind, version, commands, context] : [kind, version, commands]);
+  };
+
+  #describe(): Batch[3] {
+    const { id, remoteAddress, localAddress, tracking } = this.#client;
+    const isTracking = tracking !== undefined;
+    return { ...contextOf(this.#client), id, remoteAddress, localAddress, isTracking };
+  }
+
+  #arrived(bytes: number): void {
+    this.#unreadBytes += bytes;
+    if (this.#unreadBytes >= READ_BYTES_MIN && !this.#isLooking) this.#tellRead();
+  }
+
+  /**
+   * Only replies before its own can hold them back, so the guest whose reply is due next is never
+   * the one that waits.
+   */
+  #tellRead(): void {
+    const { connection, server } = this.#client;
+    const socketBytes = connection.socketBytes ?? 0;
+    this.#isLooking = this.#lastServed?.isHeld === true || socketBytes > SOCKET_BYTES_MAX;
+    if (this.isLost) return;
+    if (this.#isLooking) server.clock.after(LOOK_AGAIN_MS, () => this.#tellRead());
+    else {
+      this.#input.read(this.#unreadBytes);
+      this.#unreadBytes = 0;
+    }
+  }
+}
+
+const soon = Promise.resolve();

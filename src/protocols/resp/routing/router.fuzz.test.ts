@@ -1,0 +1,64 @@
+/** Random pipelines get the same replies from several shards as from one, also while slots move. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { PipeClient } from "../../../../test/support/pipe-client.ts";
+import { randomRedisCommand, RandomWords } from "../../../../test/support/random-redis-commands.ts";
+import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
+import { SeededRandom } from "../../../ports/seeded-random.ts";
+import { commandTable } from "../commands.ts";
+import { listenResp } from "../listen.ts";
+
+/** What they answer is drawn, or has a cursor. */
+const unsteady = /^(?:RANDOMKEY|HRANDFIELD|SCAN)$/i;
+
+async function ofOneShard({ time: clock }: SimulatedShards): Promise<PipeClient> {
+  const { engine } = await memoryEngine(clock);
+  const client = new PipeClient(1);
+  await listenResp({
+    engine,
+    clock,
+    host: "",
+    port: 1,
+    table: commandTable,
+    nodeName: "node-1",
+    memoryBytes: () => 0,
+    onFault: (fault) => assert.fail(String(fault)),
+    openPort: async (address, acceptor) => {
+      acceptor.acceptRelayed(client.socket);
+      return { ...address, close: async () => {} };
+    },
+  });
+  return client;
+}
+
+for (const seed of seeds(1, 20)) {
+  test(`Router answers as one shard does, seed ${seed}`, async (t) => {
+    const all = await SimulatedShards.start(t, { count: 3, seed });
+    const one = await ofOneShard(all);
+    const clients = [0, 1, 2].map((shard) => all.connect(shard));
+    const words = new RandomWords(new SeededRandom(seed));
+    await replayable(seed, async () => {
+      for (let round = 0; round < rounds(120, 1_000); round++) {
+        const drawn = Array.from({ length: 60 }, () => randomRedisCommand(words));
+        const isMoving = round % 4 === 3;
+        // A change of the map counts as one of the keys that are watched.
+        const left = isMoving ? /^WATCH$/i : /^$/;
+        const steady = drawn.filter(([name = ""]) => !unsteady.test(name) && !left.test(name));
+        const commands = [["HELLO", String(2 + (round % 2))], ...steady, ["DISCARD"], ["UNWATCH"]];
+        const spread = isMoving ? all.shards(0).spreadOver(1 + words.below(3)) : undefined;
+        const [got, want] = [
+          await clients[round % 3]?.raw(...commands),
+          await one.raw(...commands),
+        ];
+        await spread;
+        for (let at = 1; at < commands.length; at++) {
+          if (got?.[at] === want[at]) continue;
+          const before = commands.slice(0, at + 1).map((each) => JSON.stringify(each.join(" ")));
+          assert.equal(got?.[at], want[at], `${before.join("\n")}\n${got?.[at]} ${want[at]}`);
+        }
+      }
+    });
+  });
+}

@@ -1,0 +1,323 @@
+/**
+ * Runs each command of a client where its data is (places.ts).
+ *
+ * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
+ * order, and so do the replies. Commands on other data do the same among themselves. Any other
+ * change of places waits until all before it is answered.
+ */
+import { META } from "../../../cluster/slot-map.ts";
+import { isAnswerLost } from "../../../engine/shards/coordinator.ts";
+import type { Transactions } from "../../../engine/sessions/session.ts";
+import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
+import { transactionRole } from "../in-transaction.ts";
+import { MultiQueue } from "../multi-queue.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { inAllProcesses, onKeyspace } from "./fan-out.ts";
+import { processEnded } from "./forwarder.ts";
+import { Parts, SEVERAL } from "./parts.ts";
+import type { PartsHost } from "./parts.ts";
+import { isWrite, nameOf, placeOf } from "./places.ts";
+import type { Place } from "./places.ts";
+import { checkSlots, routesItself } from "./redirects.ts";
+import { admitted } from "./run-here.ts";
+import { runSplit } from "./split-commands.ts";
+import { SpreadExec } from "./spread-exec.ts";
+import { Watches } from "./watches.ts";
+import { slotAskedFor } from "../commands/cluster.ts";
+
+export type RouterHost = PartsHost;
+
+type Done = void | Promise<void>;
+type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Promise<void>;
+
+const subscribing = /^(?:EVENT\.SUBSCRIBE|SERIES\.STREAM)$/;
+const multi = { name: Buffer.from("multi"), args: [] };
+const exec = { name: Buffer.from("exec"), args: [] };
+
+export class Router implements CommandRouter {
+  readonly #client: RespClient;
+  readonly #host: RouterHost;
+  /** Made when they are needed, and again after a reset. */
+  #made: { readonly parts: Parts; readonly watches: Watches } | undefined;
+  #lastData: Place = "keys";
+
+  constructor(client: RespClient, host: RouterHost) {
+    this.#client = client;
+    this.#host = host;
+  }
+
+  get transactions(): Transactions {
+    return this.#state.parts.coordinator;
+  }
+
+  /** What MULTI queues is redirected at once, as in Redis. */
+  checkQueued(command: SentCommand): void {
+    if (routesItself(this.#client)) checkSlots(this.#client, [command]);
+  }
+
+  run(command: CountedCommand, reply: ReplyWriter): Done {
+    const { behind, routes } = this.#host.shards;
+    if (behind !== undefined) throw behind;
+    const place = placeOf(command);
+    const ready = this.#ready(place) ?? (place === "keys" ? routes.held : undefined);
+    if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
+    if (place === "keys") return this.#onKeys(command, reply);
+    if (place === "meta") return this.#onShard(META, command, reply);
+    if (this.#made !== undefined) this.#made.parts.forwarder.context++;
+    if (place === "keyspace") return this.#onKeyspace(command, reply);
+    if (place === "here") return this.#here(command, reply);
+    if (place === "shared") return this.#shared(command, reply);
+    const isOwn = command.spec.name === "info" && routesItself(this.#client);
+    if (isOwn) return runCommand(this.#client, command, reply);
+    return this.#spread(command, reply, inAllProcesses);
+  }
+
+  get watchedCount(): number {
+    return this.#made?.watches.size ?? 0;
+  }
+
+  unwatch(): void {
+    this.#made?.watches.clear();
+  }
+
+  reset(): void {
+    this.#made?.parts.forwarder.close();
+    this.#made = undefined;
+  }
+
+  get #state(): { readonly parts: Parts; readonly watches: Watches } {
+    if (this.#made !== undefined) return this.#made;
+    const parts = new Parts(this.#client, this.#host);
+    return (this.#made = { parts, watches: new Watches(parts) });
+  }
+
+  /** What a command of this place must wait for. */
+  #ready(place: Place): Promise<void> | undefined {
+    const forwarder = this.#made?.parts.forwarder;
+    if (place === this.#lastData) return forwarder?.isFull === true ? forwarder.idle() : undefined;
+    const idle = forwarder?.idle();
+    if (idle !== undefined || place === "here") return idle;
+    if (place === "keys" || place === "meta") this.#lastData = place;
+    const { session } = this.#client;
+    // The replies before it report a loss.
+    return session.pending ? session.settled()?.catch(() => {}) : undefined;
+  }
+
+  /** What was waiting must not run for a client that has been forgotten, with its user. */
+  async #unlessGone(wait: Promise<void>): Promise<void> {
+    const made = this.#made;
+    await wait;
+    if (this.#made !== made) throw clientGone();
+  }
+
+  #onKeys(command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const { parts } = this.#state;
+    if (client.server.redirects && routesItself(client)) checkSlots(client, [command]);
+    const shard = parts.ownerOf(command);
+    if (shard !== SEVERAL) return this.#onShard(shard, command, reply);
+    // Commands before it must not run inside its transaction.
+    const idle = parts.forwarder.idle();
+    if (idle !== undefined) return this.#unlessGone(idle).then(() => this.run(command, reply));
+    return this.#routed(() => this.#spread(command, reply, runSplit));
+  }
+
+  #onShard(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const { parts } = this.#state;
+    const { coordinator, links, forwarder } = parts;
+    const { spec, args } = command;
+    if (coordinator.isOpen) {
+      if (transactionRole(spec.name) === "part") coordinator.use(shard, isWrite(command));
+    } else {
+      const starting = links.whenUp(shard);
+      if (starting) return this.#unlessGone(starting).then(() => this.run(command, reply));
+    }
+    if (shard === links.own) return this.#local(command, reply);
+    client.tracking?.ran(spec, args);
+    if (spec.group === "event" && subscribing.test(spec.name)) {
+      forwarder.guestOn(shard).isSubscribed = true;
+    }
+    const mayFollow = client.replyMode === "on" && client.connection.expect !== undefined;
+    if (mayFollow && !spec.flags.includes("blocking")) {
+      return forwarder.forward(shard, command, !spec.flags.includes("readonly"));
+    }
+    return this.#ask(shard, command, reply);
+  }
+
+  #local(command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const { parts } = this.#state;
+    if (parts.branch.isCalm(parts.version)) return runCommand(client, command, reply);
+    const made = this.#made;
+    const done = admitted(parts, command, () => {
+      if (this.#made !== made) throw clientGone();
+      return runCommand(client, command, reply);
+    });
+    if (done === undefined || command.spec.flags.includes("blocking")) return done;
+    const { routes } = this.#host.shards;
+    routes.enter();
+    return done.finally(routes.leave);
+  }
+
+  async #ask(shard: number, command: CountedCommand, reply: ReplyWriter): Promise<void> {
+    const client = this.#client;
+    const { forwarder } = this.#state.parts;
+    const guest = forwarder.guestOn(shard);
+    const isBlocking = command.spec.flags.includes("blocking");
+    if (isBlocking) client.cancelWait = (why) => guest.cancel(why);
+    try {
+      reply.raw(await this.#orClose(forwarder.ask(shard, command, "commands"), isWrite(command)));
+      if (isBlocking) client.connection.whenSent((isSent) => isSent && guest.sent());
+    } finally {
+      client.cancelWait = undefined;
+    }
+  }
+
+  #onKeyspace(command: CountedCommand, reply: ReplyWriter): Done {
+    const { shards } = this.#host;
+    if (!routesItself(this.#client)) {
+      return this.#routed(() => this.#spread(command, reply, onKeyspace));
+    }
+    const tell = (): void => {
+      if (!isWrite(command)) return;
+      const settled = Promise.resolve(this.#client.session.settled());
+      settled.then(() => shards.changes.allChanged()).catch(() => {});
+    };
+    return ending(tell, () => this.#onShard(shards.links.own, command, reply));
+  }
+
+  #here(command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const name = nameOf(command);
+    if (name === "exec") return this.#exec(command, reply);
+    if (name === "watch" && client.queue === undefined) {
+      if (routesItself(client)) checkSlots(client, [command]);
+      const { watches } = this.#state;
+      const watch: Spread = async () => reply.raw(await watches.add(command));
+      return this.#routed(() => this.#spread(command, reply, watch));
+    }
+    if (name === "unwatch" || (name === "discard" && client.queue !== undefined)) this.unwatch();
+    const isOfSlot = name.endsWith("keysinslot") && !routesItself(client);
+    const slot = isOfSlot ? slotAskedFor(command.args) : -1;
+    if (slot >= 0) return this.#onShard(this.#host.shards.routes.map.ownerOf(slot), command, reply);
+    const done = runCommand(client, command, reply);
+    return name === "commit" && done !== undefined ? this.#orClose(done, true) : done;
+  }
+
+  /** A message that is published after the reply to SUBSCRIBE must arrive, wherever that is. */
+  async #shared(command: CountedCommand, reply: ReplyWriter): Promise<void> {
+    const client = this.#client;
+    await this.#unlessGone(Promise.resolve());
+    const before = client.connection.expect?.(undefined);
+    try {
+      await runCommand(client, command, reply);
+    } finally {
+      void this.#host.shards.links.heard().then(() => before?.fill(Buffer.alloc(0), 1));
+    }
+  }
+
+  #exec(command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const { parts, watches } = this.#state;
+    const { queue } = client;
+    const { routes } = this.#host.shards;
+    if (routes.held !== undefined) {
+      return this.#unlessGone(routes.held).then(() => this.#exec(command, reply));
+    }
+    if (!(queue instanceof MultiQueue) || queue.isRefused) {
+      if (queue !== undefined) watches.clear();
+      return runCommand(client, command, reply);
+    }
+    const spread = new SpreadExec(parts, queue.commands);
+    watches.addTo(spread.plan);
+    const [shard = parts.links.own, other] = spread.plan.shards;
+    const isOne = other === undefined && !parts.coordinator.isOpen && !watches.areLost;
+    let endTracking: (() => void) | undefined;
+    const end = (): void => {
+      endTracking?.();
+      client.queue = undefined;
+      watches.clear(isOne && spread.isOfData ? shard : undefined);
+    };
+    return ending(end, () => {
+      if (routesItself(client)) checkSlots(client, queue.commands);
+      if (isOne && shard === parts.links.own && !spread.needsSteps) {
+        return this.#local(command, reply);
+      }
+      client.queue = undefined;
+      endTracking = client.tracking?.willRun(queue.commands);
+      if (watches.areLost) return reply.nullArray();
+      const run: Spread =
+        isOne && spread.isOfData
+          ? async () => reply.raw(await this.#execOn(shard, queue.commands))
+          : () => spread.run(reply);
+      return this.#routed(() => this.#spread(command, reply, run));
+    });
+  }
+
+  async #execOn(shard: number, commands: readonly CountedCommand[]): Promise<Buffer> {
+    const {
+      parts: { links, forwarder },
+      watches,
+    } = this.#state;
+    await links.whenUp(shard);
+    if (watches.areLost) throw new ReplyError(processEnded);
+    for (const each of [multi, ...commands]) forwarder.queue(shard, each);
+    return forwarder.ask(shard, exec, "commands");
+  }
+
+  /** Work that goes by the map. It is started at once unless that is about to change. */
+  #routed(work: () => Done): Promise<void> {
+    const made = this.#made;
+    return this.#host.shards.routes.pass(async () => {
+      if (this.#made !== made) throw clientGone();
+      return work();
+    });
+  }
+
+  /** Runs a command in another way than by its handler, and counts it as ever. */
+  #spread(command: CountedCommand, reply: ReplyWriter, spread: Spread): Done {
+    const client = this.#client;
+    const { parts } = this.#state;
+    const endTracking = client.tracking?.willRun([command]);
+    const mayWrite = isWrite(command) || command.spec.name === "exec";
+    const run = async (): Promise<void> => {
+      // An asynchronous command writes nothing before earlier replies have left the writer.
+      await Promise.resolve();
+      await this.#orClose(spread(parts, command, reply), mayWrite);
+    };
+    const done = Promise.resolve(runCommand(client, { ...command, run }, reply));
+    return endTracking === undefined ? done : done.finally(endTracking);
+  }
+
+  /** No error could say that nobody knows whether a write was done: the connection ends. */
+  async #orClose<T>(done: Promise<T>, mayWrite: boolean): Promise<T> {
+    try {
+      return await done;
+    } catch (error) {
+      if (!isAnswerLost(error)) throw error;
+      if (!mayWrite || this.#made?.parts.coordinator.isOpen === true)
+        throw new ReplyError(processEnded);
+      this.#client.connection.destroy();
+      throw error;
+    }
+  }
+}
+
+/** As `finally`, for what may or may not be done at once. */
+function ending(end: () => void, run: () => Done): Done {
+  let done: Done;
+  try {
+    done = run();
+  } catch (error) {
+    end();
+    throw error;
+  }
+  return done === undefined ? end() : done.finally(end);
+}
+
+function clientGone(): ReplyError {
+  return new ReplyError("ERR Connection is closed");
+}

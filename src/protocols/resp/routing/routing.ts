@@ -1,0 +1,150 @@
+/** What the RESP clients of one process share when the database has several shards. */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Service } from "../../../cluster/links.ts";
+import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
+import type { Shards } from "../../../engine/shards/shards.ts";
+import type { WaitEnd } from "../../clients.ts";
+import type { CommandRouter, NamedConsumption, RespClient, RespRouting } from "../command.ts";
+import { ReplySlab } from "../reply-writer.ts";
+import { ListeningServer } from "../resp-server.ts";
+import type { RespServerOptions } from "../resp-server.ts";
+import { Guest } from "./guest.ts";
+import type { Batch } from "./guest.ts";
+import { RemoteGuest } from "./remote-guest.ts";
+import { Router } from "./router.ts";
+import type { RouterHost } from "./router.ts";
+import { SharedClients } from "./shared-clients.ts";
+import { CronosError, toCronosError } from "../../../base/errors.ts";
+import { isReply } from "../reply-error.ts";
+
+/** `client` is the number of its coordinator. */
+interface Calls {
+  take(client: number, batch: Batch): void;
+  read(client: number, bytes: number): void;
+  cancel(client: number, why: WaitEnd): void;
+  sent(client: number): void;
+  replies(client: number, bytes: Buffer, ends: readonly number[]): void;
+  push(client: number, bytes: Buffer): void;
+  consumes(client: number, all: readonly NamedConsumption[]): void;
+}
+
+export class Routing implements RespRouting, RouterHost {
+  readonly shards: Shards;
+  readonly shared: SharedClients;
+  /** Of guests: their commands have met the limits in their own processes. */
+  readonly #server: ListeningServer;
+  readonly #service: Service<Calls>;
+  /** By process and client. */
+  readonly #guests: Map<number, Guest>[];
+  readonly #remotes: Map<number, RemoteGuest>[];
+  /** A client may write to several shards at a time. */
+  readonly #slabs: ReplySlab[];
+
+  /** Before the shards are started. */
+  constructor(shards: Shards, options: RespServerOptions) {
+    const { links } = shards;
+    const each = <T>(make: () => T): T[] => Array.from({ length: links.count }, make);
+    this.shards = shards;
+    this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
+    this.shared = new SharedClients(links, this.#server);
+    this.#guests = each(() => new Map());
+    this.#remotes = each(() => new Map());
+    this.#slabs = each(() => new ReplySlab());
+    this.#service = links.offer<Calls>("resp", {
+      take: (from, client, batch) => this.#guest(from, client, batch).take(batch),
+      read: (from, client, bytes) => this.#guests[from]?.get(client)?.read(bytes),
+      cancel: (from, client, why) => this.#guests[from]?.get(client)?.cancel(why),
+      sent: (from, client) => this.#guests[from]?.get(client)?.sent(),
+      replies: (...[from, client, bytes, ends]) => {
+        this.#remotes[from]?.get(client)?.replies(bytes, ends);
+      },
+      push: (from, client, bytes) => this.#remotes[from]?.get(client)?.push(bytes),
+      consumes: (from, client, all) => this.#remotes[from]?.get(client)?.consumes(all),
+    });
+    links.describe = describe;
+    links.onDown((shard) => {
+      const lost = [...must(this.#remotes[shard]).values()];
+      this.#remotes[shard]?.clear();
+      for (const remote of lost) remote.lost();
+    });
+  }
+
+  routerFor(client: RespClient): CommandRouter {
+    return new Router(client, this);
+  }
+
+  portOf(shard: number): number | undefined {
+    return this.shared.ports[shard];
+  }
+
+  isElsewhere(id: number): boolean {
+    return this.shards.links.others.includes(id % SHARDS_MAX);
+  }
+
+  invalidate(id: number, keys: readonly Key[] | undefined): void {
+    this.shared.invalidate(id, keys);
+  }
+
+  /** The guest of a client on a shard that there is a link to. */
+  remoteOf(client: RespClient, number: number, shard: number): RemoteGuest {
+    const service = this.#service;
+    const remote = new RemoteGuest(
+      client,
+      {
+        take: (batch) => service.tell(shard, "take", number, batch),
+        read: (bytes) => service.tell(shard, "read", number, bytes),
+        cancel: (why) => service.tell(shard, "cancel", number, why),
+        sent: () => service.tell(shard, "sent", number),
+      },
+      must(this.#slabs[shard]),
+    );
+    this.#remotes[shard]?.set(number, remote);
+    return remote;
+  }
+
+  forget(number: number): void {
+    for (const remotes of this.#remotes) remotes.delete(number);
+  }
+
+  #guest(from: number, client: number, [, , , identity]: Batch): Guest {
+    const guests = must(this.#guests[from]);
+    const known = guests.get(client);
+    if (known !== undefined) return known;
+    const { branches, routes, links } = this.shards;
+    const service = this.#service;
+    const branch = branches.of(from, client);
+    // The next process of that number counts its clients from 1 again.
+    const isThere = (): boolean => guests.get(client) === guest;
+    const output = {
+      replies: (bytes: Buffer, ends: readonly number[]): void => {
+        if (isThere()) service.tell(from, "replies", client, bytes, ends);
+      },
+      push: (bytes: Buffer): void => void (isThere() && service.tell(from, "push", client, bytes)),
+      consumes: (all: readonly NamedConsumption[]): void => {
+        if (isThere()) service.tell(from, "consumes", client, all);
+      },
+    };
+    const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };
+    const guest: Guest = new Guest({ ...parts, output }, must(identity));
+    guests.set(client, guest);
+    branch.onClose = () => {
+      guests.delete(client);
+      guest.destroy();
+    };
+    return guest;
+  }
+
+  /** The server stops: events that its guests have are given back, and have not failed. */
+  close(): void {
+    this.#server.isClosing = true;
+  }
+}
+
+/** An error that keeps its reply on the way to another process. */
+function describe(error: unknown): CronosError {
+  if (!isReply(error)) return toCronosError(error);
+  const [word, ...rest] = error.message.split(" ");
+  const details = { word, reply: rest.join(" ") };
+  return new CronosError("INVALID_ARGUMENT", error.message, { details });
+}

@@ -1,0 +1,101 @@
+/** Commands on the shard of this process, for its own clients and for guests. */
+import { must } from "../../../base/assert.ts";
+import type { Branch, KeyNeed } from "../../../engine/shards/branch.ts";
+import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import { runQueued } from "../multi-queue.ts";
+import { errorText } from "../reply-error.ts";
+import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
+import type { RespVersion } from "../reply-writer.ts";
+import type { SessionAttributes } from "../session-attributes.ts";
+import { isWrite, keyNames, placeOf } from "./places.ts";
+
+const slab = new ReplySlab();
+const noReply = Buffer.alloc(0);
+
+/** What the meaning of a command depends on. */
+export interface ClientContext {
+  readonly user: string;
+  readonly name: string;
+  readonly namespace: string;
+  readonly version: RespVersion;
+  readonly attributes: SessionAttributes;
+}
+
+export function contextOf(client: RespClient): ClientContext {
+  const { account, name, session, version, attributes } = client;
+  const namespace = session.namespaceName;
+  return { user: account.name, name, namespace, version, attributes: { ...attributes } };
+}
+
+export function enterContext(client: RespClient, context: ClientContext): void {
+  const account = client.server.engine.users.find(context.user);
+  // A user that is deleted may do nothing.
+  client.authenticated = account !== undefined;
+  if (account !== undefined) client.become(account);
+  client.name = context.name;
+  client.version = context.version;
+  Object.assign(client.attributes, context.attributes);
+  const { session } = client;
+  if (session.namespaceName !== context.namespace) session.enterNamespace(context.namespace);
+}
+
+/** A client on this shard. `version` is that of the map which its commands were routed by. */
+export interface Here {
+  readonly client: RespClient;
+  readonly branch: Branch;
+  readonly version: number;
+}
+
+/** Runs a command when its keys are free: see Branch.admit(). */
+export function admitted(
+  { client, branch, version }: Here,
+  command: SentCommand,
+  run: () => void | Promise<void>,
+): void | Promise<void> {
+  if (branch.isCalm(version)) return run();
+  const commands = command.spec.name === "exec" ? (client.queue?.commands ?? []) : [command];
+  const need = needOf(commands, version);
+  return need.keys?.length === 0 ? run() : branch.admit(need, run);
+}
+
+function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
+  const onKeys = commands.filter((each) => placeOf(each) === "keys" || each.spec.name === "watch");
+  const onAll = commands.filter((each) => placeOf(each) === "keyspace");
+  const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);
+  return { keys, isWrite: [...onKeys, ...onAll].some(isWrite), version };
+}
+
+/** The reply that `run` writes, for a reply that is made of several. What it throws is thrown. */
+export function replyOf(
+  { version, server }: RespClient,
+  run: (reply: ReplyWriter) => void | Promise<void>,
+): Buffer | Promise<Buffer> {
+  const reply = new ReplyWriter(slab);
+  reply.version = version;
+  reply.onError = server.clients.stats.error;
+  const done = run(reply);
+  return done === undefined ? (reply.take() ?? noReply) : done.then(() => reply.take() ?? noReply);
+}
+
+export function errorReply(error: unknown): Buffer {
+  return Buffer.from(`-${errorText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`);
+}
+
+/**
+ * Lets a command of a MULTI run in the operation that commits the branch's transaction, as it would
+ * in that of EXEC. Its reply is one of the branch's results then.
+ */
+export function runAtCommit({ client, branch }: Here, command: CountedCommand): void {
+  const { session } = client;
+  const context = contextOf(client);
+  must(session.transaction).atCommit((tx) => {
+    const last = contextOf(client);
+    enterContext(client, context);
+    try {
+      const run = (reply: ReplyWriter): void => runQueued(client, command, reply);
+      branch.results.push(session.within(tx, () => replyOf(client, run) as Buffer));
+    } finally {
+      enterContext(client, last);
+    }
+  });
+}

@@ -1,0 +1,100 @@
+/**
+ * What RESP clients see of each other across processes, beside pub/sub: MONITOR, invalidations for
+ * another connection, cursors of SCAN, settings, and the ports of the shards. The number of a
+ * client or a cursor, modulo SHARDS_MAX, is that of its process.
+ */
+import type { Key } from "../../../base/key.ts";
+import type { Links, Service } from "../../../cluster/links.ts";
+import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
+import type { ScanCursors } from "../../../engine/keys/scan-cursors.ts";
+import { invalidateFor } from "../client-tracking.ts";
+import type { RespServer } from "../command.ts";
+import { applySettings } from "../commands/config.ts";
+
+type Settings = readonly (readonly [name: string, value: string])[];
+
+interface Calls {
+  joined(port: number | undefined, settings: Settings): void;
+  configure(settings: Settings): void;
+  monitored(isOn: boolean): void;
+  show(line: Buffer): void;
+  invalidate(id: number, keys: readonly Key[] | undefined): void;
+  placeOf(cursor: number, of: Key): Key;
+}
+
+export class SharedClients {
+  /** By shard: where clients of Redis Cluster reach it. */
+  readonly ports: (number | undefined)[] = [];
+  readonly cursors: ScanCursors;
+  readonly #links: Links;
+  readonly #service: Service<Calls>;
+  /** What CONFIG SET has changed: a process that starts again gets it from the others. */
+  readonly #settings = new Map<string, string>();
+  readonly #monitored = new Set<number>();
+
+  constructor(links: Links, server: RespServer) {
+    const { clients } = server;
+    const { monitors } = clients;
+    this.#links = links;
+    this.cursors = server.engine.openSession().keys().watcher.cursors;
+    for (const numbered of [clients, this.cursors]) numbered.numberFrom(links.own, SHARDS_MAX);
+    const configure = (settings: Settings): void => {
+      applySettings(server, settings);
+      for (const [name, value] of settings) this.#settings.set(name, value);
+    };
+    const monitored = this.#monitored;
+    const service = links.offer<Calls>("clients", {
+      joined: (from, port, settings) => {
+        this.ports[from] = port ?? this.ports[from];
+        configure(settings.filter(([name]) => !this.#settings.has(name)));
+      },
+      configure: (_from, settings) => configure(settings),
+      monitored: (from, isOn) => void (isOn ? monitored.add(from) : monitored.delete(from)),
+      show: (_from, line) => monitors.show(line),
+      invalidate: (_from, id, keys) => void invalidateFor(clients.get(id), keys, true),
+      placeOf: (_from, cursor, of) => this.cursors.find(cursor, of),
+    });
+    this.#service = service;
+    monitors.others = {
+      get isOn() {
+        return monitored.size > 0;
+      },
+      show: (line) => monitored.forEach((other) => service.tell(other, "show", line)),
+      toggled: () =>
+        links.others.forEach((each) => service.tell(each, "monitored", monitors.isOwn)),
+    };
+    links.onUp((other) => {
+      this.#join(other);
+      service.tell(other, "monitored", monitors.isOwn);
+    });
+    links.onDown((other) => monitored.delete(other));
+  }
+
+  /** Resolves when the other processes know the port of this shard. */
+  listensAt(port: number): Promise<void> {
+    this.ports[this.#links.own] = port;
+    for (const other of this.#links.others) this.#join(other);
+    return this.#links.heard();
+  }
+
+  /** Changes settings that one process has accepted, in all. */
+  async configure(settings: Settings): Promise<void> {
+    const all = [this.#links.own, ...this.#links.others];
+    await Promise.allSettled(all.map((each) => this.#service.call(each, "configure", settings)));
+  }
+
+  invalidate(id: number, keys: readonly Key[] | undefined): void {
+    this.#service.tell(id % SHARDS_MAX, "invalidate", id, keys);
+  }
+
+  /** As ScanCursors.find(). */
+  async placeOf(cursor: number, of: Key): Promise<Key> {
+    const process = cursor % SHARDS_MAX;
+    if (cursor <= 0 || this.#links.to(process) === undefined) return "";
+    return this.#service.call(process, "placeOf", cursor, of);
+  }
+
+  #join(other: number): void {
+    this.#service.tell(other, "joined", this.ports[this.#links.own], [...this.#settings]);
+  }
+}

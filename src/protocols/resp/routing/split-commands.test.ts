@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+
+test("RENAME takes a hash and its expiry to another shard, and is told as ever", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b, c] = all.keys();
+  const [client, listener] = [all.connect(0), all.connect(2)];
+  await client.pipeline(`HSET ${b} f 1 g 2`, `EXPIRE ${b} 10`, `SET ${c} old`);
+  await listener.pipeline("CONFIG SET notify-keyspace-events Eg", "PSUBSCRIBE __key*");
+  const answers = await client.pipeline(
+    `RENAME ${b} ${c}`,
+    `HGETALL ${c}`,
+    `TTL ${c}`,
+    `RENAME ${b} ${c}`,
+  );
+  assert.deepEqual(answers, ["OK", ["f", "1", "g", "2"], "10", "-ERR no such key"]);
+  assert.deepEqual(all.keyCounts(), [0, 0, 1]);
+  const told = listener.pushes.map((push) => String(push?.slice(2)));
+  assert.deepEqual(told, [`__keyevent@0__:rename_from,${b}`, `__keyevent@0__:rename_to,${c}`]);
+});
+
+test("the port of a shard answers as Redis Cluster does, unless asked for more", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const client = all.connect(0, "own");
+  const cross = "-CROSSSLOT Keys in request don't hash to the same slot";
+  const moved = "-MOVED 15495 127.0.0.1:5486";
+  const answers = await client.pipeline("SET a 1", "MSET b 1 c 1", "MSET {b}1 1 {b}2 1", "WATCH a");
+  assert.deepEqual(answers, [moved, cross, "OK", moved]);
+  assert.deepEqual(await client.pipeline("MULTI", "GET b", "GET c", "EXEC"), [
+    "OK",
+    "QUEUED",
+    "QUEUED",
+    cross,
+  ]);
+  assert.deepEqual(await client.pipeline("MULTI", "GET a", "DISCARD"), ["OK", moved, "OK"]);
+  assert.equal(await all.connect(1, "own").call("DBSIZE"), "0");
+  const more = await client.pipeline(
+    "SESSION.ATTRIBUTE SET routing server",
+    "MSET a 1 c 1",
+    "DBSIZE",
+  );
+  assert.deepEqual(more, ["OK", "OK", "4"]);
+});

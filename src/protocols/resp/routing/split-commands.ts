@@ -1,0 +1,88 @@
+/**
+ * Commands whose keys are on several shards. Each is a transaction over them, or a part of the one
+ * that is open.
+ *
+ * Those that treat each key by itself are split. The others, such as RENAME, run as they always do,
+ * on copies of their keys; what they have changed then goes back to the owners.
+ */
+import { keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { onCopies } from "../../../engine/shards/on-copies.ts";
+import { byOwner, countOver, KeyPlan } from "../../../engine/shards/several-keys.ts";
+import type { SentCommand } from "../command.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import type { Parts } from "./parts.ts";
+import { isWrite, keyNames } from "./places.ts";
+import { replyOf } from "./run-here.ts";
+
+/** Writes the reply, when the transaction is over. */
+type Ending = (reply: ReplyWriter) => void;
+
+type Split = (parts: Parts, command: SentCommand) => Promise<Ending>;
+
+const splits: Readonly<Record<string, Split>> = {
+  mget,
+  mset: (parts, command) => (command.args.length % 2 === 0 ? mset : whole)(parts, command),
+  del: counting("delete"),
+  unlink: counting("delete"),
+  exists: counting("count"),
+  touch: counting("count"),
+};
+
+export async function runSplit(
+  parts: Parts,
+  command: SentCommand,
+  reply: ReplyWriter,
+): Promise<void> {
+  const { coordinator, client } = parts;
+  const plan = new KeyPlan(coordinator).addKeys(client.session.namespace.id, keyNames(command));
+  plan.isWrite = isWrite(command);
+  const split = splits[command.spec.name] ?? whole;
+  (await plan.atomically(() => split(parts, command)))(reply);
+}
+
+async function mget({ coordinator, client }: Parts, command: SentCommand): Promise<Ending> {
+  const namespace = client.session.namespaceName;
+  const items = [...keyNames(command).entries()];
+  const keyOf = ([, key]: readonly [number, Key]): Key => key;
+  const found = await byOwner(coordinator, { items, keyOf, isWrite: false }, (shard, own) => {
+    const keys = own.map(keyOf);
+    return coordinator.operate({ shard, namespace, keys, isWrite: false }, "get", keys);
+  });
+  const values = Array.from<Buffer | undefined>({ length: items.length });
+  for (const { items: own, result } of found) {
+    for (const [at, [place]] of own.entries()) values[place] = result[at];
+  }
+  return (reply) => {
+    reply.array(values.length);
+    for (const value of values) reply.bulkOrNull(value);
+  };
+}
+
+async function mset({ coordinator, client }: Parts, { args }: SentCommand): Promise<Ending> {
+  const namespace = client.session.namespaceName;
+  const items = Array.from({ length: args.length / 2 }, (_, at) => {
+    return [keyFromBytes(args[2 * at] as Buffer), args[2 * at + 1] as Buffer] as const;
+  });
+  const keyOf = ([key]: readonly [Key, Buffer]): Key => key;
+  await byOwner(coordinator, { items, keyOf, isWrite: true }, (shard, pairs) => {
+    const use = { shard, namespace, keys: pairs.map(keyOf), isWrite: true };
+    return coordinator.operate(use, "set", pairs);
+  });
+  return (reply) => reply.ok();
+}
+
+function counting(name: "delete" | "count"): Split {
+  return async ({ coordinator, client }, command) => {
+    const keys = { namespace: client.session.namespaceName, keys: keyNames(command) };
+    const count = await countOver(coordinator, name, keys);
+    return (reply) => reply.integer(count);
+  };
+}
+
+async function whole({ coordinator, client }: Parts, command: SentCommand): Promise<Ending> {
+  const bytes = await onCopies(coordinator, keyNames(command), () => {
+    return replyOf(client, (reply) => command.spec.handler(client, command.args, reply)) as Buffer;
+  });
+  return (reply) => reply.raw(bytes);
+}

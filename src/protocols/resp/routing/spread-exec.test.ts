@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+
+test("EXEC over shards never conflicts, however many want the same keys", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 1 });
+  const keys = all.keys();
+  const execs = Array.from({ length: 30 }, (_, n) => {
+    const order = n % 2 === 0 ? keys : keys.toReversed();
+    return all.connect(n % 3).pipeline("MULTI", ...order.map((key) => `INCR ${key}`), "EXEC");
+  });
+  const seen = (await all.until(Promise.all(execs))).map((answers) => String(answers.at(-1)));
+  const expected = Array.from({ length: 30 }, (_, n) => String([n + 1, n + 1, n + 1]));
+  assert.deepEqual(seen.sort(), expected.sort());
+});
+
+test("EXEC does and publishes nothing if a key of another shard has changed", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, , c] = all.keys();
+  const [client, other, listener] = [all.connect(1), all.connect(0), all.connect(2)];
+  await listener.call("SUBSCRIBE news");
+  const exec = async (text: string) => {
+    return (await client.pipeline("MULTI", `PUBLISH news ${text}`, `SET ${a} 1`, "EXEC")).at(-1);
+  };
+  await client.call(`WATCH ${c}`);
+  await other.call(`SET ${c} 1`);
+  assert.equal(await exec("changed"), undefined);
+  await client.call(`WATCH ${c}`);
+  all.lives[2]?.host.cut();
+  await all.time.advance(100);
+  assert.equal(await exec("unknown"), undefined);
+  await client.call(`WATCH ${c}`);
+  assert.deepEqual(await exec("done"), ["1", "OK"]);
+  await all.settle();
+  assert.deepEqual(listener.pushes, [["message", "news", "done"]]);
+});
+
+test("a namespace cannot be made and used in one MULTI", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const queue = ["NAMESPACE CREATE shop", "NAMESPACE USE shop", "SET k 1"];
+  const answers = await all.connect(1).pipeline("MULTI", ...queue, "EXEC", "NAMESPACE EXISTS shop");
+  assert.match(String(answers.at(-2)), /^-EXECABORT .*with several shards/);
+  assert.equal(answers.at(-1), "0");
+});

@@ -1,0 +1,191 @@
+/**
+ * EXEC on several shards. All keys of the queue are locked first, so it meets no conflicts.
+ *
+ *   commands on keys              run in order, in the transaction
+ *   those on other data           run in order on the meta shard, in the operation that commits
+ *   those on the connection       run in order, at once
+ *   PUBLISH, and those on all     run when the transaction is committed
+ *   processes
+ */
+import { META } from "../../../cluster/slot-map.ts";
+import { KeyPlan } from "../../../engine/shards/several-keys.ts";
+import { checkAccess } from "../access.ts";
+import type { CountedCommand } from "../command.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { inAllProcesses, onKeyspace } from "./fan-out.ts";
+import { SEVERAL } from "./parts.ts";
+import type { Parts } from "./parts.ts";
+import { isWrite, keyNames, nameOf, placeOf } from "./places.ts";
+import type { Place } from "./places.ts";
+import { firstError } from "./read-reply.ts";
+import { routesItself } from "./redirects.ts";
+import { admitted, errorReply, replyOf, runAtCommit } from "./run-here.ts";
+import { runSplit } from "./split-commands.ts";
+import { notDone } from "../../../engine/shards/coordinator.ts";
+import { notRun } from "../../../engine/shards/own-shard.ts";
+
+const changeNamespaces = /^namespace\|(?:create|move|remove)$/;
+
+export class SpreadExec {
+  readonly plan: KeyPlan;
+  /** Only data is used; nothing that is about the connection or the server. */
+  isOfData = true;
+  /** It could not run as one operation, even if its keys are on this shard. */
+  needsSteps = false;
+  readonly #parts: Parts;
+  readonly #commands: readonly CountedCommand[];
+
+  constructor(parts: Parts, commands: readonly CountedCommand[]) {
+    const { client, coordinator } = parts;
+    this.#parts = parts;
+    this.#commands = commands;
+    this.plan = new KeyPlan(coordinator);
+    let namespace = client.session.namespaceName;
+    for (const command of commands) {
+      const place = this.#placeOf(command);
+      const isUse = nameOf(command) === "namespace|use";
+      if (isUse && this.#idOf(String(command.args[1])) !== undefined) {
+        namespace = String(command.args[1]);
+      }
+      // In a namespace that does not exist the command fails.
+      if (place === "keys") this.plan.addKeys(this.#idOf(namespace) ?? 0, keyNames(command));
+      if (place === "keyspace")
+        this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
+      if (place === "meta") this.plan.addShard(META);
+      const isData = place === "keys" || place === "keyspace" || place === "meta";
+      this.plan.isWrite ||= isData && isWrite(command);
+      this.isOfData &&= isData;
+      this.needsSteps ||= isUse || place === "all" || place === "shared";
+    }
+  }
+
+  /** Writes the reply. Rejects if nothing was done, or as Coordinator.end() does. */
+  async run(reply: ReplyWriter): Promise<void> {
+    const { coordinator, client, links } = this.#parts;
+    const isOwn = !coordinator.isOpen;
+    this.#checkNamespaces();
+    const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
+    const atCommit: number[] = [];
+    try {
+      if (isOwn && (await this.plan.lock("exec"))) {
+        coordinator.rollback();
+        return reply.nullArray();
+      }
+      for (const [at, command] of this.#commands.entries()) {
+        if (this.#isLater(command)) continue;
+        const isDeferred = isOwn && this.#placeOf(command) === "meta";
+        if (isDeferred) atCommit.push(at);
+        if (!this.#isSimple(command)) await Promise.all(replies);
+        const own = isDeferred ? this.#defer(command) : this.#step(command);
+        replies[at] = this.#isSimple(command) ? heard(own) : await own;
+      }
+      await Promise.all(replies);
+    } catch (error) {
+      if (!isOwn) coordinator.fail(error);
+      coordinator.rollback();
+      throw notRun(notDone(error));
+    }
+    const results = isOwn ? (await coordinator.end()).results : [];
+    for (const [index, at] of atCommit.entries()) replies[at] = results[index];
+    for (const [at, command] of this.#commands.entries()) {
+      replies[at] = await (replies[at] ?? this.#step(command));
+    }
+    if (this.needsSteps) await links.heard();
+    reply.version = client.version;
+    reply.array(replies.length);
+    for (const each of replies) reply.raw(each as Buffer);
+  }
+
+  /** Its reply, be it an error. Rejects if the transaction cannot go on. */
+  async #step(command: CountedCommand): Promise<Buffer> {
+    const parts = this.#parts;
+    const { client, coordinator, forwarder, links } = parts;
+    const place = this.#placeOf(command);
+    const shard = this.#shardOf(command);
+    if (shard !== undefined && shard !== SEVERAL) coordinator.use(shard, isWrite(command));
+    if (shard !== undefined && shard !== SEVERAL && shard !== links.own) {
+      return forwarder.ask(shard, command, "commands");
+    }
+    if (shard === undefined) forwarder.context++;
+    const spread = place === "keys" ? runSplit : place === "all" ? inAllProcesses : onKeyspace;
+    const isSpread = shard === SEVERAL || place === "all";
+    try {
+      checkAccess(client, command.spec, command.args);
+      return await replyOf(client, (reply) => {
+        if (!isSpread) return admitted(parts, command, () => runCommand(client, command, reply));
+        return runCommand(client, { ...command, run: () => spread(parts, command, reply) }, reply);
+      });
+    } catch (error) {
+      if (coordinator.failure !== undefined) throw error;
+      return errorReply(error);
+    }
+  }
+
+  async #defer(command: CountedCommand): Promise<Buffer> {
+    const parts = this.#parts;
+    // What it reads at commit must fit the keys, which stay locked only if it counts as a write.
+    parts.coordinator.use(META, true);
+    if (parts.links.own === META) {
+      runAtCommit(parts, command);
+      return Buffer.alloc(0);
+    }
+    const answer = await parts.forwarder.ask(META, command, "commit");
+    if (firstError([answer]) === undefined) return answer;
+    throw new ReplyError(answer.toString("utf8", 1, answer.length - 2));
+  }
+
+  /** Undefined: it uses no data. */
+  #shardOf(command: CountedCommand): number | undefined {
+    const { client, links } = this.#parts;
+    const place = this.#placeOf(command);
+    if (place === "keys") return this.#parts.ownerOf(command);
+    if (place === "keyspace") return routesItself(client) ? links.own : SEVERAL;
+    return place === "meta" ? META : undefined;
+  }
+
+  /** One shard runs it in its turn, so the next one need not wait. */
+  #isSimple(command: CountedCommand): boolean {
+    const shard = this.#shardOf(command) ?? SEVERAL;
+    const { links, coordinator } = this.#parts;
+    return shard !== SEVERAL && (shard !== links.own || !coordinator.map.isMoving);
+  }
+
+  #isLater(command: CountedCommand): boolean {
+    if (!this.#parts.coordinator.isLocked) return false;
+    return placeOf(command) === "all" || /^s?publish$/.test(command.spec.name);
+  }
+
+  #placeOf(command: CountedCommand): Place {
+    return command.spec.name === "COMMIT" ? "meta" : placeOf(command);
+  }
+
+  #idOf(namespace: string): number | undefined {
+    try {
+      return this.#parts.client.session.findNamespace(namespace).id;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Other shards hear of a new namespace only when it is committed. */
+  #checkNamespaces(): void {
+    const names = this.#commands.map(nameOf);
+    const at = names.findIndex((name) => changeNamespaces.test(name));
+    const isAffected = (command: CountedCommand): boolean => {
+      return nameOf(command) === "namespace|use" || placeOf(command).startsWith("key");
+    };
+    if (at < 0 || !this.#commands.slice(at).some(isAffected)) return;
+    throw new ReplyError(
+      "EXECABORT Transaction discarded because of: with several shards, namespaces must be " +
+        "changed before MULTI, or behind its commands on keys and NAMESPACE USE",
+    );
+  }
+}
+
+/** Its rejection is thrown when all are awaited, and not before. */
+function heard(reply: Promise<Buffer>): Promise<Buffer> {
+  reply.catch(() => {});
+  return reply;
+}

@@ -1,0 +1,70 @@
+/** The keys that a client watches: each on its shard, which EXEC asks. */
+import { keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { byOwner } from "../../../engine/shards/several-keys.ts";
+import type { KeyPlan } from "../../../engine/shards/several-keys.ts";
+import type { SentCommand } from "../command.ts";
+import type { Parts } from "./parts.ts";
+import { firstError } from "./read-reply.ts";
+import type { RemoteGuest } from "./remote-guest.ts";
+
+const unwatch = { name: Buffer.from("unwatch"), args: [] };
+
+export class Watches {
+  readonly #parts: Parts;
+  readonly #guests = new Map<number, RemoteGuest>();
+  #keys: (readonly [namespaceId: number, keys: readonly Key[]])[] = [];
+  #mapVersion = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#keys.reduce((sum, [, keys]) => sum + new Set(keys).size, 0);
+  }
+
+  /** Nobody can tell any more whether they have changed. */
+  get areLost(): boolean {
+    if (this.#keys.length === 0) return false;
+    const hasMoved = this.#mapVersion !== this.#parts.coordinator.map.version;
+    return hasMoved || [...this.#guests.values()].some(({ isLost }) => isLost);
+  }
+
+  /** Resolves with the reply. */
+  async add(command: SentCommand): Promise<Buffer> {
+    const parts = this.#parts;
+    const { coordinator, client } = parts;
+    if (this.#keys.length === 0) this.#mapVersion = coordinator.map.version;
+    this.#keys.push([client.session.namespace.id, command.args.map(keyFromBytes)]);
+    const items = {
+      items: command.args,
+      keyOf: (key: Buffer) => keyFromBytes(key),
+      isWrite: false,
+    };
+    const replies = await byOwner(coordinator, items, async (shard, args) => {
+      await parts.links.whenUp(shard);
+      if (shard !== parts.links.own && !this.#guests.has(shard)) {
+        this.#guests.set(shard, parts.forwarder.guestOn(shard));
+      }
+      return parts.part(shard, { ...command, args });
+    });
+    const all = replies.map(({ result }) => result);
+    return firstError(all) ?? (all[0] as Buffer);
+  }
+
+  addTo(plan: KeyPlan): void {
+    for (const [namespaceId, keys] of this.#keys) plan.addKeys(namespaceId, keys);
+  }
+
+  /** On all shards but one that has done it itself. */
+  clear(but?: number): void {
+    for (const [shard, guest] of this.#guests) {
+      if (shard === but || guest.isLost) continue;
+      this.#parts.forwarder.ask(shard, unwatch, "parts").catch(() => {});
+    }
+    this.#guests.clear();
+    this.#keys = [];
+    this.#parts.client.session.unwatch();
+  }
+}

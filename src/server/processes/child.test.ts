@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { shardedServers } from "../../../test/support/sharded-server.ts";
+
+test("processes end with their supervisor, and one line says why one cannot start", async (t) => {
+  const { dataDir, start } = shardedServers(t);
+  const server = await start(["--processes", "2"]);
+  await assert.rejects(start(), /: cronosdb: [^\n]*cannot be locked[^\n]*\n$/);
+  // It resolves when nobody has its log open any more.
+  assert.equal((await server.stop("SIGKILL")).signal, "SIGKILL");
+  await assert.rejects(
+    start(["--cluster", "127.0.0.1:1", "--node-id", "a"]),
+    /has several shards, but a cluster/,
+  );
+  renameSync(join(dataDir, "records"), join(dataDir, "away"));
+  await assert.rejects(start(), /the log of shard 0 is missing/);
+  renameSync(join(dataDir, "away"), join(dataDir, "records"));
+  rmSync(join(dataDir, "shards/1"), { recursive: true });
+  await assert.rejects(start(), /cronosdb: Database in .* has 2 shards: .*shards has the others/);
+  await assert.rejects(start(["--processes", "2"]), /cronosdb: .*shards\/1, which is missing/);
+});

@@ -1,0 +1,91 @@
+/** The process of one shard as the supervisor sees it. */
+import { fork } from "node:child_process";
+import type { ChildProcess, StdioOptions } from "node:child_process";
+import type { Socket } from "node:net";
+import { CronosError } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import { shardVariable } from "./messages.ts";
+import type { Order, ShardMessage, Start } from "./messages.ts";
+
+type Kind = ShardMessage["kind"];
+type MessageOf<Wanted extends Kind> = Extract<ShardMessage, { readonly kind: Wanted }>;
+
+export class Child {
+  /** Resolves when it has ended, with the reason. */
+  readonly ended: Promise<CronosError>;
+  /** Pings since it has said anything. */
+  unanswered = 0;
+  readonly #process: ChildProcess;
+  /** The last of each kind. */
+  readonly #heard = new Map<Kind, ShardMessage>();
+  #hasEnded = false;
+
+  /** Starts this program again, with the same arguments. */
+  constructor(start: Start, onMessage: (message: ShardMessage) => void) {
+    const [, program = "", ...args] = process.argv;
+    const env = { ...process.env, [shardVariable]: String(start.place.shard) };
+    const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
+    const child = fork(program, args, { env, stdio, serialization: "advanced" });
+    child.send(start, () => {});
+    this.#process = child;
+    child.on("message", (message: ShardMessage) => {
+      this.#heard.set(message.kind, message);
+      this.unanswered = 0;
+      onMessage(message);
+    });
+    this.ended = new Promise((resolve) => {
+      const end = (how: string): void => {
+        this.#hasEnded = true;
+        const { code = "INTERNAL", message } = this.heard("failed") ?? {};
+        const text = message ?? `The process of shard ${start.place.shard} has ended: ${how}`;
+        resolve(new CronosError(code as ErrorCode, text));
+      };
+      child.on("error", ({ message }) => child.pid === undefined && end(message));
+      child.once("close", (code, signal) => end(signal ?? `status ${code}`));
+    });
+  }
+
+  get pid(): number | undefined {
+    return this.#process.pid;
+  }
+
+  get isReady(): boolean {
+    return !this.#hasEnded && this.#heard.has("ready");
+  }
+
+  /** It was told to close, and has. */
+  get hasClosed(): boolean {
+    return this.#process.exitCode === 0;
+  }
+
+  heard<Wanted extends Kind>(kind: Wanted): MessageOf<Wanted> | undefined {
+    return this.#heard.get(kind) as MessageOf<Wanted> | undefined;
+  }
+
+  /** Rejects with the reason if it ends before. */
+  says<Wanted extends Kind>(kind: Wanted): Promise<MessageOf<Wanted>> {
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        const message = this.heard(kind);
+        if (message === undefined) this.#process.once("message", look);
+        else resolve(message);
+      };
+      look();
+      void this.ended.then(reject);
+    });
+  }
+
+  /** A socket is the child's from now on. */
+  order(order: Order, socket?: Socket): void {
+    this.#process.send(order, socket, (error) => error !== null && socket?.destroy());
+  }
+
+  ping(): void {
+    this.unanswered++;
+    this.order("ping");
+  }
+
+  kill(): void {
+    this.#process.kill("SIGKILL");
+  }
+}

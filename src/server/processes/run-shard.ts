@@ -1,0 +1,48 @@
+/**
+ * `cronosdb serve` as the process of one shard. It takes its settings and its orders from the
+ * supervisor alone: a signal for all processes would stop them in any order.
+ */
+import { once } from "node:events";
+import { META } from "../../cluster/slot-map.ts";
+import { Certificate } from "../certificate.ts";
+import type { SettingValues } from "../config/declaration.ts";
+import { serverConfig } from "../config/server-config.ts";
+import { exitOnUncaught, openLog, reloadAtSignal } from "../run-server.ts";
+import type { RunOptions } from "../run-server.ts";
+import { RunningSettings } from "../running-settings.ts";
+import { tellConsole, tellWarnings } from "../tell-console.ts";
+import { startTracing } from "../tracing/start-tracing.ts";
+import type { Start } from "./messages.ts";
+import { pinned, ShardProcess, tell } from "./shard-process.ts";
+
+/** Resolves with the exit status. */
+export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read">) {
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
+  const [{ place, values, tls: checked }] = (await once(process, "message")) as [Start];
+  const config = serverConfig(pinned(values, place));
+  const log = openLog(config.logLevel).child({ shard: place.shard });
+  exitOnUncaught(log);
+  tellConsole(log);
+  tellWarnings(log);
+  const { clock } = parts;
+  // The others would say what the meta shard says.
+  const quiet = place.shard === META ? log : log.child({}, { level: "silent" });
+  const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
+  let given: SettingValues | undefined;
+  const settings = new RunningSettings(pinned(values, place), {
+    read: () => pinned(given ?? read(), place),
+    reloadTls: (files) => tls?.reload(files),
+    onReloaded: (inForce) => void tell({ kind: "reloaded", values: inForce }),
+    log: quiet,
+  });
+  settings.onChange(({ logLevel }) => void (log.level = logLevel));
+  const tracing = await startTracing(config.engine.nodeId, { clock, log });
+  const status = await new ShardProcess(place, config, { ...parts, log, tls, settings }).run(
+    (all) => {
+      given = all;
+      reloadAtSignal(settings);
+    },
+  );
+  await tracing?.stop();
+  return status;
+}

@@ -1,0 +1,55 @@
+/** Links an open database to the other shards, and gives it its port for Redis Cluster. */
+import { META } from "../../cluster/slot-map.ts";
+import { Shards } from "../../engine/shards/shards.ts";
+import type { ShardEngine, ShardsOptions } from "../../engine/shards/shards.ts";
+import { commandTable } from "../../protocols/resp/commands.ts";
+import { listenResp } from "../../protocols/resp/listen.ts";
+import type { RespListenOptions } from "../../protocols/resp/listen.ts";
+import { Routing } from "../../protocols/resp/routing/routing.ts";
+import type { ListenAddress } from "../config/listen-address.ts";
+import { listenError } from "../listen-error.ts";
+
+export interface ShardServing {
+  readonly links: ShardsOptions;
+  /** Of all its listeners for RESP. */
+  readonly resp: Omit<RespListenOptions, "table" | "host" | "port">;
+  /** Absent: it has no port of its own. */
+  readonly address: ListenAddress | undefined;
+}
+
+export interface ServedShard {
+  readonly shards: Shards;
+  readonly routing: Routing;
+  readonly port: number | undefined;
+  /** Why not all keys can be reached, if so. */
+  notReady(): string | undefined;
+  /** Answers the clients of its port, and ends them. */
+  drain(): Promise<void>;
+}
+
+export async function serveShard(engine: ShardEngine, serving: ShardServing): Promise<ServedShard> {
+  const { address } = serving;
+  const shards = new Shards(engine, serving.links);
+  const resp = { ...serving.resp, table: commandTable };
+  const routing = new Routing(shards, resp);
+  await shards.start();
+  const listener =
+    address &&
+    (await listenResp({ ...resp, ...address, routing, redirects: true }).catch((error: unknown) => {
+      throw listenError("shard", address, error);
+    }));
+  if (listener !== undefined) await routing.shared.listensAt(listener.port);
+  return {
+    shards,
+    routing,
+    port: listener?.port,
+    notReady: () => {
+      const down = shards.routes.map.shards.find((each) => shards.links.to(each) === undefined);
+      return down === undefined || down === META ? undefined : `Shard ${down} is not running`;
+    },
+    drain: async () => {
+      routing.close();
+      await listener?.close();
+    },
+  };
+}

@@ -1,0 +1,119 @@
+/** A RESP client on a connection inside the process: it needs no port and no real time. */
+import { Duplex } from "node:stream";
+import type { RelayedConnection } from "../../src/protocols/open-port.ts";
+import { request } from "./resp-connection.ts";
+import { readReplies } from "./resp-reader.ts";
+import type { Reply } from "./resp-reader.ts";
+
+/** Text as it is, an error behind "-", an array of answers; `closed` if none came. */
+export type Answer = string | undefined | readonly Answer[];
+export const closed = "-closed";
+
+type Command = string | readonly string[];
+
+export class PipeClient {
+  /** What has answered nothing. */
+  readonly pushes: Answer[] = [];
+  /** The server's end. */
+  readonly socket: RelayedConnection;
+  isClosed = false;
+  #received = "";
+  readonly #waiting: ((reply: Reply | undefined, raw: string) => void)[] = [];
+  #held: (() => void)[] | undefined;
+
+  constructor(port: number) {
+    const socket = new Duplex({
+      read: () => {},
+      write: (bytes: Buffer, _encoding, done) => {
+        const take = (): void => {
+          this.#take(bytes.toString("latin1"));
+          done();
+        };
+        if (this.#held === undefined) take();
+        else this.#held.push(take);
+      },
+    });
+    const ends = { remoteAddress: "127.0.0.1", remotePort: 1, localAddress: "127.0.0.1" };
+    const methods = { setKeepAlive: () => {}, destroySoon: () => void socket.destroy() };
+    this.socket = Object.assign(socket, { ...ends, localPort: port, ...methods });
+    socket.once("finish", () => socket.destroy()).once("close", () => this.#closed());
+  }
+
+  /** Words are split at blanks unless they are given as a list. */
+  call(command: Command): Promise<Answer> {
+    return this.pipeline(command).then(([answer]) => answer);
+  }
+
+  /** Sends all in one piece. */
+  async pipeline(...commands: readonly Command[]): Promise<Answer[]> {
+    const replies = await this.#send(commands);
+    return replies.map(([reply]) => (reply === undefined ? closed : answerOf(reply)));
+  }
+
+  /** The same, with the replies as they came. */
+  async raw(...commands: readonly Command[]): Promise<string[]> {
+    return (await this.#send(commands)).map(([, raw]) => raw);
+  }
+
+  /** Takes no replies until resume(). */
+  pause(): void {
+    this.#held ??= [];
+  }
+
+  resume(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const take of held) take();
+  }
+
+  close(): void {
+    this.socket.destroy();
+  }
+
+  #send(commands: readonly Command[]): Promise<(readonly [Reply | undefined, string])[]> {
+    const replies = commands.map(() => {
+      return new Promise<readonly [Reply | undefined, string]>((resolve) => {
+        this.#waiting.push((...reply) => resolve(reply));
+      });
+    });
+    if (this.isClosed) this.#closed();
+    else this.socket.push(Buffer.from(commands.map(request).join(""), "latin1"));
+    return Promise.all(replies);
+  }
+
+  #take(text: string): void {
+    this.#received += text;
+    for (let end = endOf(this.#received, 0); end > 0; end = endOf(this.#received, 0)) {
+      const raw = this.#received.slice(0, end);
+      this.#received = this.#received.slice(end);
+      const [reply] = readReplies(raw) as [Reply];
+      const isPush = reply.type === "push" && !/^>3\r\n\$\d+\r\n\w*subscribe\r/.test(raw);
+      const waiting = isPush ? undefined : this.#waiting.shift();
+      if (waiting === undefined) this.pushes.push(answerOf(reply));
+      else waiting(reply, raw);
+    }
+  }
+
+  #closed(): void {
+    this.isClosed = true;
+    for (const waiting of this.#waiting.splice(0)) waiting(undefined, "");
+  }
+}
+
+/** Of the reply that begins there; -1 if it is not whole yet. */
+function endOf(text: string, start: number): number {
+  const lineEnd = text.indexOf("\r\n", start);
+  if (lineEnd < 0) return -1;
+  const [type, count] = [text.charAt(start), Number(text.slice(start + 1, lineEnd))];
+  let at = lineEnd + 2;
+  if ("$=".includes(type) && count >= 0) return at + count + 2 <= text.length ? at + count + 2 : -1;
+  const items = "*~>".includes(type) ? count : type === "%" ? 2 * count : 0;
+  for (let left = items; left > 0 && at >= 0; left--) at = endOf(text, at);
+  return at;
+}
+
+function answerOf(reply: Reply): Answer {
+  if (reply.type === "null") return undefined;
+  if ("items" in reply) return reply.items.map(answerOf);
+  return reply.type === "error" ? `-${reply.text}` : reply.text;
+}

@@ -1,0 +1,37 @@
+/** Servers of several processes on one directory, which end with their test. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import { ServerProcess } from "./server-process.ts";
+
+export function shardedServers(t: TestContext) {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-shards-"));
+  const dataDir = join(folder, "data");
+  const servers: ServerProcess[] = [];
+  const links: RespLink[] = [];
+  t.after(async () => {
+    for (const link of links) link.close();
+    await Promise.all(servers.map((server) => server.stop("SIGKILL")));
+    rmSync(folder, { recursive: true });
+  });
+  return {
+    folder,
+    dataDir,
+    async start(flags: readonly string[] = [], directory = dataDir): Promise<ServerProcess> {
+      const server = await ServerProcess.start(directory, flags);
+      servers.push(server);
+      return server;
+    },
+    /** Resolves with what sends a command and resolves with its reply, as text. */
+    async connect(server: ServerProcess): Promise<(...words: string[]) => Promise<string>> {
+      const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
+      links.push(link);
+      return async (...words) => {
+        const reply = await link.ask(words);
+        return Array.isArray(reply) ? reply.join(",") : String(reply);
+      };
+    },
+  };
+}

@@ -1,0 +1,230 @@
+/**
+ * A database of several shards on simulated parts. Each process has its disk and its clock, and can
+ * be killed, paused and cut off; clients are connected without ports.
+ */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { keySlot } from "../../src/base/crc16.ts";
+import type { Engine } from "../../src/engine/engine.ts";
+import { openDirectory } from "../../src/engine/open.ts";
+import type { EngineSettings } from "../../src/engine/settings.ts";
+import type { Shards } from "../../src/engine/shards/shards.ts";
+import { countAllKeys } from "../../src/models/keys/keys.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
+import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
+import type { SimulatedHost } from "../../src/ports/simulated-network.ts";
+import { Clients } from "../../src/protocols/clients.ts";
+import type { Acceptor, OpenPort } from "../../src/protocols/open-port.ts";
+import { commandTable } from "../../src/protocols/resp/commands.ts";
+import { listenResp } from "../../src/protocols/resp/listen.ts";
+import { serveShard } from "../../src/server/processes/serve-shard.ts";
+import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { NodeClock } from "./node-clock.ts";
+import { PipeClient } from "./pipe-client.ts";
+import type { Death } from "./simulated-node.ts";
+import type { Disk } from "../../src/ports/disk.ts";
+
+const SHARED_PORT = 5484;
+/** Simulated time after which until() takes something to hang. */
+const PATIENCE_MS = 120_000;
+
+export interface ShardsPlan {
+  /** Processes. */
+  readonly count: number;
+  /** Shards that have slots at first. Default: all. */
+  readonly spread?: number;
+  readonly seed?: number;
+  /** Of the network. With 0 no time has to pass for an answer. */
+  readonly delayMsMax?: number;
+  readonly settings?: Partial<EngineSettings>;
+}
+
+/** What outlives a process. */
+export interface Storage {
+  disk: SimulatedDisk;
+  readonly tree: MemoryTreeStorage;
+}
+
+export interface Life {
+  readonly clock: NodeClock;
+  readonly host: SimulatedHost;
+  readonly ports: Map<number, Acceptor>;
+  readonly clients: PipeClient[];
+  engine?: Engine;
+}
+
+export class SimulatedShards {
+  readonly time = new SimulatedClock();
+  readonly random: SeededRandom;
+  readonly storages: Storage[];
+  readonly lives: (Life | undefined)[] = [];
+  readonly faults: unknown[] = [];
+  readonly #plan: ShardsPlan;
+  readonly #network: SimulatedNetwork;
+
+  constructor(plan: ShardsPlan) {
+    const random = new SeededRandom(plan.seed ?? 1);
+    this.random = random;
+    this.#plan = plan;
+    const { delayMsMax = 0 } = plan;
+    this.#network = new SimulatedNetwork({ clock: this.time, random, delayMsMax });
+    this.storages = Array.from({ length: plan.count }, () => this.newStorage());
+  }
+
+  /** It ends with the test, which fails if a command has met a fault. */
+  static async start(t: TestContext, plan: ShardsPlan): Promise<SimulatedShards> {
+    const all = new SimulatedShards(plan);
+    t.after(() => {
+      for (const shard of all.storages.keys()) all.kill(shard);
+      assert.deepEqual(all.faults, []);
+    });
+    for (const shard of all.storages.keys()) await all.until(all.open(shard));
+    await all.spreadOver(plan.spread ?? plan.count);
+    return all;
+  }
+
+  newStorage(): Storage {
+    return { disk: new SimulatedDisk(this.random), tree: new MemoryTreeStorage() };
+  }
+
+  /** The disks of all shards as one, with the directories that a server has. */
+  asOneDisk(): Disk {
+    const placeOf = (path: string): readonly [SimulatedDisk, string] => {
+      const [, shard = "0", rest = ""] = /^data(?:\/shards\/(\d+))?(.*)$/.exec(path) ?? [];
+      return [
+        must(this.storages[Number(shard)]).disk,
+        `data${rest.replace("/restoring", "/records")}`,
+      ];
+    };
+    const further = [...this.storages.keys()].slice(1).map(String);
+    const get =
+      (_: object, method: keyof Disk) =>
+      (path: string, ...rest: unknown[]): unknown => {
+        if (path === "data/shards") return Promise.resolve(method === "list" ? further : true);
+        // A simulated disk renames no directories, so the log is restored in its place.
+        if (method === "rename" && path.endsWith("/restoring")) return Promise.resolve();
+        const [disk, own] = placeOf(path);
+        const others = method === "rename" ? [placeOf(String(rest[0]))[1]] : rest;
+        return Reflect.apply(disk[method], disk, [own, ...others]);
+      };
+    return new Proxy({}, { get }) as Disk;
+  }
+
+  engine(shard: number): Engine {
+    return must(this.lives[shard]?.engine);
+  }
+
+  shards(shard: number): Shards {
+    return must(this.engine(shard).shards);
+  }
+
+  /** Starts a process; resolves when it serves, and never if it is killed before. */
+  async open(own: number): Promise<void> {
+    const clock = new NodeClock(this.time);
+    const life: Life = { clock, host: this.#network.host(), ports: new Map(), clients: [] };
+    this.lives[own] = life;
+    const { disk, tree } = must(this.storages[own]);
+    const openBaseTree = async () => openMemoryTree(tree);
+    const options = { settings: this.#plan.settings ?? {}, warn: () => {}, isShard: true };
+    const parts = { clock, disk, random: this.random, openBaseTree };
+    const engine = await openDirectory("data", parts, options);
+    const onFault = (fault: unknown): void => {
+      if (this.lives[own] === life) this.faults.push(fault);
+    };
+    const openPort: OpenPort = async (address, acceptor) => {
+      life.ports.set(address.port, acceptor);
+      return { ...address, close: async () => {} };
+    };
+    const { limits, users } = engine;
+    const about = { nodeName: "node-1", memoryBytes: () => 1024, onFault, openPort };
+    const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
+    const links = { own, count: this.#plan.count, network: life.host, addressOf: String, onFault };
+    const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
+    limits.start();
+    const { routing } = await serveShard(engine, { links, resp, address });
+    await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
+    life.engine = engine;
+  }
+
+  kill(shard: number, death: Death = "kill"): void {
+    const [life, storage] = [this.lives[shard], must(this.storages[shard])];
+    if (life === undefined) return;
+    this.lives[shard] = undefined;
+    life.clock.kill();
+    life.host.die();
+    storage.disk = death === "kill" ? storage.disk.kill() : storage.disk.crash();
+    // Takes the tree away from the dead process.
+    openMemoryTree(storage.tree);
+    for (const client of life.clients) client.close();
+  }
+
+  async restart(shard: number, death: Death = "kill"): Promise<void> {
+    this.kill(shard, death);
+    await this.until(this.open(shard));
+    await this.time.advance(100);
+  }
+
+  spreadOver(count: number): Promise<void> {
+    return this.until(this.shards(0).spreadOver(count));
+  }
+
+  /** A client of the port that all share, or of the shard's own. It is closed if nobody listens. */
+  connect(shard: number, port: "shared" | "own" = "shared"): PipeClient {
+    const number = port === "shared" ? SHARED_PORT : SHARED_PORT + 1 + shard;
+    const [client, life] = [new PipeClient(number), this.lives[shard]];
+    const acceptor = life?.ports.get(number);
+    if (acceptor === undefined) client.close();
+    else acceptor.acceptRelayed(client.socket);
+    life?.clients.push(client);
+    return client;
+  }
+
+  /** The so-manyth key with this beginning that a shard owns. */
+  keyOn(shard: number, prefix = "k", nth = 0): string {
+    const { map } = this.shards(0).routes;
+    for (let [number, left] = [0, nth]; ; number++) {
+      const key = `${prefix}${number}`;
+      if (map.ownerOf(keySlot(Buffer.from(key))) === shard && left-- === 0) return key;
+    }
+  }
+
+  /** One key of each shard. */
+  keys(prefix = "k"): [string, string, string, ...string[]] {
+    const { shards } = this.shards(0).routes.map;
+    return shards.map((shard) => this.keyOn(shard, prefix)) as [string, string, string];
+  }
+
+  /** How many keys each shard stores. */
+  keyCounts(): number[] {
+    return [...this.storages.keys()].map((shard) => {
+      return countAllKeys(this.engine(shard).shardParts.shard.tip);
+    });
+  }
+
+  /** Lets time pass until it has settled. */
+  async until<T>(promise: Promise<T>, stepMs = 5): Promise<T> {
+    let isSettled = false;
+    const note = (): void => void (isSettled = true);
+    promise.then(note, note);
+    const end = this.time.monotonic() + PATIENCE_MS;
+    const isOver = (): boolean => isSettled || this.time.monotonic() > end;
+    while (!isOver()) await this.time.advance(stepMs);
+    assert.ok(isSettled, "It hangs");
+    return promise;
+  }
+
+  /** Lets all happen that needs no time. */
+  async settle(): Promise<void> {
+    for (let turns = 0; turns < 12; turns++) await this.time.advance(0);
+  }
+
+  /** Whether it is still not settled when all has happened that needs no time. */
+  async waits(promise: Promise<unknown>): Promise<boolean> {
+    const waiting = Symbol("waiting");
+    const settled = promise.catch(() => {});
+    return (await Promise.race([settled, this.settle().then(() => waiting)])) === waiting;
+  }
+}
