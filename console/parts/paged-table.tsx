@@ -22,9 +22,11 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
   const end = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (phase !== "idle" || next === undefined || error || end.current === null) return undefined;
-    const observer = new IntersectionObserver(([seen]) => seen?.isIntersecting && pages.more(), {
-      rootMargin: "400px",
-    });
+    // A busy page is told of several changes at once, and of none of them again.
+    const observer = new IntersectionObserver(
+      (changes) => changes.some(({ isIntersecting }) => isIntersecting) && pages.more(),
+      { rootMargin: "400px" },
+    );
     observer.observe(end.current);
     return () => observer.disconnect();
   }, [pages, next, phase]);

@@ -86,7 +86,10 @@ export class Visitor {
   /** Playwright's own waitForFunction needs eval, which the page's policy refuses. */
   async until(expression: string): Promise<void> {
     for (let waited = 0; !(await this.page.evaluate(expression)); waited += 50) {
-      assert.ok(waited < PATIENCE_MS, `${this.page.url()}: never ${expression}`);
+      if (waited >= PATIENCE_MS) {
+        const text = await this.page.locator("body").innerText();
+        assert.fail(`${this.page.url()}: never ${expression}. The page ends:\n${text.slice(-500)}`);
+      }
       await this.page.waitForTimeout(50);
     }
   }
