@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
 import { endOf, runCommand, ServerProcess, startCommand } from "../support/server-process.ts";
@@ -21,9 +21,11 @@ async function start(t: TestContext, dataDir: string) {
   return { client, http: server.ready.http ?? "" };
 }
 
+const directory = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
+// After the hooks of the test: until they have ended the servers, those write backups into it.
+after(() => rm(directory, { recursive: true }));
+
 test("a backup of a running server holds all that was answered before", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
-  t.after(() => rm(directory, { recursive: true }));
   const [dataDir, to] = [join(directory, "data"), join(directory, "copy")];
   const { client, http } = await start(t, dataDir);
   const writer = { keys: 0, isDone: false };
