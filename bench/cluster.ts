@@ -4,6 +4,9 @@
  *   events   batches of 100, one subscriber that acknowledges (cronosdb bench harness)
  *   SET      redis-benchmark: 50 clients, 64 bytes, each write durable
  *   lag      from an acknowledged write at the leader until a follower shows it, under both loads
+ *   shards   the same loads on three shards, one for each node; SETs while one is handed over
+ *
+ * The table of processes.ts follows, which shows what more cores would do; --nodes leaves it out.
  *
  *   --runs 3  so many rounds      --scale 0.1  shorter, not recorded
  *
@@ -13,16 +16,20 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
+import type { NodeProcess } from "../test/support/node-process.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import type { RespConnection } from "../test/support/resp-connection.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
+import { benchProcesses, formatProcesses } from "./processes.ts";
 import { loadFigures, runLoad, withServer } from "./support/cronosdb.ts";
 import type { LoadedServer } from "./support/cronosdb.ts";
 import { etcdPuts, withEtcd } from "./support/etcd.ts";
-import { formatFigure, median } from "./support/figures.ts";
+import { formatFigure, median, medianFigures } from "./support/figures.ts";
+import type { Figures } from "./support/figures.ts";
 import { formatMachine, machine } from "./support/machine.ts";
 import { anyKey, anyValue, clients, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
+import { handOverFigures, SHARDS, withShardedCluster } from "./support/sharded-cluster.ts";
 
 const probeMs = 20;
 const durationMs = 10_000;
@@ -43,6 +50,8 @@ export interface ClusterFigures {
 export interface ClusterBenchResult extends ClusterBenchOptions {
   readonly single: ClusterFigures;
   readonly cluster: ClusterFigures;
+  readonly sharded: ClusterFigures;
+  readonly handOver: Figures;
   /** Puts a second; undefined without an etcd. */
   readonly etcdPuts: number | undefined;
 }
@@ -53,10 +62,15 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<Cluste
   const { runs, scale } = options;
   const single: ClusterFigures[] = [];
   const cluster: ClusterFigures[] = [];
+  const sharded: (readonly [ClusterFigures, Figures])[] = [];
   const puts: number[] = [];
   for (let run = 0; run < runs; run++) {
     single.push(await withServer((server) => measure(server, scale)));
     cluster.push(await measureCluster(program, scale));
+    const onShards = async (node: NodeProcess) => {
+      return [await measure(node, scale, SHARDS), await handOverFigures(node)] as const;
+    };
+    sharded.push(await withShardedCluster(program, onShards));
     const load = { clients, durationMs: durationMs * scale };
     const etcd = await withEtcd((call) => etcdPuts(call, load), 3);
     if (etcd?.["perSecond"] !== undefined) puts.push(etcd["perSecond"]);
@@ -65,12 +79,14 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<Cluste
     ...options,
     single: medianOf(single),
     cluster: medianOf(cluster),
+    sharded: medianOf(sharded.map(([figures]) => figures)),
+    handOver: medianFigures(sharded.map(([, figures]) => figures)),
     etcdPuts: puts.length === 0 ? undefined : median(puts),
   };
 }
 
-async function measure(server: LoadedServer, scale: number): Promise<ClusterFigures> {
-  const overrides = { durationMs: Math.round(durationMs * scale), delayMs: 1_000 };
+async function measure(server: LoadedServer, scale: number, topics = 1): Promise<ClusterFigures> {
+  const overrides = { durationMs: Math.round(durationMs * scale), delayMs: 1_000, topics };
   const events = loadFigures(await runLoad(server, "harness", overrides));
   const port = Number(server.ready.resp?.split(":").at(-1));
   const load = { command: ["SET", anyKey, anyValue], depth: 1, requests: setRequests * scale };
@@ -139,17 +155,21 @@ function medianOf(all: readonly ClusterFigures[]): ClusterFigures {
 }
 
 export function formatClusterBench(result: ClusterBenchResult): string {
-  const { single, cluster, etcdPuts: puts } = result;
+  const { single, cluster, sharded, handOver, etcdPuts: puts } = result;
+  const all = [single, cluster, sharded];
+  const [failed, requests, p99] = ["failed", "requests", "p99Ms"].map((name) => {
+    return formatFigure(handOver[name] ?? 0);
+  });
   const rows = [
-    ["", "one server", "cluster of 3", "etcd of 3"],
-    ["events/s, acknowledged", formatFigure(single.events), formatFigure(cluster.events), ""],
+    ["", "one server", "cluster of 3", "with 3 shards", "etcd of 3"],
+    ["events/s, acknowledged", ...all.map(({ events }) => formatFigure(events)), ""],
     [
       "durable SET/s",
-      formatFigure(single.sets),
-      formatFigure(cluster.sets),
+      ...all.map(({ sets }) => formatFigure(sets)),
       puts === undefined ? "not installed" : formatFigure(puts),
     ],
-    ["follower's lag, p99", "", `${formatFigure(cluster.lagP99Ms ?? 0)} ms`, ""],
+    ["follower's lag, p99", "", `${formatFigure(cluster.lagP99Ms ?? 0)} ms`, "", ""],
+    ["handing a shard over", "", "", `${failed} of ${requests} SETs failed, p99 ${p99} ms`, ""],
   ];
   return markdownTable(rows);
 }
@@ -159,10 +179,14 @@ if (process.argv[1] === import.meta.filename) {
     options: {
       runs: { type: "string", default: "3" },
       scale: { type: "string", default: "1" },
+      nodes: { type: "boolean", default: false },
     },
   });
   const options = { runs: Number(values.runs), scale: Number(values.scale) };
   const result = await benchCluster(options);
   console.log(`${formatMachine(machine())}\n\n${formatClusterBench(result)}`);
   if (options.scale === 1) recordResult("cluster", result);
+  if (!values.nodes) {
+    console.log(`\n${formatProcesses(await benchProcesses({ ...options, counts: [1, 2, 4] }))}`);
+  }
 }

@@ -9,5 +9,7 @@ test("benchProcesses() has every row, and no request fails while keys move", asy
   assert.ok((result.pair["transactions"] ?? 0) > 0);
   assert.ok((result.moving["requests"] ?? 0) > 0);
   assert.equal(result.moving["failed"], 0);
+  // Both need the right to make cgroups.
+  assert.deepEqual(Object.keys(result.series), Object.keys(result.scaling));
   assert.match(formatProcesses(result), /transactions\/s over two shards/);
 });

@@ -1,12 +1,15 @@
 /**
- * Keys on several processes (cronosdb serve --processes).
+ * Keys, events and points on several processes (cronosdb serve --processes).
  *
  *   scaling        SET of 64 bytes, 50 clients at depth 64, each process on a quarter of a core
+ *   publishing     batches of 100 events to 12 topics over gRPC, on the same shares
+ *   series         TSBS cpu-only over HTTP: ingest and double-groupby-all, on the same shares
  *   forwarding     processor time of both processes for a command that is passed on, at depth 16
  *   transactions   MSET of two keys on two shards, 50 clients
  *   moving         2 GB on one shard are spread over two, while 8 clients read and write
  *
  *   --runs 3  so many rounds, but one of moving      --scale 0.1  shorter, not recorded
+ *   --series, --publishing  only these rows, not recorded
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,6 +24,7 @@ import { formatMachine, machine } from "./support/machine.ts";
 import { cpuMs } from "./support/process-usage.ts";
 import { anyKey, anyValue, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
+import { publishLoad, spreadLoad } from "./support/spread-load.ts";
 
 const SHARE = 0.25;
 /** Few, so that the work of the store, which comes in bursts, does not hide the rest. */
@@ -40,6 +44,8 @@ export interface ProcessesOptions {
 export interface ProcessesResult extends ProcessesOptions {
   /** SETs a second by processes: at the shared port, and by clients that route. */
   readonly scaling: Readonly<Record<string, Figures>>;
+  readonly publishing: Readonly<Record<string, Figures>>;
+  readonly series: Readonly<Record<string, Figures>>;
   readonly pair: Figures;
   readonly moving: Figures;
 }
@@ -59,7 +65,49 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
   const pair = await rounds(() =>
     inDirectory((dir) => served(dir, 2, (each) => ofPair(each, scale))),
   );
-  return { ...options, scaling, pair, moving: await inDirectory((dir) => moving(dir, scale)) };
+  const moved = await inDirectory((dir) => moving(dir, scale));
+  const publishing = await onShares(options, publishLoad);
+  const series = await onShares(options, spreadLoad);
+  return { ...options, scaling, publishing, series, pair, moving: moved };
+}
+
+/** By processes. The counts take turns, so that a busy machine slows them alike. */
+async function onShares(
+  options: ProcessesOptions,
+  load: typeof spreadLoad,
+): Promise<ProcessesResult["series"]> {
+  const all = new Map(options.counts.map((count): [number, Figures[]] => [count, []]));
+  for (let run = 0; run < options.runs; run++) {
+    for (const [count, rounds] of all) {
+      const quotas = new CpuQuotas();
+      const measure = async (server: ServerProcess): Promise<Figures> => {
+        if (count > 1) await server.logged("All keys are on their shards", "ever");
+        const pids = count === 1 ? [server.pid] : server.shards.map(({ pid }) => pid);
+        const limit = (): boolean => pids.every((pid) => quotas.limit(pid, SHARE));
+        return load(server, { pids, limit, scale: options.scale });
+      };
+      const measuring = inDirectory((dir) => served(dir, count, measure));
+      rounds.push(await measuring.finally(() => quotas.remove()));
+    }
+  }
+  const medians = Array.from(all, ([count, rounds]) => [count, medianFigures(rounds)] as const);
+  return Object.fromEntries(medians.filter(([, figures]) => Object.keys(figures).length > 0));
+}
+
+const seriesTitles = { values: "values/s written", queries: "double-groupby-all/s" };
+const publishTitles = { events: "events/s published" };
+
+function shareRows(series: ProcessesResult["series"], titles: Record<string, string>): string[][] {
+  return Object.entries(titles).flatMap(([name, title]) => {
+    return Object.entries(series).map(([count, figures]) => {
+      const [whole, busiest] = [name, `${name}Busiest`].map((each) => {
+        const figure = figures[each] ?? 0;
+        const ratio = figure / (series["1"]?.[each] ?? figure);
+        return `${formatFigure(figure)} (${ratio.toFixed(2)} ×)`;
+      });
+      return [`${title}, ${count} × ${SHARE} cores`, `${whole}; by the busiest process ${busiest}`];
+    });
+  });
 }
 
 async function limited(count: number, scale: number): Promise<Figures> {
@@ -167,7 +215,8 @@ async function served<T>(
   return use(server).finally(() => server.stop());
 }
 
-export function formatProcesses({ scaling, pair, moving: moved }: ProcessesResult): string {
+export function formatProcesses(result: ProcessesResult): string {
+  const { scaling, series, pair, moving: moved } = result;
   const of = (figures: Figures, name: string): string => formatFigure(figures[name] ?? 0);
   const scaled = Object.entries(scaling).flatMap(([count, figures]) => {
     return ["shared", "routed"].map((name) => {
@@ -187,6 +236,8 @@ export function formatProcesses({ scaling, pair, moving: moved }: ProcessesResul
   return markdownTable([
     ["", "result"],
     ...(scaled.length > 0 ? scaled : [["SET/s by processes", "needs the right to make cgroups"]]),
+    ...shareRows(result.publishing, publishTitles),
+    ...shareRows(series, seriesTitles),
     ...costs,
     ["transactions/s over two shards", of(pair, "transactions")],
     [`moving ${of(moved, "movedMb")} MB`, `${of(moved, "seconds")} s`],
@@ -200,10 +251,20 @@ if (process.argv[1] === import.meta.filename) {
     options: {
       runs: { type: "string", default: "3" },
       scale: { type: "string", default: "1" },
+      series: { type: "boolean", default: false },
+      publishing: { type: "boolean", default: false },
     },
   });
   const options = { runs: Number(values.runs), scale: Number(values.scale), counts: [1, 2, 4] };
-  const result = await benchProcesses(options);
-  console.log(`${formatMachine(machine())}\n\n${formatProcesses(result)}`);
-  if (options.scale === 1) recordResult("processes", result);
+  console.log(`${formatMachine(machine())}\n`);
+  if (values.series || values.publishing) {
+    const rows = values.series
+      ? shareRows(await onShares(options, spreadLoad), seriesTitles)
+      : shareRows(await onShares(options, publishLoad), publishTitles);
+    console.log(markdownTable([["", "result"], ...rows]));
+  } else {
+    const result = await benchProcesses(options);
+    console.log(formatProcesses(result));
+    if (options.scale === 1) recordResult("processes", result);
+  }
 }

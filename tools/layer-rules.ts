@@ -129,7 +129,7 @@ export const rooms: readonly Rooms[] = [
   { folder: "src/models/series/", names: ["columns", "catalog", "index", "lines", "points"] },
   {
     folder: "src/engine/series/",
-    names: ["state", "results", "show", "standing", "statements"],
+    names: ["points", "state", "results", "show", "standing", "statements", "spread"],
   },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },
   { folder: "src/protocols/grpc/", names: ["messages", "services"] },

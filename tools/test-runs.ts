@@ -23,6 +23,7 @@ export const alone: Readonly<Record<string, string>> = {
   "dist/test/server/cluster-backup.test.js": "a backup ends when its node gets another role",
   "dist/test/server/cluster.test.js": "a node that is held up for seconds does not lead any more",
   "dist/test/server/guard-rails.test.js": "limits for the time of requests, some under 100 ms",
+  "dist/test/server/sharded-cluster.test.js": "twelve processes must keep their leases",
 };
 
 /** Of the files beside sources. */

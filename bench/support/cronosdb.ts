@@ -26,6 +26,7 @@ const flags: Readonly<Record<keyof LoadOverrides, string>> = {
   durationMs: "--duration",
   events: "--events",
   rate: "--rate",
+  topics: "--topics",
   subscribers: "--subscribers",
   credits: "--credits",
   partitions: "--partitions",

@@ -63,6 +63,8 @@ export const routes = {
   transferLeadership: "POST /api/v1/cluster/transfer namespace",
   getServer: "GET /api/v1/server namespace",
   reloadSettings: "POST /api/v1/reload namespace",
+  getShards: "GET /api/v1/shards namespace",
+  addShards: "POST /api/v1/shards/add namespace",
   getSession: "GET /session namespace",
   createSession: "POST /session namespace",
   deleteSession: "DELETE /session",
@@ -199,6 +201,9 @@ export interface Operations {
   transferLeadership: { given: { body: { to?: string | undefined } }; answer: { leader: string } };
   getServer: { given: Record<string, never>; answer: S.Server };
   reloadSettings: { given: Record<string, never>; answer: S.Reloaded };
+  getShards: { given: Record<string, never>; answer: S.Shards };
+  addShards: { given: { body: { count?: number | undefined; node?: string | undefined } };
+    answer: S.Shards };
   getSession: { given: Record<string, never>; answer: S.Session };
   createSession: { given: { body: { user: string; password: string } }; answer: S.Session };
   deleteSession: { given: Record<string, never>; answer: { deleted: boolean } };

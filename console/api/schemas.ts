@@ -61,7 +61,8 @@ export interface Topic { topic: string; partitions: number; retentionMs: number;
     retryBackoffMs: number; createdAt: number; paused: boolean; pending: number;
     waiting?: number | undefined; retrying?: number | undefined; out?: number | undefined;
     dead?: number | undefined; oldestDueAt?: number | undefined; nextDueAt?: number | undefined;
-    published?: number | undefined; fired?: number | undefined; groups?: number | undefined }
+    shard?: number | undefined; published?: number | undefined; fired?: number | undefined;
+    groups?: number | undefined }
 
 export interface TopicSettings { partitions?: number | undefined; retentionMs?: number | undefined;
     retentionBytes?: number | undefined; dedupTtlMs?: number | undefined;
@@ -199,6 +200,12 @@ export interface Server { version: string; node: string; startedAt: number; upti
 
 export interface Reloaded { changed: readonly { setting: string; from: string; to: string }[];
     needRestart: readonly string[] }
+
+export interface Shards { isMoving: boolean; problem?: string | undefined;
+    drainedNodes: readonly string[]; shards: readonly ({ shard: number; isUp: boolean;
+    slots: number; plannedSlots: number; topics: number; keys?: number | undefined;
+    diskBytes?: number | undefined; notWritable?: string | undefined; leader?: string | undefined;
+    pinnedTo?: string | undefined; followers: readonly string[] })[] }
 
 export interface Session { user?: string | undefined; isProtected: boolean; readOnly: boolean;
     version: string; node: string; now: number; expiresAt?: number | undefined; namespace: string;

@@ -19,7 +19,8 @@ const overrides = {
   durationMs: option("--duration <duration>", "How long to publish", parseDuration),
   events: numberOption("--events <number>", "Number of events to publish, instead of --duration"),
   rate: numberOption("--rate <number>", "Events per second; 0: as many as possible"),
-  subscribers: numberOption("--subscribers <number>", "Members of the consumer group"),
+  topics: numberOption("--topics <number>", "Topics, so that several shards have work"),
+  subscribers: numberOption("--subscribers <number>", "Members of the group of each topic"),
   credits: numberOption("--credits <number>", "Most unacknowledged events of a member"),
   partitions: numberOption("--partitions <number>", "Of the topic; 0: the server's default"),
 } as const satisfies Partial<Record<keyof BenchOptions, Option>>;

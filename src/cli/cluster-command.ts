@@ -1,7 +1,9 @@
-/** `cronosdb cluster`: what an operator does with the nodes of a cluster. */
+/** `cronosdb cluster`: what an operator does with the nodes of a cluster, and with shards. */
 import { Command, InvalidArgumentError, Option } from "commander";
-import { toCronosError } from "../base/errors.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
+import { RealClock } from "../ports/real-clock.ts";
 import { exitCodes } from "../server/exit-codes.ts";
+import type { ShardAction } from "./cluster/remote-shards.ts";
 
 const anyNode = "http://127.0.0.1:8080";
 const urlHelp = `
@@ -10,11 +12,66 @@ http://user:password@host:8080. Default: CRONOS_URL or ${anyNode}`;
 
 export function clusterCommand(): Command {
   return new Command("cluster")
-    .description("Try, show and control a cluster of several nodes")
+    .description("Try, show and control nodes and shards")
     .exitOverride()
     .addCommand(tryCommand())
     .addCommand(statusCommand())
-    .addCommand(transferCommand());
+    .addCommand(transferCommand())
+    .addCommand(addCommand())
+    .addCommand(drainCommand())
+    .addCommand(moveCommand())
+    .addCommand(changeCommand("rebalance", "Give all shards, and all nodes, equal shares again"));
+}
+
+function addCommand(): Command {
+  return changeCommand("add", "Add a shard with its share of the slots")
+    .option("--count <number>", "Add so many", wholeNumber)
+    .option("--node <node>", "Instead, let a node that was drained lead shards again");
+}
+
+function drainCommand(): Command {
+  return changeCommand("drain", "Move everything away from a shard, or from a node")
+    .option("--shard <number>", "The others get its slots", wholeNumber)
+    .option("--node <node>", "The others lead its shards, until it is added again");
+}
+
+function moveCommand(): Command {
+  return changeCommand("move", "Move slots or a topic to a shard, or a shard to a node")
+    .requiredOption("--shard <number>", "For slots it may be a new one", wholeNumber)
+    .option("--slots <first-last>", "The shard gets these slots")
+    .option("--topic <name>", "The shard gets this topic")
+    .option("--namespace <name>", "That of the topic; default: global")
+    .option("--node <node>", "This node leads the shard, until the next rebalance");
+}
+
+function changeCommand(action: ShardAction, description: string): Command {
+  return new Command(action)
+    .description(description)
+    .argument("[url]", "HTTP interface of any node")
+    .option("--no-wait", "End when the change is stored; it goes on in the server")
+    .addHelpText("after", urlHelp)
+    .exitOverride()
+    .action(async (given: string | undefined, { wait, ...wanted }: { readonly wait: boolean }) => {
+      process.exitCode = await run(async () => {
+        const remote = await import("./cluster/remote-shards.ts");
+        const url = urlOf(given);
+        const change = () => remote.changeShards(url, action, wanted);
+        const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
+        const clock = new RealClock();
+        const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
+        const moved = "topic" in wanted ? remote.whenTopicMoved : remote.whenMoved;
+        const begun = await change();
+        const status = wait ? await moved(waiting) : begun;
+        process.stdout.write(`${remote.shownShards(status)}\n`);
+        const isFailed = "topic" in wanted && !status.isMoving && status.problem !== undefined;
+        if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
+      });
+    });
+}
+
+function wholeNumber(value: string): number {
+  if (/^\d{1,5}$/.test(value)) return Number(value);
+  throw new InvalidArgumentError("It must be a whole number.");
 }
 
 function tryCommand(): Command {
@@ -48,17 +105,19 @@ function portOption(name: string, port: string): Option {
 
 function statusCommand(): Command {
   return new Command("status")
-    .description("Show which node leads and how far the others are")
+    .description("Show which node leads, how far the others are, and the shards")
     .argument("[url]", "HTTP interface of any node")
     .option("--json", "Write JSON")
     .addHelpText("after", urlHelp)
     .exitOverride()
     .action(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
       process.exitCode = await run(async () => {
-        const { readCluster, shownCluster } = await import("./cluster/remote-cluster.ts");
-        const view = await readCluster(urlOf(url));
-        process.stdout.write(`${json === true ? JSON.stringify(view) : shownCluster(view)}\n`);
-        if (view.leader === undefined) throw new Error("No node leads");
+        const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
+        const status = await readStatus(urlOf(url));
+        const all = { ...status.cluster, ...status.shards };
+        process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
+        const { cluster } = status;
+        if (cluster && cluster.leader === undefined) throw new Error("No node leads");
       });
     });
 }

@@ -125,6 +125,16 @@ export class ClusterNode {
     return this.#role === "leading" && this.#lease.isHeld;
   }
 
+  /** The same, also while it takes over. */
+  get holdsLease(): boolean {
+    return this.#lease.isHeld;
+  }
+
+  /** That of the newest leader that is known. */
+  get epoch(): number {
+    return this.#lease.claim.epoch;
+  }
+
   /** The newest record that this node has. */
   get index(): LogIndex {
     return this.#log?.head ?? this.#replica.index;
@@ -268,6 +278,7 @@ export class ClusterNode {
 
   async #answer(request: NodeRequest): Promise<string> {
     if (request.kind === "present") return this.#options.name;
+    if (request.kind === "index") return String(this.index);
     if (request.kind === "transfer") return this.#handOver(request.to);
     if (request.kind === "lead") await this.#runForLeader();
     else await this.#ready(request.index);

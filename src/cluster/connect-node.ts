@@ -30,6 +30,9 @@ export interface NodeConnection {
   readonly logMadeAt: string;
   readonly leases: ShardStream;
   readonly peers: Peers;
+  /** With several shards: the way to the processes of all, and the log of another one. */
+  allPeers(name: string): Peers;
+  logOf(shard: number): Promise<ShardStream>;
   /** Tells when the connection is lost, and when it is there again. */
   watch(tell: (message: string) => void): void;
   /** What the NATS servers are like now. Rejects without an answer. */
@@ -59,7 +62,11 @@ export async function connectNode(place: NodePlace): Promise<NodeConnection> {
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();
     const watch = (tell: (message: string) => void) => void watchConnection(connection, tell);
-    return { log, logMadeAt: log.madeAt, leases, peers, report, close, watch };
+    const allPeers = (name: string) => new NatsPeers(connection, { shard: "shards", node: name });
+    const logOf = (other: number) => {
+      return NatsShardStream.open(connection, { shard: String(other), replicas });
+    };
+    return { log, logMadeAt: log.madeAt, leases, peers, allPeers, logOf, report, close, watch };
   } catch (error) {
     await connection.close();
     throw error;

@@ -5,8 +5,9 @@
  *   frame    0  4  bytes of the rest, little-endian
  *            4  n  [time of the sender's shard, message …] as V8 serializes it
  *
- * Both ends are the same program, so the format is free to change. A call is never sent again: when
- * the link ends before its answer, nobody knows whether it has run.
+ * Nodes of a cluster may run different releases: a change of this, or of a call, needs another
+ * LINK_VERSION. A call is never sent again: when the link ends before its answer, nobody knows
+ * whether it has run.
  */
 import { DefaultDeserializer, DefaultSerializer } from "node:v8";
 import { isBytes } from "../base/any-realm.ts";
@@ -14,6 +15,8 @@ import { CronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel } from "../ports/network.ts";
+
+export const LINK_VERSION = 2;
 
 /** Not taken by the other process, above which it counts as gone. */
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;

@@ -12,7 +12,7 @@ function processes() {
     const host = network.host();
     const time = { now: 0, notBefore: () => {} };
     const parts = { network: host, addressOf: String, clock, time, onFault: assert.ifError };
-    const links = new Links({ own, count: 2, ...parts });
+    const links = new Links({ own, ...parts });
     const service = links.offer<{ who(): string }>("test", {
       who: (from) => `${from} asks ${own}`,
     });

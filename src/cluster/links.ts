@@ -11,6 +11,7 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, Listening, Network } from "../ports/network.ts";
 import { Link } from "./link.ts";
 import type { SharedTime } from "./link.ts";
+import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
 const HEARD_MS_MAX = 2_000;
@@ -18,9 +19,8 @@ const HEARD_MS_MAX = 2_000;
 export const RESTART_MS_MAX = 10_000;
 
 export interface LinksParts {
-  /** The number of this process, and how many there are. */
+  /** The number of this process. */
   readonly own: number;
-  readonly count: number;
   readonly network: Network;
   readonly addressOf: (shard: number) => string;
   readonly clock: Clock;
@@ -56,6 +56,13 @@ export interface Service<Calls> {
 
 type Handler = (from: number, ...args: readonly unknown[]) => unknown;
 
+/** Decides whether a link comes up. Both ends must come to the same result. */
+export interface Doorman {
+  /** Plain; what the other end gets. */
+  greeting(other: number): unknown;
+  admits(other: number, greeting: unknown): boolean;
+}
+
 /** The time without a link. */
 interface Gap {
   /** Resolves when it is over, or requests have waited long enough; then it is undefined. */
@@ -65,11 +72,13 @@ interface Gap {
 
 export class Links {
   readonly own: number;
-  readonly count: number;
   /** See LinkHost. */
   describe: (error: unknown) => CronosError = toCronosError;
+  doorman: Doorman | undefined;
   readonly #parts: LinksParts;
   readonly #links: (Link | undefined)[] = [];
+  /** Those that are not up yet. */
+  readonly #waiting = new Set<Link>();
   readonly #gaps: (Gap | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
   readonly #ups: ((shard: number) => void)[] = [];
@@ -81,8 +90,6 @@ export class Links {
   constructor(parts: LinksParts) {
     this.#parts = parts;
     this.own = parts.own;
-    this.count = parts.count;
-    for (let shard = 0; shard < this.count; shard++) if (shard !== this.own) this.#beginGap(shard);
   }
 
   get isClosed(): boolean {
@@ -126,7 +133,15 @@ export class Links {
 
   /** What to wait for before a request, because the process is starting. It may still be down. */
   whenUp(shard: number): Promise<void> | undefined {
+    const isNew = this.#gaps[shard] === undefined && this.to(shard) === undefined;
+    if (isNew) this.awaitNext(shard);
     return this.#gaps[shard]?.over;
+  }
+
+  /** Requests wait for the next link from now on, also while the last one is still there. */
+  awaitNext(shard: number): void {
+    if (this.#isClosed || this.#gaps[shard]?.over !== undefined) return;
+    this.#beginGap(shard);
   }
 
   /** Resolves when the others have heard all that was told until now, or are gone or frozen. */
@@ -162,7 +177,7 @@ export class Links {
     this.#isClosed = true;
     this.#listening?.close();
     for (const timer of this.#redials) timer?.cancel();
-    for (const link of this.#links) link?.close();
+    for (const link of [...this.#links, ...this.#waiting]) link?.close();
     for (const gap of this.#gaps) gap?.end();
   }
 
@@ -177,30 +192,36 @@ export class Links {
     return must(this.#handlers.get(name))(from, ...args);
   }
 
-  /** Who has dialled says its number first. */
+  /** Who has dialled says its number first, and the other answers. Nothing else comes before. */
   #open(channel: Channel, dialled?: number): void {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
+    const hello = (): void => link.tell("hello", [this.own, this.doorman?.greeting(shard)]);
     const link: Link = new Link(channel, {
       ...this.#parts,
       describe: (error) => this.describe(error),
       failed: this.#parts.onFault,
       serve: (name, args) => {
-        if (shard >= 0) return this.#serve(shard, name, args);
+        if (this.#links[shard] === link) return this.#serve(shard, name, args);
         shard = args[0] as number;
-        return this.#up(shard, link);
+        if (dialled === undefined) hello();
+        if (this.doorman?.admits(shard, args[1]) !== false) return this.#up(shard, link);
+        // Who has dialled must hear the answer, and ends the link then.
+        return dialled === undefined ? undefined : link.close();
       },
       closed: () => {
+        const wasWaiting = this.#waiting.delete(link);
         if (this.#links[shard] === link) this.#down(shard);
+        else if (wasWaiting && dialled !== undefined) this.#dialLater(dialled);
       },
     });
-    if (dialled === undefined) return;
-    link.tell("hello", [this.own]);
-    this.#up(dialled, link);
+    this.#waiting.add(link);
+    if (dialled !== undefined) hello();
   }
 
   #up(shard: number, link: Link): void {
     if (this.#isClosed) return link.close();
+    this.#waiting.delete(link);
     this.drop(shard);
     this.#links[shard] = link;
     for (const listener of this.#ups) listener(shard);
@@ -209,7 +230,7 @@ export class Links {
 
   #down(shard: number): void {
     this.#links[shard] = undefined;
-    if (!this.#isClosed) this.#beginGap(shard);
+    this.awaitNext(shard);
     for (const listener of this.#downs) listener(shard);
     if (shard < this.own) this.#dialLater(shard);
   }
@@ -231,6 +252,11 @@ export class Links {
     });
     this.#gaps[shard] = gap;
   }
+}
+
+/** One for each process that there may be. */
+export function byProcess<T>(make: () => T): T[] {
+  return Array.from({ length: SHARDS_MAX }, make);
 }
 
 export function shardDown(shard: number): CronosError {

@@ -4,6 +4,7 @@
  *   ready      has the node what the leader has? Then it can lead at once
  *   lead       the lease was given to the node
  *   transfer   sent to the leader: another node is to lead
+ *   index      which is its newest record?
  *   present    has another process this name already?
  *
  * A question is u32 0, where that for a page has the size of the page, and JSON. So is the answer,
@@ -16,11 +17,12 @@ import type { Peers } from "./peers.ts";
 export type NodeRequest =
   | { readonly kind: "ready"; readonly index: number }
   | { readonly kind: "lead" }
+  | { readonly kind: "index" }
   | { readonly kind: "present" }
   | { readonly kind: "transfer"; readonly to?: string | undefined };
 
 interface Answer {
-  /** Name of the node that answers, or that will lead. */
+  /** Name of the node that answers, or that will lead; or the index. */
   readonly node?: string;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }

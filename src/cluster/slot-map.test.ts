@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SLOTS } from "../base/crc16.ts";
-import { SlotMap } from "./slot-map.ts";
+import { firstShards, SlotMap } from "./slot-map.ts";
 import type { StoredMap } from "./slot-map.ts";
 
-test("spreadOver() gives equal shares, and moves only what a shard has too much", () => {
+const spread = (map: SlotMap, count: number) => map.towards(map.evenlyOver(firstShards(count)));
+
+test("evenlyOver() gives equal shares, and moves only what a shard has too much", () => {
   let map = new SlotMap();
   for (const count of [4, 5, 2, 7, 64, 3, 1]) {
-    const next = map.spreadOver(count);
+    const next = spread(map, count);
     const shares = next.settled().shards.map((shard) => next.slotCountOf(shard));
     assert.equal(shares.length, count);
     assert.ok(Math.max(...shares) - Math.min(...shares) <= 1);
@@ -26,12 +28,12 @@ test("spreadOver() gives equal shares, and moves only what a shard has too much"
     );
     assert.equal(next.version, map.version + 1);
     map = new SlotMap(JSON.parse(JSON.stringify(next.settled())) as StoredMap);
-    assert.equal(map.spreadOver(count), map);
+    assert.equal(spread(map, count), map);
   }
 });
 
 test("a source stays among the shards until the map is settled", () => {
-  const map = new SlotMap().spreadOver(2).settled().spreadOver(1);
+  const map = spread(spread(new SlotMap(), 2).settled(), 1);
   assert.deepEqual(map.ranges, [
     [0, 8191, 0],
     [8192, 16383, 0, 1],

@@ -2,7 +2,7 @@
  * Which shard has the keys of each slot. A slot that *moves* has its new owner already, and a
  * source, from which the owner takes the keys that it does not have yet.
  *
- *   settled ── spreadOver(): a new version ──▶ moving ── settled(): the same version ──▶ settled
+ *   settled ── towards(): a new version ──▶ moving ── settled(): the same version ──▶ settled
  */
 import { SLOTS } from "../base/crc16.ts";
 
@@ -40,7 +40,7 @@ export class SlotMap {
       this.#sources.fill(source, first, last + 1);
       count = Math.max(count, owner + 1, source + 1);
     }
-    this.shards = Array.from({ length: count }, (_, shard) => shard);
+    this.shards = firstShards(count);
     this.sources = [...new Set(ranges.flatMap(([, , , source]) => source ?? []))];
   }
 
@@ -63,33 +63,61 @@ export class SlotMap {
     return own.reduce((sum, [first, last]) => sum + last - first + 1, 0);
   }
 
-  /** Of a settled map: so many shards have equal shares, and as few slots move as possible. */
-  spreadOver(count: number): SlotMap {
-    const lacking = Array.from({ length: count }, (_, shard) => {
-      return Math.floor((SLOTS + shard) / count);
-    });
+  /** Those that own slots. */
+  get owners(): readonly number[] {
+    return this.shards.filter((shard) => this.slotCountOf(shard) > 0);
+  }
+
+  /** Settled: these shards have equal shares, and as few slots have another owner as possible. */
+  evenlyOver(shards: readonly number[]): SlotMap {
+    const lacking = new Map(
+      shards.map((shard, at) => [shard, Math.floor((SLOTS + at) / shards.length)]),
+    );
     const take = (shard: number): boolean => {
-      const left = lacking[shard] ?? 0;
-      if (left > 0) lacking[shard] = left - 1;
+      const left = lacking.get(shard) ?? 0;
+      if (left > 0) lacking.set(shard, left - 1);
       return left > 0;
     };
     const stays = Array.from(this.#owners, take);
     let next = 0;
-    const ranges = rangesOf((slot) => {
-      if (stays[slot] === true) return [this.ownerOf(slot)];
-      while (!take(next)) next++;
-      return [next, this.ownerOf(slot)];
+    return this.#withOwners((slot) => {
+      if (stays[slot] === true) return this.ownerOf(slot);
+      while (!take(shards[next] as number)) next++;
+      return shards[next] as number;
     });
-    return stays.includes(false) ? new SlotMap({ version: this.version + 1, ranges }) : this;
+  }
+
+  /** Settled: a shard owns the slots from the first to the last, and the others stay. */
+  giving([first, last]: readonly [number, number], shard: number): SlotMap {
+    return this.#withOwners((slot) => (slot >= first && slot <= last ? shard : this.ownerOf(slot)));
+  }
+
+  /** Of a settled map: the next version, whose slots move to the owners of another; or itself. */
+  towards(wanted: SlotMap): SlotMap {
+    const ranges = rangesOf((slot) => {
+      const [owner, source] = [wanted.ownerOf(slot), this.ownerOf(slot)];
+      return owner === source ? [owner] : [owner, source];
+    });
+    const next = new SlotMap({ version: this.version + 1, ranges });
+    return next.isMoving ? next : this;
+  }
+
+  /** Whether all slots are with the owners of another map. */
+  hasReached(wanted: SlotMap): boolean {
+    return !this.isMoving && String(this.ranges) === String(wanted.ranges);
   }
 
   /** The same owners, when all keys have arrived. */
   settled(): SlotMap {
-    return new SlotMap({ version: this.version, ranges: rangesOf((slot) => [this.ownerOf(slot)]) });
+    return this.#withOwners((slot) => this.ownerOf(slot));
   }
 
   toJSON(): StoredMap {
     return { version: this.version, ranges: this.ranges };
+  }
+
+  #withOwners(ownerOf: (slot: number) => number): SlotMap {
+    return new SlotMap({ version: this.version, ranges: rangesOf((slot) => [ownerOf(slot)]) });
   }
 }
 
@@ -102,4 +130,9 @@ function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRa
     else ranges.push([slot, slot, ...place]);
   }
   return ranges;
+}
+
+/** Shard 0 and those after it. */
+export function firstShards(count: number): number[] {
+  return Array.from({ length: count }, (_, shard) => shard);
 }

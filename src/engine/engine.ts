@@ -44,12 +44,9 @@ import { globalNamespace } from "./keys/session-namespace.ts";
 import { tellIfBehind } from "./tell-if-behind.ts";
 import { RareWarnings } from "./rare-warnings.ts";
 import { Session } from "./sessions/session.ts";
-import { executeSelect } from "../influxql/execute-select.ts";
 import { QueryMemory } from "./series/results/query-memory.ts";
-import { QueryService } from "./series/statements/query-service.ts";
+import type { QueryService } from "./series/statements/query-service.ts";
 import { RetentionKeeper } from "./series/statements/retention-keeper.ts";
-import { diagnosticsOf, statisticsOf } from "./series/show/server-figures.ts";
-import type { DefiningKind } from "./series/statements/define.ts";
 import { localSeries } from "./series/statements/local-series.ts";
 import { seriesApi, seriesScope } from "./series/statements/series-api.ts";
 import type { SeriesApi, SeriesScope } from "./series/statements/series-api.ts";
@@ -71,12 +68,14 @@ import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
 import type { MonitorsParts } from "./events/monitor/monitors.ts";
 import { Webhooks } from "./events/webhooks/webhooks.ts";
 import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
+import { openQueries } from "./open-queries.ts";
 import { shardFigures } from "./shard-figures.ts";
 import type { ShardEngine, Shards } from "./shards/shards.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
-export type RefreshedPart = "keys" | "all";
+/** "logins" is "keys", however short a time ago that was done. */
+export type RefreshedPart = "keys" | "logins" | "all";
 
 interface RunningParts {
   readonly shard: Shard;
@@ -188,8 +187,9 @@ export class Engine implements Database, StatsSource {
     const { users, seriesKeys: keys } = this;
     this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
     this.seriesWork = this.#openSeriesWork(running, queryMemory);
-    this.queries = this.#openQueries(running.shard, queryMemory);
     const { shard } = running;
+    const onPolicies = (): void => this.#retention.changed();
+    this.queries = openQueries(this, { ...parts, shard, memory: queryMemory, onPolicies });
     this.documentBindings = this.#openBindings(running);
     this.monitors = new Monitors(this.#eventParts(running));
     this.webhooks = new Webhooks(this.#eventParts(running));
@@ -276,35 +276,6 @@ export class Engine implements Database, StatsSource {
     });
   }
 
-  #openQueries(shard: Shard, memory: QueryMemory): QueryService {
-    const { random, queryClock: clock = this.#parts.clock } = this.#parts;
-    return new QueryService({
-      shard,
-      clock,
-      random,
-      models: this.seriesModels,
-      select: executeSelect,
-      write: async (request) => {
-        this.limits.checkRoom(request.database);
-        return this.seriesWrites.write(request);
-      },
-      access: { users: this.seriesUsers, keys: this.seriesKeys, changes: this.users.changes },
-      limits: queryLimits(this.#parts.settings),
-      memory,
-      stats: () => statisticsOf(this.seriesModels, this.queries.registry),
-      diagnostics: () => diagnosticsOf(clock),
-      work: {
-        state: (...work) => this.seriesWork.users.state(...work),
-        reports: () => this.seriesWork.reports(),
-      },
-      runContinuous: (statement) => this.seriesWork.runContinuous(statement),
-      onDefined: (kind) => {
-        this.seriesWork.defined();
-        if (changesPolicies.has(kind)) this.#retention.changed();
-      },
-    });
-  }
-
   /** Opens the shard and everything derived from it. On failure the parts are closed. */
   static async start(parts: EngineParts): Promise<Engine> {
     try {
@@ -358,7 +329,7 @@ export class Engine implements Database, StatsSource {
    */
   refresh(what: RefreshedPart = "all"): void {
     for (const shard of [this.#keysShard, what === "all" ? this.#shard : undefined]) {
-      if (shard instanceof FollowingShard) shard.refresh();
+      if (shard instanceof FollowingShard) shard.refresh(what === "logins");
     }
   }
 
@@ -374,7 +345,7 @@ export class Engine implements Database, StatsSource {
 
   get events(): EventsService {
     this.#transactor.checkOutside();
-    return this.#events;
+    return this.shards?.topics.events ?? this.#events;
   }
 
   /** The same events, as bytes. */
@@ -463,10 +434,10 @@ export class Engine implements Database, StatsSource {
     return this.#globalKeys;
   }
 
-  zmap(namespace: string = globalNamespace.name): ZMapApi {
+  zmap(name: string = globalNamespace.name): ZMapApi {
     this.#transactor.checkOutside();
     const [shard, namespaces, watches] = [this.#keysShard, this.#namespaces, this.#zmapWatches];
-    return new NamespaceZMap({ shard, namespaces, watches }, namespace);
+    return this.shards?.zmapOf(name) ?? new NamespaceZMap({ shard, namespaces, watches }, name);
   }
 
   /** The operations on events in a running operation. */
@@ -532,9 +503,13 @@ export class Engine implements Database, StatsSource {
   }
 
   get shardParts(): ShardEngine["shardParts"] {
-    const { random, warn } = this.#parts;
-    const openSession = (): Session => this.openSession();
-    return { ...this.#keyParts, shard: this.#shard, random, warn, openSession };
+    const { random, warn, log, metrics } = this.#parts;
+    const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
+    const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
+    const series = { models, writes, bypass: seriesWork.bypass, memory: this.#queryMemory };
+    const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
+    const topics = { model: this.#model, events: this.#events, monitors, metrics, hasQuota };
+    return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };
   }
 
   get #keyParts(): ConstructorParameters<typeof NamespaceKeys>[0] {
@@ -549,7 +524,8 @@ export class Engine implements Database, StatsSource {
 
   async stats(): Promise<EngineStats> {
     const own = await shardFigures(this.#shard, this.#parts);
-    const models = { ...this.#events.counts(), ...this.documents.counts() };
+    const events = (await this.shards?.topics.counts()) ?? this.#events.counts();
+    const models = { ...events, ...this.documents.counts() };
     return { ...models, ...own, ...this.seriesWork.figures() };
   }
 
@@ -564,6 +540,7 @@ export class Engine implements Database, StatsSource {
   async #close(): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
     this.shards?.close();
+    this.seriesModels.spread.close();
     this.#buckets.close();
     this.limits.close();
     await this.webhooks.close();
@@ -584,10 +561,3 @@ export class Engine implements Database, StatsSource {
     await closeParts(this.#parts);
   }
 }
-
-/** Kinds of statements after which points may be older than they are kept. */
-const changesPolicies: ReadonlySet<string> = new Set<DefiningKind>([
-  "create database",
-  "create retention policy",
-  "alter retention policy",
-]);

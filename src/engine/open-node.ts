@@ -7,11 +7,12 @@
  *   <path>/copying   there while the rows are copied from another node
  *   <path>/node      which log the rows are of (cluster/node-file.ts)
  */
+import { must } from "../base/assert.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import { connectNode } from "../cluster/connect-node.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import { connectPatiently } from "../cluster/connect-patiently.ts";
-import type { NodePlace } from "../cluster/connect-node.ts";
+import type { NodeConnection, NodePlace } from "../cluster/connect-node.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { HeldLog } from "../cluster/log-holds.ts";
 import type { ClusterNodeOptions, Leader } from "../cluster/node-options.ts";
@@ -21,6 +22,10 @@ import { FindingsReporter } from "../cluster/report-findings.ts";
 import { refuseDouble } from "../cluster/node-request.ts";
 import { copyPlaceFile } from "../cluster/copy-place-file.ts";
 import { toCronosError } from "../base/errors.ts";
+import { catchUp } from "../cluster/catch-up.ts";
+import { ReplicaProcess } from "../cluster/replica-process.ts";
+import { peerName } from "../cluster/roster.ts";
+import { META } from "../cluster/slot-map.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -54,10 +59,12 @@ export interface OpenNodeOptions extends Pick<
   /** Serves the database that `open` gives, until it is told to close. */
   readonly lead: (open: (reports: LeadingReports) => Promise<Engine>) => Promise<Leader>;
   /** The same with what the node has while it follows: it can be read, and may be old. */
-  readonly follow: (
+  readonly follow?: (
     open: (reports: LeadingReports) => Engine,
     rows: Pick<FollowedRows, "isEmpty">,
   ) => Promise<Leader>;
+  /** Whether it is one of the processes that a node has for its shards. */
+  readonly isShard?: boolean;
   /** Takes a client's connection that another node passes on; false: nobody takes it. */
   readonly onStream: (port: string, stream: NodeStream) => boolean;
 }
@@ -70,10 +77,16 @@ export interface OpenNode {
   readonly view: ClusterView;
   /** See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
+  /** See catchUp(). */
+  catchUp(): Promise<void>;
   /** See ClusterNode.holdLog(). */
   holdLog(after?: number): HeldLog;
   /** What the NATS servers are like now. Rejects without an answer. */
   report(): Promise<BrokerReport>;
+  /** With `isShard`. */
+  readonly process: ReplicaProcess | undefined;
+  /** The same as holdLog() for another shard of this node. */
+  holdLogOf(shard: number, after?: number): Promise<HeldLog>;
   /** Connections to other nodes. */
   readonly streams: NodeStreams;
   /** Ends in order; another node can lead at once. */
@@ -98,8 +111,11 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     closers.push(() => connection.close());
     await refuseDouble(connection.peers, place.node);
     connection.watch(warn);
-    const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
-    closers.push(async () => findings.close());
+    // The other shards are on the same servers.
+    if (place.shard === String(META)) {
+      const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
+      closers.push(async () => findings.close());
+    }
     const random = new RealRandom();
     const memtableBytesMax = settings.memtableBytes;
     await enterCluster(path, {
@@ -115,8 +131,9 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     const streams = new NodeStreams({ ...options, ...connection, random, node: place.node });
     closers.push(async () => streams.close());
     const space = spaceOf(disk, path, settings);
+    const { follow: _, ...told } = options;
     const node = await ClusterNode.start({
-      ...options,
+      ...told,
       ...connection,
       ...databases(options, { base, disk: space, random }),
       name: place.node,
@@ -133,19 +150,32 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       },
       disk: space,
     });
-    closers.push(() => node.close(), () => streams.finish());
-    return opened(node, { close, streams, report: () => connection.report() });
+    const process = processOf(node, connection, options);
+    closers.push(async () => process?.close(), () => node.close(), () => streams.finish());
+    closers.push(async () => process?.stopping());
+    return opened(node, { close, streams, process, connection, clock });
   } catch (error) {
     await close();
     throw error;
   }
 }
 
-function opened(node: ClusterNode, rest: Pick<OpenNode, "close" | "streams" | "report">): OpenNode {
+interface OpenedParts extends Pick<OpenNode, "close" | "streams" | "process"> {
+  readonly connection: NodeConnection;
+  readonly clock: Clock;
+}
+
+function opened(node: ClusterNode, { connection, clock, ...rest }: OpenedParts): OpenNode {
   return {
     ...rest,
+    report: () => connection.report(),
+    catchUp: () => catchUp(node, { peers: connection.peers, clock }),
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
     holdLog: (after) => node.holdLog(after),
+    holdLogOf: async (shard, after) => {
+      const stream = await connection.logOf(shard);
+      return { ...(await must(rest.process).holdLog(shard, after)), stream };
+    },
     get leader() {
       return node.leader;
     },
@@ -153,6 +183,14 @@ function opened(node: ClusterNode, rest: Pick<OpenNode, "close" | "streams" | "r
       return node.view;
     },
   };
+}
+
+function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {
+  const { place, clock, isShard = false } = options;
+  if (!isShard) return undefined;
+  const [shard, name] = [Number(place.shard), place.node];
+  const peers = connection.allPeers(peerName({ shard, node: name }));
+  return new ReplicaProcess({ shard, name, node, peers, clock, random: new RealRandom() });
 }
 
 function spaceOf(disk: RealDisk, path: string, settings: EngineSettings): DiskSpace {
@@ -169,7 +207,7 @@ function spaceOf(disk: RealDisk, path: string, settings: EngineSettings): DiskSp
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
   parts: { readonly base: BaseTree; readonly disk: DiskSpace; readonly random: Random },
-): Required<Pick<ClusterNodeOptions, "lead" | "follow">> {
+): Pick<ClusterNodeOptions, "lead" | "follow"> {
   const release = async (): Promise<void> => {};
   const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
   return {
@@ -177,9 +215,11 @@ function databases(
       const given = { ...reports, ...parts, log, leading, clock, settings };
       return Engine.start({ ...given, release, freeBytes });
     }),
-    follow: (rows) => follow((reports) => {
-      return Engine.follow({ ...reports, ...parts, rows, clock, settings });
-    }, rows),
+    ...(follow && {
+      follow: (rows: FollowedRows) => follow((reports) => {
+        return Engine.follow({ ...reports, ...parts, rows, clock, settings });
+      }, rows),
+    }),
   };
 }
 

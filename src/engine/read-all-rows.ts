@@ -17,7 +17,7 @@ export async function readAllRows(view: () => ReadView | undefined): Promise<boo
 }
 
 /** Returns the key to go on with. */
-function readSlice(rows: ReadView, from: Key): Key | undefined {
+export function readSlice(rows: ReadView, from: Key): Key | undefined {
   const slices = new Slices();
   for (const [key, value] of rows.range(from, undefined)) {
     if (slices.isDone(value.length) && key !== from) return key;

@@ -4,43 +4,12 @@ import { executeSelect } from "./execute-select.ts";
 import { parseQuery } from "./parse.ts";
 import type { SelectContext } from "./result.ts";
 import { MemoryData } from "../../test/support/influxql/memory-data.ts";
-import { selectCases } from "../../test/support/influxql/select-cases.ts";
+import { selectCases, selectLines } from "../../test/support/influxql/select-cases.ts";
 import { contextOf, runQuery, testLimits } from "../../test/support/influxql/select-testing.ts";
 
 const data = new MemoryData();
 data.addPolicy("db", "autogen");
-data.write("db", "autogen", testLines().join("\n"));
-
-/** Three hosts over ten minutes with gaps, and small measurements for the odd cases. */
-function testLines(): string[] {
-  const lines: string[] = [];
-  for (let i = 0; i < 40; i++) {
-    const time = 1_600_000_020 + i * 15;
-    for (const [h, host] of ["a", "b", "c"].entries()) {
-      if (host === "c" && i % 3 !== 0) continue;
-      const fields = [`u=${(((i * 37 + h * 53 + i * i * 7) % 1000) + 1) / 10}`];
-      if (i % 2 === 0) fields.push(`n=${((i * 5 + h * 3) % 15) - 5}i`);
-      if (i % 4 === 0) fields.push(`s="${["ok", "warn", "bad"][(i / 4 + h) % 3] ?? ""}"`);
-      if (i % 5 === 0) fields.push(`up=${(i + h) % 2 === 0}`);
-      const region = host === "a" ? "eu" : "us";
-      lines.push(`cpu,host=${host},region=${region} ${fields.join(",")} ${time}000000000`);
-    }
-    if (i % 4 === 1) lines.push(`mem,host=a free=${(i * 13) % 99}i,u=${i} ${time + 5}000000000`);
-    if (i % 6 === 1) lines.push(`mem,host=d free=${(i * 17) % 99}i ${time + 7}000000000`);
-  }
-  lines.push(
-    "disk used=1 1600000000000000000",
-    "disk,host=a used=2 1600000000000000000",
-    "disk,path=x used=3 1600000001000000000",
-    'dup,host=a host="f",v=1 1600000000000000000',
-    "old v=1i -5000000000",
-    "old v=2i 5000000000",
-    "big v=9223372036854775807i 1000",
-    "big v=5i 2000",
-    "big v=-9223372036854775807i 3000",
-  );
-  return lines;
-}
+data.write("db", "autogen", selectLines().join("\n"));
 
 /** The result of a query over the data above. */
 function run(text: string, changes: Partial<SelectContext> = {}): Promise<string[]> {

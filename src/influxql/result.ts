@@ -2,20 +2,12 @@
  * The result of a SELECT, chunks of series, and the context in which it runs. Times are ns since
  * 1970 as bigints; integers are doubles while they are safe integers, bigints beyond.
  */
+import type { ColumnType } from "./column-type.ts";
 import type { HeldMemory } from "./held-memory.ts";
+import type { PointShards } from "./point-shards.ts";
 import type { SelectData } from "./select-data.ts";
 
 export type Value = number | bigint | string | boolean | null;
-
-/** Type of a column as far as it is known; times are of type "time", unknown columns all null. */
-export type ColumnType =
-  | "time"
-  | "float"
-  | "integer"
-  | "string"
-  | "boolean"
-  | "tag"
-  | "unknown";
 
 /**
  * Some rows of one series of a result. The chunks of a series follow each other; `isPartial`: more
@@ -58,6 +50,8 @@ export interface SelectLimits {
 
 export interface SelectContext {
   readonly data: SelectData;
+  /** Where the points are read, if not from `data`. */
+  readonly shards?: PointShards | undefined;
   /** For sources that name no database; "" if none was given. */
   readonly database: string;
   /** For sources that name no policy; "" is the default policy. */

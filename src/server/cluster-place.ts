@@ -3,12 +3,9 @@ import type { NodePlace } from "../cluster/connect-node.ts";
 import { checkClientTls } from "./config/read-tls.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
-/** Name of the log that the nodes share. */
-const SHARD = "0";
-
 /** Throws INVALID_ARGUMENT when a file for TLS cannot be used. */
-export function clusterPlace(config: ServerConfig, cluster: ClusterConfig): NodePlace {
+export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
   const { servers, tls } = cluster;
   if (tls !== undefined) checkClientTls(tls);
-  return { servers, tls, shard: SHARD, node: config.engine.nodeId };
+  return { servers, tls, shard: String(shard), node: config.engine.nodeId };
 }

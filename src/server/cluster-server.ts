@@ -4,13 +4,17 @@
  * answer.
  */
 import { must } from "../base/assert.ts";
-import type { ClientAddresses, ClusterView, Role } from "../cluster/cluster-view.ts";
+import { CronosError } from "../base/errors.ts";
+import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
+import { missingShard } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open-node.ts";
+import { processesNeeded } from "../engine/shards/plan.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import { alone } from "../protocols/http/route.ts";
+import type { OpenPort } from "../protocols/open-port.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
@@ -18,7 +22,9 @@ import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { Server } from "./server.ts";
-import type { ReadyLine, ServerParts } from "./server.ts";
+import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "./server.ts";
+
+type Follow = NonNullable<OpenNodeOptions["follow"]>;
 
 const pausedText =
   "Node answers nothing: its lease was not renewed in time. The NATS servers are away or late";
@@ -31,6 +37,17 @@ export interface ClusterServerOptions {
   readonly patienceMs?: number;
   /** Called once, when clients are served. */
   readonly onReady: (line: ReadyLine) => void;
+  /** If this is the process of the meta shard, and the node has one for each other shard. */
+  readonly shards?: NodeShards;
+}
+
+export interface NodeShards {
+  /** That of RESP. */
+  readonly sharedPort: OpenPort;
+  /** When it leads. */
+  join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
+  /** When it follows; the result ends that. */
+  follow(engine: Engine): () => void;
 }
 
 export class ClusterServer {
@@ -40,6 +57,8 @@ export class ClusterServer {
   readonly #node: Promise<OpenNode>;
   readonly #backups: ServerBackups;
   #opened: OpenNode | undefined;
+  /** The last that was opened. */
+  #engine: Engine | undefined;
   #isReady = false;
   #isStopping = false;
 
@@ -53,13 +72,18 @@ export class ClusterServer {
       },
       () => undefined,
     );
-    this.#backups = new ServerBackups(options.config.dataDir, options.parts, this.#node);
+    const toBackUp = this.#node.then(({ holdLog, holdLogOf }) => {
+      return { holdLog, holdLogOf, countShards: () => this.#countShards() };
+    });
+    toBackUp.catch(() => undefined);
+    this.#backups = new ServerBackups(options.config.dataDir, options.parts, toBackUp);
     this.#routes = new LeaderRoutes(options.parts.clock, this.#node, this.#cluster);
   }
 
   /** Opens the ports and starts to follow. Rejects with a CronosError. */
   static async start(options: ClusterServerOptions): Promise<ClusterServer> {
-    const ports = await NodePorts.open(options.config, options.parts.clock);
+    const { config, parts, shards } = options;
+    const ports = await NodePorts.open(config, parts.clock, shards?.sharedPort);
     const server = new ClusterServer(options, ports);
     try {
       await server.#node;
@@ -82,7 +106,15 @@ export class ClusterServer {
 
   readonly #cluster = (): ClusterView => {
     const node = this.#options.config.engine.nodeId;
-    return this.#opened?.view ?? { ...alone, node };
+    const view = this.#opened?.view ?? { ...alone, node };
+    const replicas = this.#opened?.process?.roster.replicas;
+    if (replicas === undefined) return view;
+    // Operators go by this role before they stop another node.
+    const nodes = view.nodes.map((each): NodeView => {
+      const lacks = each.role === "following" && missingShard(replicas, each.name) !== undefined;
+      return lacks ? { ...each, role: "joining" } : each;
+    });
+    return { ...view, nodes };
   };
 
   #open(): Promise<OpenNode> {
@@ -92,6 +124,7 @@ export class ClusterServer {
       clock,
       settings: config.engine,
       place: clusterPlace(config, cluster),
+      isShard: this.#options.shards !== undefined,
       warn: (message) => log.warn({}, message),
       info: (message) => log.info({}, message),
       addresses: this.#addresses(),
@@ -117,9 +150,11 @@ export class ClusterServer {
   }
 
   async #lead(open: Parameters<OpenNodeOptions["lead"]>[0]) {
-    const { config, parts } = this.#options;
+    const { config, parts, shards } = this.#options;
+    let engine: Engine | undefined;
     const server = await Server.start(config, {
       ...parts,
+      join: shards && (async (context) => shards.join(must(engine), context, await this.#node)),
       node: {
         openPort: (name) => this.#ports.opener(name, true),
         cluster: this.#cluster,
@@ -127,16 +162,25 @@ export class ClusterServer {
         brokers: async () => (await this.#node).report(),
         backups: this.#backups,
       },
-      openEngine: (_, reports) => open({ ...reports, sendPoints }),
+      openEngine: async (_, reports) => {
+        this.#engine = engine = await open({ ...reports, sendPoints });
+        if (shards !== undefined || this.#shardCount === 1) return engine;
+        await engine.close();
+        throw this.#noProcesses();
+      },
     });
     this.#ready(server);
     return { close: () => server.stop() };
   }
 
-  async #follow(...[open, { isEmpty = false }]: Parameters<OpenNodeOptions["follow"]>) {
-    const { config, parts } = this.#options;
+  async #follow(...[open, { isEmpty = false }]: Parameters<Follow>) {
+    const { config, parts, shards } = this.#options;
     let engine: Engine | undefined;
     const refresh: LeaderRoute["refresh"] = (what) => must(engine).refresh(what);
+    const isPartial = (): boolean => {
+      refresh("keys");
+      return this.#shardCount > 1;
+    };
     const server = await Server.start(config, {
       ...parts,
       node: {
@@ -145,12 +189,42 @@ export class ClusterServer {
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),
         backups: this.#backups,
-        leader: (name) => this.#routes.to(name, { refresh, hasRows: !isEmpty }),
+        notReady: () => {
+          const replicas = this.#opened?.process?.roster.replicas ?? [];
+          const shard = missingShard(replicas, config.engine.nodeId);
+          return shard === undefined ? undefined : `This node does not follow shard ${shard} yet`;
+        },
+        leader: (name) => this.#routes.to(name, { refresh, hasRows: !isEmpty }, isPartial),
       },
-      openEngine: async (_, reports) => (engine = open(reports)),
+      openEngine: async (_, reports) => (this.#engine = engine = open(reports)),
     });
+    const stopFollowing = shards?.follow(must(engine));
+    if (shards === undefined && isPartial()) parts.log.warn({}, this.#noProcesses().message);
     this.#ready(server);
-    return { close: () => server.stop() };
+    return {
+      close: () => {
+        stopFollowing?.();
+        return server.stop();
+      },
+    };
+  }
+
+  get #shardCount(): number {
+    return this.#engine === undefined ? 1 : processesNeeded(this.#engine.shardParts.shard.tip);
+  }
+
+  /** With a shard that was added a moment ago, unless no leader is there to say so. */
+  async #countShards(): Promise<number> {
+    await (await this.#node).catchUp().catch(() => undefined);
+    this.#engine?.refresh("keys");
+    if (this.#options.shards === undefined && this.#shardCount > 1) throw this.#noProcesses();
+    return this.#shardCount;
+  }
+
+  #noProcesses(): CronosError {
+    const count = this.#shardCount;
+    const state = `The cluster has ${count} shards, so this node can only pass clients on`;
+    return new CronosError("INVALID_ARGUMENT", `${state}: start it with --processes ${count}`);
   }
 
   #ready({ readyLine }: Server): void {
@@ -162,6 +236,7 @@ export class ClusterServer {
   #hasRole(role: Role): void {
     const { config, parts: { clock, log } } = this.#options;
     log.info({ node: config.engine.nodeId, role }, `Node is ${role}`);
+    this.#opened?.process?.roster.tell();
     if (role !== "stopped" || this.#isStopping) return;
     // Its rows are in an unknown state: only another process can go on with them.
     clock.soon(() => {

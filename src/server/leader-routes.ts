@@ -28,11 +28,19 @@ export class LeaderRoutes {
     this.#cluster = cluster;
   }
 
-  to(port: ListenerName, reading: Pick<LeaderRoute, "refresh" | "hasRows">): LeaderRoute {
+  to(
+    port: ListenerName,
+    reading: Pick<LeaderRoute, "refresh" | "hasRows">,
+    isPartial: () => boolean,
+  ): LeaderRoute {
     const cluster = this.#cluster;
     return {
       connect: (ends) => this.#connect(port, ends),
+      catchUp: async () => (await this.#node).catchUp(),
       ...reading,
+      get isPartial() {
+        return isPartial();
+      },
       get address() {
         return port === "resp" ? leaderOf(cluster())?.addresses.resp : undefined;
       },

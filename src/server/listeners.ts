@@ -220,6 +220,7 @@ function backend(context: ListenContext): HttpBackend {
     monitors: engine.monitors,
     limits: engine.limits,
     server: context.control,
+    shards: context.shards,
     queries: engine.queries?.registry,
     node: context.config.engine.nodeId,
     namespaces: () => engine.namespaceNames?.() ?? [],

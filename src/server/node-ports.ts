@@ -42,15 +42,15 @@ export class NodePorts {
     this.#ports = ports;
   }
 
-  /** Opens those that are not off. Rejects with UNAVAILABLE. */
-  static async open(config: ServerConfig, clock: Clock): Promise<NodePorts> {
+  /** Opens those that are not off; that of RESP may be shared. Rejects with UNAVAILABLE. */
+  static async open(config: ServerConfig, clock: Clock, resp = openPort): Promise<NodePorts> {
     const ports = new Map<string, NodePort>();
     for (const name of portNames) {
       const address = config[name];
       if (address === undefined) continue;
       const port = new NodePort(clock);
       try {
-        await port.open(address);
+        await port.open(address, name === "resp" ? resp : openPort);
       } catch (error) {
         await new NodePorts(ports).close();
         throw listenError(name, address, error);
@@ -105,8 +105,8 @@ class NodePort {
     return this.#opened;
   }
 
-  async open(address: ListenAddress): Promise<void> {
-    this.#opened = await openPort(address, {
+  async open(address: ListenAddress, open: OpenPort): Promise<void> {
+    this.#opened = await open(address, {
       accept: (socket) => this.#accept(socket),
       acceptRelayed: () => {},
     });

@@ -9,12 +9,14 @@ const everyAddress = new Set(["0.0.0.0", "::", "[::]"]);
  * "host:port". `advertised` is the host that the settings name; without it, a port on every address
  * of the machine is reached at the first one that is not for the machine alone.
  */
-export function reachableAddress(address: ListenAddress, advertised?: string): string {
-  const { host, port } = address;
-  if (advertised !== undefined) return formatListenAddress({ host: advertised, port });
-  if (!everyAddress.has(host)) return formatListenAddress(address);
+export function reachableAddress({ host, port }: ListenAddress, advertised?: string): string {
+  return formatListenAddress({ host: reachableHost(host, advertised), port });
+}
+
+export function reachableHost(host: string, advertised?: string): string {
+  if (advertised !== undefined || !everyAddress.has(host)) return advertised ?? host;
   const known = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const others = known.filter(({ internal, scopeid }) => !internal && !scopeid);
   const best = others.find(({ family }) => family === "IPv4") ?? others[0];
-  return formatListenAddress({ host: best?.address ?? "127.0.0.1", port });
+  return best?.address ?? "127.0.0.1";
 }

@@ -107,10 +107,10 @@ async function start(
   const config = serverConfig(values);
   const { cluster, isDetached, processes, dataDir } = config;
   const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
-  if (isSpread && (cluster !== undefined || isDetached)) {
-    const way = "start it once with --processes 1, until the log says that all keys have moved";
-    const text = `Database in ${dataDir} has several shards, but a cluster has one: ${way}`;
-    throw new CronosError("INVALID_ARGUMENT", text);
+  if (isSpread && isDetached) {
+    const state = `Database in ${dataDir} has several shards, each as of another moment`;
+    const way = "make a backup of the cluster while it runs, and restore that";
+    throw new CronosError("INVALID_ARGUMENT", `${state}: ${way}`);
   }
   if (isSpread || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");

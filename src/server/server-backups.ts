@@ -1,5 +1,6 @@
 /** The backups of a server: those that clients ask for, and those that it makes by itself. */
 import { isDeepStrictEqual } from "node:util";
+import { firstShards } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import type { BackupEnd } from "../engine/backup/increment.ts";
 import { paced } from "../engine/backup/paced.ts";
@@ -10,7 +11,12 @@ import { ScheduledBackups } from "./scheduled-backups.ts";
 import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./scheduled-backups.ts";
 
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
-type Node = Promise<Pick<OpenNode, "holdLog">>;
+type Node = Promise<
+  Pick<OpenNode, "holdLog" | "holdLogOf"> & {
+    /** Of the cluster, now. Rejects if this node does not have all of them. */
+    countShards(): Promise<number>;
+  }
+>;
 type Database = Pick<ScheduledBackupParts, "databaseId" | "readAllRows">;
 
 export class ServerBackups {
@@ -39,8 +45,13 @@ export class ServerBackups {
       return paced(await createBackup(dataDir, parts, since), parts.clock);
     }
     const { createNodeBackup } = await import("../engine/backup/node-backup.ts");
-    const { holdLog } = await this.#node;
-    return paced(createNodeBackup(dataDir, { ...parts, holdLog }, since), parts.clock);
+    const { holdLog, holdLogOf, countShards } = await this.#node;
+    const further = async () => {
+      return firstShards(await countShards())
+        .slice(1)
+        .map((shard) => ({ shard, holdLog: (after?: number) => holdLogOf(shard, after) }));
+    };
+    return paced(createNodeBackup(dataDir, { ...parts, holdLog, further }, since), parts.clock);
   };
 
   /** The database is open; on a node of a cluster again for each role. */

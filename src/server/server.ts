@@ -55,6 +55,7 @@ import type { Monitors } from "../engine/events/monitor/monitors.ts";
 import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin-service.ts";
+import type { ShardControl } from "../engine/shards/shard-control.ts";
 import type { RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
@@ -146,6 +147,7 @@ export interface ListenContext {
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** With several shards. */
   readonly routing?: RespRouting | undefined;
+  readonly shards?: ShardControl | undefined;
   readonly backup: ServerBackups["create"];
   notReady(): string | undefined;
 }
@@ -178,20 +180,25 @@ export interface ServerParts {
   /** What serves a node of a cluster for a time: see node-ports.ts. */
   readonly node?: ServedNode | undefined;
   /** Makes the database the meta shard of several, before anything listens. */
-  readonly join?: (context: ListenContext) => Promise<JoinedShards>;
+  readonly join?: ((context: ListenContext) => Promise<JoinedShards>) | undefined;
 }
 
 export interface JoinedShards {
   readonly routing: RespRouting;
+  readonly control: ShardControl;
   /** That of RESP, which all processes serve. */
   readonly sharedPort: OpenPort;
   notReady(): string | undefined;
+  /** As AdminService.readAllRows(), in the other shards. Absent: they may be on other machines. */
+  readonly readOtherRows?: ((goesOn: () => boolean) => Promise<boolean>) | undefined;
   /** Resolves when the listeners have closed, and no other process needs this shard any more. */
   drain(listeners: Promise<void>): Promise<void>;
 }
 
 /** On a node of a cluster: what its listeners get instead of ports of their own. */
 export interface ServedNode {
+  /** While it follows: why it could not take over, if so. */
+  notReady?(): string | undefined;
   openPort(name: ListenerName): OpenPort | undefined;
   /** On a node that follows. */
   leader?(name: ListenerName): LeaderRoute;
@@ -333,6 +340,7 @@ export class Server {
       const ports = {
         openPort: node?.openPort(name) ?? (name === "resp" ? shards?.sharedPort : undefined),
         routing: shards?.routing,
+        shards: shards?.control,
         leader: node?.leader?.(name),
         cluster: node?.cluster,
         transfer: node?.transfer,
@@ -405,7 +413,11 @@ export class Server {
     const isReady = (): boolean => this.#state === "ready";
     this.#backups.opened({
       databaseId: () => (isReady() ? admin?.databaseId() : undefined),
-      readAllRows: async (goesOn) => admin?.readAllRows(() => isReady() && goesOn()) ?? false,
+      readAllRows: async (isWanted) => {
+        const goesOn = (): boolean => isReady() && isWanted();
+        if ((await admin?.readAllRows(goesOn)) !== true) return false;
+        return this.#shards?.readOtherRows?.(goesOn) ?? true;
+      },
     });
     this.#backups.follow(this.#config.backups);
   }
@@ -414,7 +426,7 @@ export class Server {
     if (this.#state !== "ready") return `The server is ${this.#state}`;
     const { node } = this.#parts;
     if (node?.leader !== undefined) {
-      return node.cluster().leader === undefined ? "No node leads the database" : undefined;
+      return node.cluster().leader === undefined ? "No node leads the database" : node.notReady?.();
     }
     return this.#engine.notWritable() ?? this.#shards?.notReady();
   }

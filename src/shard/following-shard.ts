@@ -71,10 +71,10 @@ export class FollowingShard extends Shard {
     return new FollowingShard(rows, clock);
   }
 
-  /** Shows what has come since, unless that was done just now. */
-  refresh(): void {
+  /** Shows what has come since, unless that was done just now and it is not urgent. */
+  refresh(isUrgent = false): void {
     const now = this.#time.monotonic();
-    if (this.#index === this.#rows.index || now < this.#refreshNotBefore) return;
+    if (this.#index === this.#rows.index || (now < this.#refreshNotBefore && !isUrgent)) return;
     const before = this.#state;
     this.#index = this.#rows.index;
     this.#state = new SharedState(this.#rows.snapshot());

@@ -50,11 +50,6 @@ export interface GroupCommitOptions {
   readonly onCommit?: ((durationMs: number, operations: number) => void) | undefined;
 }
 
-/** Index of the record that a stamp, see GroupCommit.stamp(), is in. */
-export function versionOfStamp(stamp: Uint8Array): number {
-  return Buffer.from(stamp.buffer, stamp.byteOffset, stamp.byteLength).readUIntBE(0, 6);
-}
-
 export class GroupCommit {
   /** Half a record: what is in the open batch and one more operation always fit in one. */
   readonly operationBytesMax: number;
@@ -101,17 +96,6 @@ export class GroupCommit {
   /** Operations that wrote something, in all. */
   get written(): number {
     return this.#written;
-  }
-
-  /**
-   * The running operation's place in the order of commits, 10 bytes big-endian: u48 index of the
-   * record, u32 operations that wrote to it before.
-   */
-  stamp(): Uint8Array {
-    const bytes = Buffer.allocUnsafe(10);
-    bytes.writeUIntBE(this.nextIndex, 0, 6);
-    bytes.writeUInt32BE(this.#open.operations, 6);
-    return bytes;
   }
 
   /** Records that are sealed and not durable yet. */

@@ -62,6 +62,10 @@ export class InteractiveTransaction implements Transaction {
   readonly now: ShardTimeMs;
   /** While it is set, what is read is not checked at commit. */
   snapshotReads = false;
+  /** Set if nobody can come between it and its commit: then what it has stamped can be read. */
+  earlyStamp: (() => Uint8Array) | undefined;
+  /** Those whose changes have asked for the stamp. */
+  stampedRows: Set<Key> | undefined;
   readonly #host: InteractiveHost;
   readonly #reads: TransactionReads;
   readonly #bytesMax: number;
@@ -148,11 +152,12 @@ export class InteractiveTransaction implements Transaction {
     return this.#overlay.size + this.#changes.size + this.#atCommit.length > 0;
   }
 
-  /** Shows the rows that it rests on, and those that it writes other than by modify(). */
+  /** Shows the rows that it rests on, and those that it writes other than by atCommit(). */
   showRows(reads: WriteSink, writes: WriteSink): void {
     this.#use();
     this.#reads.show(reads);
     this.#overlay.replayInto(writes);
+    for (const key of this.#changes.keys()) writes.delete(key);
   }
 
   /** Whether the row was not there in the state that it reads. */
@@ -486,7 +491,7 @@ export class InteractiveTransaction implements Transaction {
     // What is written then depends on it, so that it must not have changed.
     const before = this.#read(key, true);
     let value = before;
-    for (const merge of changes.merges) value = merge(value, unknownStamp);
+    for (const merge of changes.merges) value = merge(value, this.earlyStamp ?? unknownStamp);
     this.#forgetChanges(key);
     if (value === before) return;
     if (value === undefined) this.delete(key);
@@ -496,7 +501,10 @@ export class InteractiveTransaction implements Transaction {
   /** What a change would make of the value, so that what is wrong shows now and not at commit. */
   #tryOut(key: Key, merge: Merge, value: Uint8Array | undefined): Uint8Array | undefined {
     try {
-      return merge(value, anyStamp);
+      return merge(value, () => {
+        (this.stampedRows ??= new Set()).add(key);
+        return anyStamp();
+      });
     } catch (error) {
       // The caller learns by the error what is there.
       this.#read(key, true);

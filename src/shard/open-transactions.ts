@@ -25,6 +25,7 @@ const MOVE_ON_MS = 2000;
 export interface OpenTransactionsHost {
   readonly store: Store;
   readonly commits: GroupCommit;
+  readonly stamp: () => Uint8Array;
   readonly snapshots: HeldSnapshots;
   readonly clock: Clock;
   readonly turns: Turns;
@@ -73,7 +74,7 @@ export class OpenTransactions {
         tip: store.tip,
         see: (onEnd) => this.#see(onEnd),
         writtenBytesMax: commits.operationBytesMax,
-        place: () => ({ version: commits.nextIndex, stamp: commits.stamp() }),
+        place: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
         execute: (operation) => execute(operation, options.turn),
         checkOpen,
         ended: () => this.#open.delete(transaction),

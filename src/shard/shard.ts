@@ -57,6 +57,7 @@ import { calledInside, closedError, memoryFull, notLeading, notWritable } from "
 import type { Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
 import { RowsLocked } from "./spread.ts";
 import type { Spread } from "./spread.ts";
+import { Stamps } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { Turns } from "./turns.ts";
 import { WatchedRows } from "./watched-rows.ts";
@@ -83,6 +84,7 @@ export class Shard {
   /** Who goes first among transactions that conflict. */
   readonly turns: Turns;
   readonly longWrites: LongWrites;
+  readonly stamps: Stamps;
   /** Sees each operation last, before it joins the tip, and may throw to undo it. */
   guard: ((operation: Operation) => void) | undefined;
   spread: Spread | undefined;
@@ -139,9 +141,8 @@ export class Shard {
       durable: (seal) => this.#becameDurable(seal),
       lost: (cause) => this.#lost(cause),
     });
-    this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, () => {
-      return this.#commits.stamp();
-    });
+    this.stamps = new Stamps(this, this.#commits);
+    this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, this.stamps.next);
     this.#feed = new ObserverFeed(log, durableIndex);
     const snapshots = new HeldSnapshots({ ...options, onEnded: options.onSnapshotEnded });
     this.#snapshots = snapshots;
@@ -180,6 +181,7 @@ export class Shard {
     return new OpenTransactions({
       store: this.#store,
       commits: this.#commits,
+      stamp: this.stamps.next,
       snapshots: this.#snapshots,
       clock: this.#clock,
       turns: this.turns,

@@ -1,11 +1,11 @@
 /**
- * Random transactions of several connections over RESP, with BEGIN and with MULTI, over lists
- * (APPEND to a string) and registers (SET … GET), written down for the checkers. Connections may
- * end in the middle: whether a transaction without an answer happened is unknown until a read finds
- * what it wrote.
+ * Random transactions of several connections over RESP, with BEGIN, with MULTI and alone, over
+ * lists (APPEND to a string) and registers (SET … GET), written down for the checkers. Connections
+ * may end in the middle: whether a transaction without an answer happened is unknown until a read
+ * finds what it wrote.
  */
 import assert from "node:assert/strict";
-import type { Redis } from "ioredis";
+import { must } from "../../src/base/assert.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { isExcusable, isReplyError } from "../support/redis-errors.ts";
 import { findAnomaly } from "./history-checker.ts";
@@ -13,9 +13,24 @@ import type { CommittedTransaction, Step } from "./history-checker.ts";
 import { registersAsLists } from "./register-history.ts";
 import type { RegisterStep, RegisterTransaction } from "./register-history.ts";
 
-const lists = ["list:x", "list:y", "list:z"];
+const usualLists = ["list:x", "list:y", "list:z"];
 const registers = ["register:x", "register:y", "register:z"];
 const stepsMax = 4;
+
+/** As ioredis has it. */
+export interface Connection {
+  call(name: string, ...args: string[]): Promise<unknown>;
+}
+
+export interface HistoryOptions {
+  /** Connections may end, and the answers of a MULTI with them. */
+  readonly mayEnd: boolean;
+  /** Their names begin with "list:". */
+  readonly moreLists?: readonly string[];
+}
+
+/** For a connection to throw: the transaction has ended, and certainly has no effect. */
+export class NotDone extends Error {}
 
 /** An operation of a transaction; `value` is undefined for a read. */
 interface Wish {
@@ -38,9 +53,10 @@ export class RandomHistory {
   /** Counts beginnings and answers. */
   #moment = 0;
   readonly #mayEnd: boolean;
+  readonly #lists: readonly string[];
 
-  /** `mayEnd`: connections may end, and the answers of a MULTI with them. */
-  constructor({ mayEnd }: { readonly mayEnd: boolean }) {
+  constructor({ mayEnd, moreLists = [] }: HistoryOptions) {
+    this.#lists = [...usualLists, ...moreLists];
     this.#mayEnd = mayEnd;
   }
 
@@ -49,7 +65,7 @@ export class RandomHistory {
   }
 
   /** Up to `count` transactions; stops early when the connection ends. */
-  async work(redis: Redis, random: SeededRandom, name: string, count: number): Promise<void> {
+  async work(redis: Connection, random: SeededRandom, name: string, count: number): Promise<void> {
     for (let n = 0; n < count; n++) {
       const attempt: Attempt = {
         name: `${name}.${n}`,
@@ -62,11 +78,12 @@ export class RandomHistory {
       const listsOnly = isMulti && this.#mayEnd;
       const wishes = Array.from({ length: 1 + random.below(stepsMax) }, (_, k): Wish => {
         const value = random.below(2) === 0 ? undefined : `${attempt.name}.${k}`;
-        const keys = listsOnly || random.below(2) === 0 ? lists : registers;
+        const keys = listsOnly || random.below(2) === 0 ? this.#lists : registers;
         return { key: keys[random.below(keys.length)] ?? "", value };
       });
       try {
-        const run = isMulti ? multi(redis, wishes) : interactive(redis, wishes, random);
+        const atOnce = wishes.length === 1 && random.below(4) > 0 ? alone : multi;
+        const run = isMulti ? atOnce(redis, wishes) : interactive(redis, wishes, random);
         const replies = await run;
         if (replies === undefined) continue;
         write(attempt, wishes, replies);
@@ -84,8 +101,8 @@ export class RandomHistory {
   }
 
   /** Reads everything: what comes after all others. */
-  async readAll(redis: Redis): Promise<void> {
-    const wishes = [...lists, ...registers].map((key): Wish => ({ key, value: undefined }));
+  async readAll(redis: Connection): Promise<void> {
+    const wishes = [...this.#lists, ...registers].map((key): Wish => ({ key, value: undefined }));
     const attempt: Attempt = { name: "last", began: this.#moment++, lists: [], registers: [] };
     const replies = await multi(redis, wishes);
     assert.ok(replies !== undefined);
@@ -158,7 +175,7 @@ function seenBy(attempt: Attempt): readonly string[] {
 
 function requestOf({ key, value }: Wish): readonly [string, ...string[]] {
   if (value === undefined) return ["GET", key];
-  return lists.includes(key) ? ["APPEND", key, `${value},`] : ["SET", key, value, "GET"];
+  return key.startsWith("list:") ? ["APPEND", key, `${value},`] : ["SET", key, value, "GET"];
 }
 
 /** Writes down requests and replies; of a MULTI without answers, what it would write. */
@@ -167,7 +184,7 @@ function write(attempt: Attempt, wishes: readonly Wish[], replies: readonly unkn
     const reply = replies[at];
     const isKnown = at < replies.length;
     const text = typeof reply === "string" ? reply : undefined;
-    if (lists.includes(key)) {
+    if (key.startsWith("list:")) {
       if (value !== undefined) attempt.lists.push({ kind: "append", key, value });
       else if (isKnown) attempt.lists.push({ kind: "read", key, list: split(text) });
     } else if (value === undefined) {
@@ -184,7 +201,7 @@ function split(text: string | undefined): readonly string[] {
 
 /** The replies; undefined when it did not commit. */
 async function interactive(
-  redis: Redis,
+  redis: Connection,
   wishes: readonly Wish[],
   random: SeededRandom,
 ): Promise<readonly unknown[] | undefined> {
@@ -201,6 +218,7 @@ async function interactive(
   try {
     await redis.call("COMMIT");
   } catch (error) {
+    if (error instanceof NotDone) return undefined;
     if (!isRefusal(error)) throw new Unanswered(replies);
     assert.match(error.message, /^NOT_COMMITTED /);
     return undefined;
@@ -209,7 +227,7 @@ async function interactive(
 }
 
 async function multi(
-  redis: Redis,
+  redis: Connection,
   wishes: readonly Wish[],
 ): Promise<readonly unknown[] | undefined> {
   const requests = [["MULTI"], ...wishes.map((wish) => requestOf(wish)), ["EXEC"]];
@@ -217,7 +235,18 @@ async function multi(
   const answers = await Promise.allSettled(sent);
   const last = answers.at(-1);
   if (last?.status === "fulfilled") return last.value as readonly unknown[];
-  const reason: unknown = last?.reason;
-  if (isRefusal(reason)) throw reason;
-  throw new Unanswered([]);
+  return failed(last?.reason);
+}
+
+/** One command, outside of a transaction. */
+function alone(
+  redis: Connection,
+  [wish]: readonly Wish[],
+): Promise<readonly unknown[] | undefined> {
+  return redis.call(...requestOf(must(wish))).then((reply) => [reply], failed);
+}
+
+function failed(reason: unknown): undefined {
+  if (reason instanceof NotDone) return undefined;
+  throw isRefusal(reason) ? reason : new Unanswered([]);
 }

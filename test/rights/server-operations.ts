@@ -127,6 +127,17 @@ const server: readonly Operation[] = [
   { does: "ask how much there is", needs: "@read", http: ["GET /api/v1/stats"] },
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
   { does: "see the settings", needs: "@admin", http: ["GET /api/v1/server"] },
+  { does: "see the shards", needs: "@admin", http: ["GET /api/v1/shards"] },
+  {
+    does: "change the shards",
+    needs: "@admin",
+    http: [
+      "POST /api/v1/shards/add",
+      ["POST /api/v1/shards/drain", { shard: 1 }],
+      ["POST /api/v1/shards/move", { shard: 1, slots: "0" }],
+      "POST /api/v1/shards/rebalance",
+    ],
+  },
   { does: "reload the settings", needs: "@admin", http: ["POST /api/v1/reload"] },
   { does: "see running queries", needs: "an account", http: ["GET /api/v1/queries"] },
   { does: "see the limits that apply", needs: "an account", http: ["GET /api/v1/limits"] },

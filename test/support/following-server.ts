@@ -29,7 +29,7 @@ export async function followingServer(t: TestContext) {
   const leader = await Server.start(config, { ...parts, openEngine: async () => led });
   const passedOn = new Set<RelayedConnection>();
   /** breaks: connections to the node that leads end as soon as they are there. */
-  const state = { leads: true, refreshed: 0, breaks: false };
+  const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => {} };
   const cluster = () => {
     return { ...alone, node: "follower", leader: state.leads ? "leader" : undefined };
   };
@@ -41,6 +41,8 @@ export async function followingServer(t: TestContext) {
       cluster,
       leader: (name) => ({
         hasRows: true,
+        isPartial: false,
+        catchUp: () => state.catchUp(),
         refresh: () => void state.refreshed++,
         address: undefined,
         connect: async () => {

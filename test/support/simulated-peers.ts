@@ -18,12 +18,15 @@ interface Node {
 
 export class SimulatedNetwork {
   readonly #random: Random;
+  readonly #messageMs: number;
   readonly #nodes = new Map<string, Node>();
   /** Nodes that nobody reaches. */
   readonly cutOff = new Set<string>();
 
-  constructor(random: Random) {
+  /** `messageMs`: how long what is sent to one node takes. */
+  constructor(random: Random, messageMs = delayMsMax) {
     this.#random = random;
+    this.#messageMs = messageMs;
   }
 
   /** A node's way to the others, until it is closed or the same name connects again. */
@@ -82,7 +85,7 @@ export class SimulatedNetwork {
   }
 
   #deliver(to: string, arrive: () => void): void {
-    this.#nodes.get(to)?.clock.after(delayMsMax, () => {
+    this.#nodes.get(to)?.clock.after(this.#messageMs, () => {
       if (!this.cutOff.has(to)) arrive();
     });
   }

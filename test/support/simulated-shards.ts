@@ -8,6 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open.ts";
+import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/settings.ts";
 import type { Shards } from "../../src/engine/shards/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
@@ -40,6 +41,7 @@ export interface ShardsPlan {
   /** Of the network. With 0 no time has to pass for an answer. */
   readonly delayMsMax?: number;
   readonly settings?: Partial<EngineSettings>;
+  readonly sendPoints?: SendPoints;
 }
 
 /** What outlives a process. */
@@ -86,8 +88,28 @@ export class SimulatedShards {
     return all;
   }
 
+  get doors(): number {
+    return this.#plan.count;
+  }
+
   newStorage(): Storage {
     return { disk: new SimulatedDisk(this.random), tree: new MemoryTreeStorage() };
+  }
+
+  /** What a shard has now, if all of that is still in its log. */
+  async copyOf(shard: number): Promise<Storage> {
+    const [{ disk }, copy] = [must(this.storages[shard]), this.newStorage()];
+    await copy.disk.makeDirectory("data/records");
+    for (const name of await disk.list("data/records")) {
+      const path = `data/records/${name}`;
+      const from = await disk.open(path, { mode: "read" });
+      const to = await copy.disk.open(path, { mode: "write" });
+      const bytes = Buffer.alloc(await from.size());
+      await from.read(bytes, 0);
+      await to.write([bytes], 0);
+      await Promise.all([from.close(), to.close()]);
+    }
+    return copy;
   }
 
   /** The disks of all shards as one, with the directories that a server has. */
@@ -128,7 +150,8 @@ export class SimulatedShards {
     this.lives[own] = life;
     const { disk, tree } = must(this.storages[own]);
     const openBaseTree = async () => openMemoryTree(tree);
-    const options = { settings: this.#plan.settings ?? {}, warn: () => {}, isShard: true };
+    const { settings = {}, sendPoints } = this.#plan;
+    const options = { settings, warn: () => {}, isShard: true, ...(sendPoints && { sendPoints }) };
     const parts = { clock, disk, random: this.random, openBaseTree };
     const engine = await openDirectory("data", parts, options);
     const onFault = (fault: unknown): void => {
@@ -141,7 +164,7 @@ export class SimulatedShards {
     const { limits, users } = engine;
     const about = { nodeName: "node-1", memoryBytes: () => 1024, onFault, openPort };
     const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
-    const links = { own, count: this.#plan.count, network: life.host, addressOf: String, onFault };
+    const links = { own, network: life.host, addressOf: String, onFault };
     const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
     limits.start();
     const { routing } = await serveShard(engine, { links, resp, address });

@@ -10,6 +10,7 @@ import { useAnswer } from "../../state/poll.ts";
 import { may, session } from "../../state/session.ts";
 import { count, duration } from "../../text/figures.ts";
 import { ServerFacts } from "./server-facts.tsx";
+import { ShardTable } from "./shards.tsx";
 
 type Node = Cluster["nodes"][number];
 
@@ -27,6 +28,7 @@ export function Nodes() {
         )}
       </Head>
       {nodes.length > 1 && <NodeTable nodes={nodes} />}
+      <ShardTable />
       <div class="columns">
         <ServerFacts title="The machine" />
         <Loaded poll={poll}>

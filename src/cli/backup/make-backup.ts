@@ -1,7 +1,7 @@
 /** Backups on the machine's disk: one file, or a directory. */
 import { CronosError } from "../../base/errors.ts";
 import { createBackup } from "../../engine/backup/create-backup.ts";
-import { readBackup } from "../../engine/backup/read-backup.ts";
+import { endOfBackup, readBackup } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary } from "../../engine/backup/read-backup.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
@@ -48,7 +48,8 @@ export async function makeBackup({ from, to, since }: FileBackup): Promise<Backu
     const text = "A terminal cannot show a backup: name a file, or pass it on with |";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  const end = since === undefined ? undefined : (await readBackup(await openBackup(since))).last;
+  const before = since === undefined ? undefined : await readBackup(await openBackup(since));
+  const end = before && endOfBackup(before);
   const chunks = (await isServer(from))
     ? await remoteBackup(from, clock, end)
     : await createBackup(from, { disk, clock }, end);

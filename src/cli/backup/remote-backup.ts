@@ -20,7 +20,7 @@ export async function remoteBackup(
   const { origin, authorization: headers } = httpTarget(url);
   const patience = new AbortController();
   const timer = clock.after(ANSWER_MS_MAX, () => patience.abort(new Error("it takes too long")));
-  const query = since === undefined ? "" : `?since=${since.index}&checksum=${since.chain}`;
+  const query = since === undefined ? "" : queryOf(since);
   const path = new URL(`/api/v1/backup${query}`, origin);
   // fetch() takes twice the processor time for a large body.
   const { get } = await (path.protocol === "https:" ? import("node:https") : import("node:http"));
@@ -40,6 +40,11 @@ export async function remoteBackup(
   const reason = reasonOf(await text(arriving(url, answer)));
   const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
   throw new CronosError(code, `${shownTarget(url)} answers ${status}: ${reason}`);
+}
+
+function queryOf({ index, chain, further = [] }: BackupEnd): string {
+  const shards = further.map((each) => `${each.shard}:${each.index}:${each.chain}`).join(",");
+  return `?since=${index}&checksum=${chain}${shards === "" ? "" : `&shards=${shards}`}`;
 }
 
 async function* arriving(

@@ -34,7 +34,9 @@ export interface BenchOptions {
   readonly events: number;
   /** Events per second; 0: as many as possible. */
   readonly rate: number;
-  /** Members of the one group that receives everything. */
+  /** The publishers take them in turn. */
+  readonly topics: number;
+  /** For each topic: members of the one group that receives everything. */
   readonly subscribers: number;
   /** Unacknowledged events a member may hold; the server may cut it. */
   readonly credits: number;
@@ -57,6 +59,7 @@ const harness: BenchOptions = {
   durationMs: 30_000,
   events: 0,
   rate: 0,
+  topics: 1,
   subscribers: 1,
   credits: 100_000,
   partitions: 0,

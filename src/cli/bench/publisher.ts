@@ -24,7 +24,7 @@ const failurePauseMs = 100;
 export interface PublishJob {
   readonly options: BenchOptions;
   readonly run: string;
-  readonly topic: string;
+  nextTopic(): string;
   readonly tally: Tally;
   readonly latency: Histogram;
   /** Due time of events published now, Unix ms. */
@@ -141,7 +141,8 @@ class WindowedStream {
   }
 }
 
-function framesOf({ run, topic, options }: PublishJob): EventFrames {
+function framesOf({ run, nextTopic, options }: PublishJob): EventFrames {
+  const topic = nextTopic();
   return new EventFrames({ run, topic, payloadBytes: options.payloadBytes, count: options.batch });
 }
 

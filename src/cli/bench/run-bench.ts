@@ -41,7 +41,7 @@ class Bench {
   readonly #options: BenchOptions;
   readonly #reporter: BenchReporter;
   readonly #run = randomBytes(3).toString("hex");
-  readonly #topic = `bench-${this.#run}`;
+  readonly #topics: readonly string[];
   readonly #tally = new Tally();
   readonly #latency = new Histogram();
   readonly #lag = new Histogram();
@@ -53,16 +53,20 @@ class Bench {
   constructor(options: BenchOptions, reporter: BenchReporter) {
     this.#options = options;
     this.#reporter = reporter;
+    const count = Math.max(1, Math.min(options.topics, options.publishers));
+    const name = `bench-${this.#run}`;
+    this.#topics = count === 1 ? [name] : Array.from({ length: count }, (_, n) => `${name}-${n}`);
   }
 
   async run(): Promise<BenchResult> {
     await this.#prepare();
     const startedAt = Date.now();
     const dueAt = startedAt + this.#options.delayMs;
+    let turn = 0;
     const job: PublishJob = {
       options: this.#options,
       run: this.#run,
-      topic: this.#topic,
+      nextTopic: () => this.#topics[turn++ % this.#topics.length] ?? "",
       tally: this.#tally,
       latency: this.#latency,
       dueAt: () => (this.#options.sameDue ? dueAt : Date.now() + this.#options.delayMs),
@@ -81,7 +85,7 @@ class Bench {
       return this.#result({ job, startedAt, publishedAt });
     } finally {
       clearInterval(progress);
-      if (!this.#options.keepTopic) await this.#deleteTopic();
+      if (!this.#options.keepTopic) await this.#deleteTopics();
     }
   }
 
@@ -90,18 +94,23 @@ class Bench {
   }
 
   async #prepare(): Promise<void> {
-    const { address, connections, subscribers, credits, partitions } = this.#options;
+    const { address, connections } = this.#options;
     for (let i = 0; i < connections; i++) {
       this.#connections.push(await GrpcConnection.open(address));
     }
+    for (const topic of this.#topics) await this.#prepareTopic(topic);
+  }
+
+  async #prepareTopic(topic: string): Promise<void> {
+    const { address, subscribers, credits, partitions } = this.#options;
     if (partitions > 0) {
-      const request = Buffer.concat([bytesField(1, this.#topic), varintField(2, partitions)]);
+      const request = Buffer.concat([bytesField(1, topic), varintField(2, partitions)]);
       await this.#call("/cronos_db.TopicService/ConfigureTopic", request);
     }
     for (let i = 0; i < subscribers; i++) {
       const subscriber = await Subscriber.open({
         address,
-        topic: this.#topic,
+        topic,
         run: this.#run,
         credits,
         tally: this.#tally,
@@ -205,11 +214,12 @@ class Bench {
     };
   }
 
-  async #deleteTopic(): Promise<void> {
+  async #deleteTopics(): Promise<void> {
     for (const subscriber of this.#subscribers) subscriber.close();
-    const request = bytesField(1, this.#topic);
-    // It may fail because the server has stopped.
-    await this.#call("/cronos_db.TopicService/DeleteTopic", request).catch(() => undefined);
+    for (const topic of this.#topics) {
+      // It may fail because the server has stopped.
+      await this.#call("/cronos_db.TopicService/DeleteTopic", bytesField(1, topic)).catch(() => {});
+    }
   }
 
   async #call(path: string, request: Buffer): Promise<void> {

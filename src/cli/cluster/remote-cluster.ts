@@ -47,12 +47,14 @@ export function shownCluster({ nodes, leader, leaseAgeMs, brokers }: ClusterStat
     return `NATS ${address}  ${version ?? problem}`;
   });
   const renewed = `${lease}; the lease was renewed ${leaseAgeMs} ms ago`;
-  return [tableOf(nodes), "", renewed, ...servers, ...brokers.findings].join("\n");
+  const table = tableOf([columns, ...nodes.map(rowOf)]);
+  return [table, "", renewed, ...servers, ...brokers.findings].join("\n");
 }
 
-function tableOf(nodes: readonly NodeView[]): string {
-  const rows = [columns, ...nodes.map(rowOf)];
-  const widths = columns.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));
+/** The first row has the titles. */
+export function tableOf(rows: readonly (readonly string[])[]): string {
+  const [titles = []] = rows;
+  const widths = titles.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));
   const lines = rows.map((row) => row.map((text, at) => text.padEnd(widths[at] ?? 0)).join("  "));
   return lines.map((line) => line.trimEnd()).join("\n");
 }
@@ -64,7 +66,7 @@ function rowOf(node: NodeView): string[] {
   return [name, role, String(index), String(recordsBehind), `${lagMs} ms`, grpc, http, resp];
 }
 
-async function ask(url: string, path: string, request: RequestInit): Promise<unknown> {
+export async function ask(url: string, path: string, request: RequestInit): Promise<unknown> {
   const { origin, authorization } = httpTarget(url);
   const headers = { ...request.headers, ...authorization };
   const signal = AbortSignal.timeout(ANSWER_MS_MAX);

@@ -6,6 +6,7 @@
  *   order   rows that lookups miss are put in order (store/lmdb/rebuild-lmdb-tree.ts)
  *   store   damaged rows are written anew, or go (plan-rows.ts)
  *   keys    rows that contradict one another are made right (models/keys/check-keys.ts)
+ *   shard   one of several may end before what the others remember (engine/shards/log-ends.ts)
  *
  * Rows are changed by ordinary operations. No background work runs: no event fires, no key expires.
  * Repairs that lose data are done only if that is accepted.
@@ -18,6 +19,8 @@ import { engineSettings } from "../../engine/settings.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
+import { acceptLogEnd, ownLogIn } from "../../engine/shards/log-ends.ts";
+import { readIdentity, storedShards } from "../../engine/shards/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
@@ -110,6 +113,7 @@ class DataRepair implements RepairReport {
         try {
           const rows = await findRows(store?.damaged ?? [], log);
           if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
+          await this.#acceptLogEnd(shard);
           if (isRewound) await shard.flush();
         } finally {
           await shard.close();
@@ -175,6 +179,18 @@ class DataRepair implements RepairReport {
     // The repaired rows must replace the damaged ones in the file.
     await shard.flush();
     return true;
+  }
+
+  async #acceptLogEnd(shard: Shard): Promise<void> {
+    const { refused } = ownLogIn(shard.tip);
+    if (refused !== undefined) {
+      const [by, index] = refused;
+      this.lost.push(`Records behind ${index}: this is an older copy than shard ${by} remembers`);
+    }
+    const isOneOfSeveral = readIdentity(shard.tip) !== undefined || storedShards(shard.tip) > 1;
+    if (this.#acceptLoss && (isOneOfSeveral || refused !== undefined)) {
+      await shard.execute(acceptLogEnd);
+    }
   }
 
   async #repairKeys(shard: Shard): Promise<void> {

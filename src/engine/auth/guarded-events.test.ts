@@ -95,7 +95,7 @@ test("guardedEvents: lists and figures are about the topics that may be read", a
   }
   const { pending, ready } = await events.schedulerStatus();
   assert.deepEqual({ pending, ready }, { pending: 1, ready: 1 });
-  const counts = events.countsOfTopics();
+  const counts = await events.countsOfTopics();
   assert.deepEqual([counts.topics, counts.schedules, counts.eventsPending], [1, 1, 1]);
   assert.equal((await engine.events.listTopics()).length, 2);
   const isTold = await events.subscribeEncoded({ topic: "secrets" }, silent).catch(String);
@@ -177,7 +177,7 @@ test("guardedEvents: a selector shows topics only to the operations that it allo
   const { events } = await eventsOfAnn(t, "+@all ~mail %W~secret (+listtopics ~*)");
   assert.deepEqual((await events.listTopics()).map(({ topic }) => topic), ["mail", "secret"]);
   assert.deepEqual((await events.listSchedules()).map(({ topic }) => topic), ["mail"]);
-  assert.equal(events.countsOfTopics().topics, 1);
+  assert.equal((await events.countsOfTopics()).topics, 1);
   assert.equal((await events.pauseSchedule("secret", "s", true)).payload.length, 0);
   await assert.rejects(events.runRetention(), denied);
 });

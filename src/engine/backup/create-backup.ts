@@ -6,6 +6,7 @@
  *
  * Not here: a node of a cluster that runs (node-backup.ts).
  */
+import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import { whereStopped } from "../../cluster/stopped-node.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
@@ -13,7 +14,7 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup } from "./encode-backup.ts";
-import { checkContinued, logTooShort } from "./increment.ts";
+import { checkSameShards, continuing } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
 import { storeBlocks } from "./store-blocks.ts";
 import { furtherShards } from "../shards/directories.ts";
@@ -33,15 +34,22 @@ export async function createBackup(
   parts: BackupParts,
   since?: BackupEnd,
 ): Promise<AsyncGenerator<Uint8Array, void>> {
-  const further = await furtherShards(parts.disk, dataDir);
-  if (further.length > 0) {
-    const blocks = shardBlocks({ dataDir, further }, parts);
-    if (since === undefined) return encodeBackup(blocks, "shards");
-    const text = "A database with several shards has only full backups: leave out --since";
-    throw new CronosError("INVALID_ARGUMENT", text);
+  const [, whole] = /^(.*)\/shards\/[1-9]\d?$/.exec(resolve(dataDir)) ?? [];
+  if (whole !== undefined && (await findLogDirectory(parts.disk, whole)) !== undefined) {
+    const text = `${dataDir} is only one shard of a database: name ${whole}, for all of them`;
+    throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
   }
+  const further = await furtherShards(parts.disk, dataDir);
   const directory = await findLogDirectory(parts.disk, dataDir);
+  if (further.length > 0) {
+    if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
+      throw nodeWithShards(dataDir);
+    }
+    checkSameShards(further, since);
+    return encodeBackup(shardBlocks({ dataDir, further, since }, parts), "shards");
+  }
   if (directory !== undefined && since !== undefined) {
+    checkSameShards(further, since);
     return encodeBackup(newerBlocks(directory, parts, since));
   }
   if (directory !== undefined) return encodeBackup(databaseBlocks({ dataDir, directory }, parts));
@@ -55,6 +63,12 @@ export async function createBackup(
     throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
   }
   return encodeBackup(nodeBlocks(dataDir, parts));
+}
+
+function nodeWithShards(dataDir: string): CronosError {
+  const state = `${dataDir} belongs to a node of a cluster, whose shards are of different moments`;
+  const way = "name the HTTP interface of a node that runs, such as http://localhost:8080";
+  return new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { dataDir } });
 }
 
 async function* databaseBlocks(
@@ -80,14 +94,10 @@ async function* newerBlocks(
   const segments = new HeldSegments({ ...parts, directory });
   try {
     await segments.follow();
-    const { index } = since;
     const [first = 0] = segments.indexes;
-    if (first > index + 1) throw logTooShort(first, since);
     // Nothing is needed: a log that ends before the other backup is not damaged, but another one.
-    for await (const block of logBlocks(segments, parts, { after: index, needed: 0 })) {
-      if (block.kind === "log") checkContinued(block.before, since);
-      yield block.kind === "log" ? { ...block, needed: index } : block;
-    }
+    const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
+    yield* continuing(blocks, { first, since });
   } finally {
     await segments.close();
   }

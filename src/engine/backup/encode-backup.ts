@@ -18,6 +18,13 @@ export async function* encodeBackup(
   }
 }
 
+/** Of a backup that could not be begun. */
+export function failedBackup(error: unknown): Uint8Array[] {
+  const encoder = new BlockEncoder();
+  const reason = toCronosError(error).message;
+  return [encoder.head(), ...encoder.encode({ kind: "failed", reason })];
+}
+
 /** The same bytes in pieces of one size, all in one buffer. */
 export async function* packed(
   chunks: AsyncIterable<Uint8Array>,

@@ -1,18 +1,66 @@
 /** What a backup of the log behind another one needs. */
 import { CronosError } from "../../base/errors.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
+import type { BackupBlock } from "./backup-blocks.ts";
 
-/** The last record of another backup. */
-export type BackupEnd = Pick<LogPosition, "index" | "chain">;
+type LastRecord = Pick<LogPosition, "index" | "chain">;
 
-/** Throws INVALID_ARGUMENT unless the log has the record with which the other backup ends. */
-export function checkContinued(inLog: BackupEnd, since: BackupEnd): void {
+export interface ShardEnd extends LastRecord {
+  readonly shard: number;
+}
+
+/** The last record of another backup: of its meta shard, and of the others if it has several. */
+export interface BackupEnd extends LastRecord {
+  readonly further?: readonly ShardEnd[];
+}
+
+/**
+ * The blocks of a log behind `since`, whose oldest record is `first`. Throws OUT_OF_RANGE if that
+ * is too new, INVALID_ARGUMENT unless the log has the record with which the other backup ends.
+ */
+export async function* continuing(
+  blocks: AsyncIterable<BackupBlock>,
+  { first, since }: { readonly first: number; readonly since: LastRecord },
+): AsyncGenerator<BackupBlock, void> {
+  if (first > since.index + 1) throw logTooShort(first, since);
+  for await (const block of blocks) {
+    if (block.kind === "log") checkContinued(block.before, since);
+    yield block.kind === "log" ? { ...block, needed: since.index } : block;
+  }
+}
+
+/** Throws INVALID_ARGUMENT unless the other backup has just these shards beside the meta shard. */
+export function checkSameShards(further: readonly number[], since: BackupEnd | undefined): void {
+  if (since === undefined) return;
+  const [now, before] = [shownShards(further), shownShards(shardsOf(since))];
+  if (now === before) return;
+  const state = `The database has ${now}, and the backup before has ${before}`;
+  throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
+}
+
+/** Undefined if the backup has no such shard. */
+export function endOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
+  return shard === META ? end : end.further?.find((each) => each.shard === shard);
+}
+
+export function shardsOf({ further = [] }: Pick<BackupEnd, "further">): number[] {
+  return further.map(({ shard }) => shard);
+}
+
+/** The same text for the same shards in any order. */
+export function shownShards(further: readonly number[]): string {
+  if (further.length === 0) return "one shard";
+  return `the shards ${[META, ...further].sort((a, b) => a - b).join(", ")}`;
+}
+
+function checkContinued(inLog: LastRecord, since: LastRecord): void {
   if (inLog.index === since.index && inLog.chain === since.chain) return;
   const state = "The backup before is of another database, or of another state of it";
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
 }
 
-export function logTooShort(first: number, { index }: BackupEnd): CronosError {
+function logTooShort(first: number, { index }: LastRecord): CronosError {
   const state = `it begins with record ${first}, and the backup before ends with ${index}`;
   const way = "Make a full backup, and let the server keep more with --log-keep";
   return new CronosError("OUT_OF_RANGE", `The log has not enough: ${state}. ${way}`);

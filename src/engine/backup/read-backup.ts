@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { RecordStream } from "../../log/record-stream.ts";
 import { bodyBytesMax } from "../../log/segments/segment-appender.ts";
@@ -11,6 +12,8 @@ import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import { decodeBlocks } from "./backup-blocks.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
+import { endOfShard, shardsOf, shownShards } from "./increment.ts";
+import type { BackupEnd, ShardEnd } from "./increment.ts";
 
 /** Nothing else is written, whatever a backup says. */
 const storePath = /^store\/(?:base\.mdb|runs\/(?:manifest|\d{1,16}\.run))$/;
@@ -30,15 +33,17 @@ export interface BackupReceiver {
   /** The log begins behind this record. */
   log(before: LogPosition): Promise<void>;
   record(record: DecodedRecord): Promise<void>;
-  /** What gets that of a further shard. */
+  /** What gets that of a further shard; asked again for each backup. */
   shard?(shard: number): Promise<BackupReceiver>;
 }
 
 export interface BackupSummary {
   /** Of the files and records in it. */
   readonly bytes: number;
-  /** The newest record that is in it. */
+  /** The newest record that is in it; of the meta shard if there are several. */
   readonly last: LogPosition;
+  /** Those of the other shards. */
+  readonly further: readonly ShardEnd[];
   /** The state of each moment from the first to the second can be restored; Unix ms. */
   readonly from: number;
   readonly until: number;
@@ -49,7 +54,12 @@ export interface BackupSummary {
 /** The backup that another one has the further log of. */
 interface PreviousBackup {
   readonly name: string;
-  readonly last: LogPosition;
+  readonly end: BackupEnd;
+}
+
+/** What a backup of the log behind this one must know of it. */
+export function endOfBackup({ last, further }: BackupSummary): BackupEnd {
+  return { index: last.index, chain: last.chain, further };
 }
 
 /** Verifies one backup, of everything or of the log behind another. */
@@ -68,10 +78,9 @@ export async function readBackups(
   let all: BackupSummary | undefined;
   let previous: PreviousBackup | undefined;
   for (const backup of backups) {
-    const { name } = backup;
-    const { last, bytes, ...rest } = await read(backup, { receiver, previous, isOfMany: true });
-    previous = { name, last };
-    all = { ...rest, last, bytes: (all?.bytes ?? 0) + bytes, from: all?.from ?? rest.from };
+    const one = await read(backup, { receiver, previous, isOfMany: true });
+    previous = { name: backup.name, end: endOfBackup(one) };
+    all = { ...one, bytes: (all?.bytes ?? 0) + one.bytes, from: all?.from ?? one.from };
   }
   return must(all);
 }
@@ -84,25 +93,49 @@ interface BackupPlace {
 }
 
 async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<BackupSummary> {
-  const meta = new BackupReader(name, place);
-  const readers = new Map([[0, meta]]);
+  const { previous } = place;
+  const meta = new BackupReader(name, META, place);
+  const readers = new Map([[META, meta]]);
   let reader = meta;
   for await (const block of decodeBlocks(chunks, name)) {
     if (block.kind !== "shard") await reader.take(block);
     else {
-      const known = readers.get(block.shard);
-      const receiver = known ? undefined : await place.receiver?.shard?.(block.shard);
-      reader = known ?? new BackupReader(name, { ...place, receiver });
-      readers.set(block.shard, reader);
+      const { shard } = block;
+      if (previous && !endOfShard(previous.end, shard)) {
+        throw otherShards(`${name} has shard ${shard}`, previous);
+      }
+      const known = readers.get(shard);
+      const receiver = known ? undefined : await place.receiver?.shard?.(shard);
+      reader = known ?? new BackupReader(name, shard, { ...place, receiver });
+      readers.set(shard, reader);
     }
   }
-  const all = [...readers.values()].map((each) => each.summary());
-  const bytes = all.reduce((sum, each) => sum + each.bytes, 0);
-  return { ...meta.summary(), bytes, from: Math.max(...all.map(({ from }) => from)) };
+  const all = Array.from(readers, ([shard, each]) => ({ shard, ...each.summary() }));
+  const further = all.slice(1).map(({ shard, last: { index, chain } }) => {
+    return { shard, index, chain };
+  });
+  if (previous && further.length < shardsOf(previous.end).length) {
+    throw otherShards(`${name} has ${shownShards(shardsOf({ further }))}`, previous);
+  }
+  return {
+    last: meta.summary().last,
+    further,
+    bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
+    from: Math.max(...all.map(({ from }) => from)),
+    until: Math.max(...all.map(({ until }) => until)),
+    isIncrement: all.some(({ isIncrement }) => isIncrement),
+  };
 }
 
+function otherShards(state: string, { name, end }: PreviousBackup): CronosError {
+  const text = `Backup ${state}, but ${name} has ${shownShards(shardsOf(end))}`;
+  return new CronosError("INVALID_ARGUMENT", `${text}: it does not follow that one`);
+}
+
+/** Of one shard. */
 class BackupReader {
   readonly #name: string;
+  readonly #shard: number;
   readonly #receiver: BackupReceiver | undefined;
   readonly #place: BackupPlace;
   #records: RecordStream | undefined;
@@ -114,8 +147,9 @@ class BackupReader {
   #files = 0;
   #bytes = 0;
 
-  constructor(name: string, place: BackupPlace) {
+  constructor(name: string, shard: number, place: BackupPlace) {
     this.#name = name;
+    this.#shard = shard;
     this.#receiver = place.receiver;
     this.#place = place;
   }
@@ -150,7 +184,7 @@ class BackupReader {
     }
   }
 
-  summary(): BackupSummary {
+  summary(): Omit<BackupSummary, "further"> {
     const [before, last, until] = [this.#before, this.#last, this.#until];
     if (before === undefined || last === undefined || until === undefined) {
       throw this.#damaged("it has no end");
@@ -173,13 +207,16 @@ class BackupReader {
     const { previous, isOfMany = false } = this.#place;
     const isIncrement = this.#files === 0 && before.index > 0;
     const refused = (state: string): CronosError => {
-      return new CronosError("INVALID_ARGUMENT", `Backup ${this.#name} ${state}`);
+      const part = this.#shard === META ? "" : ` (shard ${this.#shard})`;
+      return new CronosError("INVALID_ARGUMENT", `Backup ${this.#name}${part} ${state}`);
     };
     if (previous === undefined) {
       if (!isIncrement || !isOfMany) return;
       throw refused(`has only what came after record ${before.index}: name those before it, too`);
     }
-    const { name, last } = previous;
+    const [{ name }, last] = [previous, must(endOfShard(previous.end, this.#shard))];
+    // Behind a shard that had no record yet, all of it is new.
+    if (this.#shard !== META && this.#files + last.index + before.index === 0) return;
     if (!isIncrement) throw refused(`is of everything: name it before ${name}, or alone`);
     if (before.index === last.index && before.chain === last.chain) return;
     if (before.index === last.index) throw refused(`is of another database or state than ${name}`);

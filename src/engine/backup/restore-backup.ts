@@ -99,7 +99,7 @@ class RestoredDirectory implements BackupReceiver {
   #crc = 0;
   readonly #at: number;
   #log: CopiedLog | undefined;
-  readonly #shards: RestoredDirectory[] = [];
+  readonly #shards = new Map<number, RestoredDirectory>();
 
   constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreParts) {
     this.#to = to;
@@ -137,18 +137,20 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async shard(shard: number): Promise<BackupReceiver> {
+    const known = this.#shards.get(shard);
+    if (known !== undefined) return known;
     const to = shardDirectory(this.#to, shard);
     await beginCopy(this.#parts.disk, to);
     const directory = new RestoredDirectory({ to, at: this.#at }, this.#parts);
-    this.#shards.push(directory);
+    this.#shards.set(shard, directory);
     return directory;
   }
 
   /** Everything was received. Resolves with the last record. */
   async finish(): Promise<LogPosition> {
     const { disk } = this.#parts;
-    for (const shard of this.#shards) await shard.finish();
-    if (this.#shards.length > 0) await disk.syncDirectory(`${this.#to}/shards`);
+    for (const shard of this.#shards.values()) await shard.finish();
+    if (this.#shards.size > 0) await disk.syncDirectory(`${this.#to}/shards`);
     const log = must(this.#log);
     await log.finish();
     this.#log = undefined;
@@ -161,7 +163,7 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async close(): Promise<void> {
-    for (const shard of this.#shards) await shard.close();
+    for (const shard of this.#shards.values()) await shard.close();
     await this.#file?.close();
     await this.#log?.close();
   }

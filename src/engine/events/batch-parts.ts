@@ -12,7 +12,7 @@ import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.t
 const PART_EVENTS = 5000;
 const PART_BYTES = 2 * 1024 * 1024;
 
-function checkCount(events: number): void {
+export function checkCount(events: number): void {
   if (events <= BATCH_EVENTS_MAX) return;
   throw new CronosError("TOO_LARGE", `Batch must have at most ${BATCH_EVENTS_MAX} events`);
 }

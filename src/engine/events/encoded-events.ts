@@ -5,6 +5,7 @@
  * An event's bytes are a cronos_db.Event message. A delivered or replayed event is those bytes
  * followed by fields the server sets (protobuf: the last value of a scalar field wins).
  */
+import type { MovedMember } from "../../models/events/groups/group.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
   BatchReceipt,
@@ -41,7 +42,9 @@ export interface EncodedSubscriber {
    */
   deliver(delivery: EncodedDelivery): boolean;
   /** The subscription ended without close(): replaced by its namesake, topic deleted, shutdown. */
-  ended(reason: string): void;
+  ended(reason: string, how?: { readonly isPassing: boolean }): void;
+  /** See Subscriber.moved. */
+  moved?(member: MovedMember): void;
   /**
    * The consumer lost the delivery: it was cancelled, its time ran out, or another client
    * acknowledged it.
@@ -102,6 +105,8 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
    * meanwhile: ids of the deliveries that they have.
    */
   readonly heldIds?: readonly string[];
+  /** See SubscribeRequest. */
+  readonly moved?: MovedMember | undefined;
 }
 
 /** The outcome of a delivery. */
@@ -116,7 +121,18 @@ export type EncodedOutcome =
       readonly isPostponed?: boolean;
     };
 
-export interface EncodedPublishOptions extends PublishOptions {
+/** The headers of W3C Trace Context. */
+export interface RequestTrace {
+  readonly traceparent: string;
+  readonly tracestate?: string;
+}
+
+export interface TracedOptions extends PublishOptions {
+  /** Of the request, if another process has got that. */
+  readonly trace?: RequestTrace | undefined;
+}
+
+export interface EncodedPublishOptions extends TracedOptions {
   /** The event has no schedule time, and is due so many ms from now. */
   readonly delayMs?: number | undefined;
 }
@@ -163,5 +179,5 @@ export interface GuardedEventsApi {
   /** Undefined when the id is no longer valid. */
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined;
   /** Figures of the topics of the namespace. */
-  countsOfTopics(): EventCounts;
+  countsOfTopics(): EventCounts | Promise<EventCounts>;
 }

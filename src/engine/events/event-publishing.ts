@@ -16,7 +16,7 @@ import { activeTrace } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { EncodedPublishOptions } from "./encoded-events.ts";
+import type { EncodedPublishOptions, RequestTrace, TracedOptions } from "./encoded-events.ts";
 import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
 import type {
   AnyEventInput,
@@ -108,11 +108,15 @@ export class EventPublishing {
     });
   }
 
-  async publishBatchEncoded(batch: Uint8Array, namespaceId: () => number): Promise<BatchReceipt> {
+  async publishBatchEncoded(
+    batch: Uint8Array,
+    namespaceId: () => number,
+    trace?: RequestTrace,
+  ): Promise<BatchReceipt> {
     const { parts, options } = encodedParts(batch);
     return this.#inParts(parts, (part) => {
       const fill = (list: EventList): void => list.scanBatch(part);
-      return this.#publishList({ fill, namespaceId }, options);
+      return this.#publishList({ fill, namespaceId }, { ...options, trace });
     });
   }
 
@@ -172,7 +176,7 @@ export class EventPublishing {
 
   async #publishList(
     source: Source,
-    options?: PublishOptions,
+    options?: TracedOptions,
     events: readonly AnyEventInput[] = [],
   ): Promise<BatchReceipt> {
     const { list } = this.#model;
@@ -234,10 +238,10 @@ export function publishIn(
 function publishList(
   tx: Transaction,
   model: EventsModel,
-  { options, namespaceId, forgotten }: Target & { readonly options: PublishOptions },
+  { options, namespaceId, forgotten }: Target & { readonly options: TracedOptions },
 ): Published {
   const { list } = model;
-  const trace = activeTrace();
+  const trace = options.trace ?? activeTrace();
   if (trace !== undefined) addTrace(list, trace);
   if (options.replace === true) return model.publishInPlace(tx, { list, namespaceId, forgotten });
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };

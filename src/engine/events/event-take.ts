@@ -115,6 +115,10 @@ export class EventTake implements EncodedTake, Subscriber {
     this.#end(new CronosError("CLOSED", `Take ended: ${reason}`));
   }
 
+  moved(): void {
+    this.#end(this.#deliveries);
+  }
+
   #joined(member: Member): void {
     this.#member = member;
     if (this.#isOver) this.#leave();

@@ -21,10 +21,14 @@ export function eventsScope(
 ): EventsScope {
   const settle = (delivery: DeliveryRef, outcome: Outcome): void => {
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
+    const topic = model.consumers.topicOf(id);
+    if (topic !== undefined) model.catalog.findOpen(topic.ref);
     model.consumers.settleIn(tx, id, outcome);
   };
   const within = (selector: EventSelector): InNamespace<EventSelector> => {
-    return { ...selector, topic: topicRef(namespaceId, selector.topic) };
+    const topic = topicRef(namespaceId, selector.topic);
+    model.catalog.findOpen(topic);
+    return { ...selector, topic };
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
     const change = { kind: "cancel" } as const;

@@ -19,6 +19,7 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
   GuardedEventsApi,
+  RequestTrace,
 } from "./encoded-events.ts";
 import { countsOf } from "./event-counts.ts";
 import type { EventCounts } from "./event-counts.ts";
@@ -106,7 +107,7 @@ export interface EventsServiceOptions {
 }
 
 /** What the services of all namespaces share. */
-class EventsParts {
+export class EventsParts {
   readonly schedules: SchedulesService;
   readonly topics: TopicAdmin;
   readonly groups: GroupAdmin;
@@ -135,9 +136,19 @@ class EventsParts {
   }
 }
 
+/** Which events a service is about. */
+export interface ServiceScope {
+  readonly parts: EventsParts;
+  readonly namespaceId: () => number;
+  readonly isVisible?: IsVisible | undefined;
+  /** Makes a service of the same kind. */
+  readonly create: (scope: ServiceScope) => EventsService;
+}
+
 export class EventsService
   implements EventsApi, EncodedEventsApi, EventTakes, GuardedEventsApi
 {
+  readonly scope: ServiceScope;
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #parts: EventsParts;
@@ -145,8 +156,10 @@ export class EventsService
   /** Undefined: all topics. */
   readonly #isVisible: IsVisible | undefined;
 
-  private constructor(parts: EventsParts, namespaceId: () => number, isVisible?: IsVisible) {
+  protected constructor(scope: ServiceScope) {
+    const { parts, namespaceId, isVisible } = scope;
     const { model, clock } = parts.options;
+    this.scope = scope;
     this.#model = model;
     this.#clock = clock;
     this.#parts = parts;
@@ -159,7 +172,8 @@ export class EventsService
 
   /** The events of the namespace "global". */
   static start(options: EventsServiceOptions): EventsService {
-    return new EventsService(new EventsParts(options), () => globalTopics);
+    const create = (scope: ServiceScope): EventsService => new EventsService(scope);
+    return create({ parts: new EventsParts(options), namespaceId: () => globalTopics, create });
   }
 
   /**
@@ -167,11 +181,11 @@ export class EventsService
    * together with this one.
    */
   inNamespace(namespaceId: () => number): EventsService {
-    return new EventsService(this.#parts, namespaceId);
+    return this.scope.create({ ...this.scope, namespaceId, isVisible: undefined });
   }
 
   withTopics(isVisible: IsVisible): EventsService {
-    return new EventsService(this.#parts, this.#namespaceId, isVisible);
+    return this.scope.create({ ...this.scope, isVisible });
   }
 
   async publish(event: AnyEventInput, options: PublishOptions = {}): Promise<PublishReceipt> {
@@ -194,8 +208,8 @@ export class EventsService
     return inSendSpan(events, () => publishing.publishBatch(events, options, this.#namespaceId));
   }
 
-  async publishBatchEncoded(batch: Uint8Array): Promise<BatchReceipt> {
-    return this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId);
+  async publishBatchEncoded(batch: Uint8Array, trace?: RequestTrace): Promise<BatchReceipt> {
+    return this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, trace);
   }
 
   async cancel(selector: EventSelector): Promise<number> {
@@ -273,12 +287,13 @@ export class EventsService
     const { consumers, dispatcher } = this.#model;
     const { handlers = 1 } = options;
     checkRange("Subscription handlers", handlers, CREDITS_MAX);
-    const { heldIds, resumeId, occupied = 0 } = options;
+    const { heldIds, moved, resumeId, occupied = 0 } = options;
     const asked = subscribeRequest(this.#within(options));
     const isResumed = asked.group === undefined && resumeId !== undefined;
     const from = isResumed ? resumeTarget(this.#model, resumeId, asked) : asked.from;
     const warning = this.#parts.topics.mistyped(asked.topic, this.#isVisible);
-    const member = await consumers.subscribe({ ...asked, from, handlers, heldIds }, subscriber);
+    const request = { ...asked, from, handlers, heldIds, moved };
+    const member = await consumers.subscribe(request, subscriber);
     if (occupied > 0) dispatcher.occupy(member, occupied);
     const sent = member.group.ephemeral ? new SentPosition(this.#model, member) : undefined;
     return {
@@ -434,7 +449,7 @@ export class EventsService
     return { topic: topic.name, namespace };
   }
 
-  countsOfTopics(): EventCounts {
+  countsOfTopics(): EventCounts | Promise<EventCounts> {
     const topics = this.#visibleTopics();
     return countsOf(this.#model, topics, this.#parts.topics.schedulerStatus(undefined, topics));
   }

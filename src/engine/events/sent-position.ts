@@ -24,11 +24,12 @@ export class SentPosition {
   #partitions: Member["partitions"] = [];
   #id: string | undefined;
 
-  /** To be made before anything is delivered to the member. */
+  /** To be made before anything is delivered to the member, but for what it has moved with. */
   constructor(model: EventsModel, member: Member) {
     this.#model = model;
     this.#member = member;
     this.#meetPartitions();
+    for (const { deliveryId } of member.deliveries) this.behind(deliveryId);
   }
 
   /** The id after all deliveries until this one; without one, after those until now. */

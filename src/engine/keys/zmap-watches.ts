@@ -67,6 +67,13 @@ export class ZMapWatches {
     return { changed: promise, cancel: () => this.#remove(row, watch) };
   }
 
+  /** Ends the watches of some rows as if these had changed. */
+  wake(isMeant: (row: Key) => boolean): void {
+    for (const [row, watches] of this.#watches) {
+      if (isMeant(row)) for (const watch of watches) watch.end(undefined);
+    }
+  }
+
   /** Reads records as they become durable, until no watch is left. */
   async #follow(): Promise<void> {
     const records = this.#shard.observe(logIndex(this.#shard.durableIndex + 1));

@@ -113,9 +113,19 @@ export class Limits {
     return kindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
+  /** See Quotas. */
+  countsEventsOf(namespaceId: number): boolean {
+    return this.#quotas.countsEventsOf(namespaceId);
+  }
+
   /** Bytes that count for a subject's quota on this shard. */
   storedHere(subject: Subject): number {
     return this.#quotas.storedHere(subject);
+  }
+
+  /** Rows have come or gone that quotas were not asked about. */
+  measureAgain(): void {
+    this.#quotas.measureAgain();
   }
 
   /** Reports when limits were set or removed. */

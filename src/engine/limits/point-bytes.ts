@@ -50,6 +50,15 @@ export class PointBytes {
     if (steps.next().done !== true) this.#steps = steps;
   }
 
+  /** Does all steps that are due, and resolves with the bytes by the id of the policy. */
+  async measure(pause: () => Promise<void>): Promise<ReadonlyMap<number, number>> {
+    while (this.isDue) {
+      this.step();
+      await pause();
+    }
+    return this.#bytes;
+  }
+
   /** Blocks first: points that are sealed meanwhile are missed once, and not counted twice. */
   *#measure(): Generator<void, void> {
     const { shard, clock } = this.#parts;

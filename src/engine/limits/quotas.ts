@@ -24,6 +24,7 @@ import { PointBytes } from "./point-bytes.ts";
 import { RowBytes } from "./row-bytes.ts";
 import { rowChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
+import { SpreadPointBytes } from "./spread-point-bytes.ts";
 import type { Subject } from "./subject.ts";
 import type { Subjects } from "./subjects.ts";
 import { TopicCounts } from "./topic-counts.ts";
@@ -61,7 +62,7 @@ const FAILURE_PAUSE_MS = 60_000;
 export class Quotas {
   readonly #parts: QuotasParts;
   readonly #subjects: Subjects;
-  readonly #points: PointBytes;
+  readonly #points: readonly [PointBytes, SpreadPointBytes];
   #uses = new Map<Subject, NamespaceUse>();
   #owners: RowOwners<NamespaceUse> | undefined;
   #measures: readonly Measure[] = [];
@@ -74,7 +75,7 @@ export class Quotas {
   constructor(parts: QuotasParts, subjects: Subjects) {
     this.#parts = parts;
     this.#subjects = subjects;
-    this.#points = new PointBytes(parts);
+    this.#points = [new PointBytes(parts), new SpreadPointBytes(parts.series.spread, parts.clock)];
     this.#namespacesVersion = parts.namespaces.version;
   }
 
@@ -108,7 +109,7 @@ export class Quotas {
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#subjects.of("databases").values()];
     const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
-    this.#measures = hasPoints ? [...rows, this.#points] : rows;
+    this.#measures = hasPoints ? [...rows, ...this.#points] : rows;
     this.#round = [];
     this.#wait(0);
   }
@@ -134,6 +135,10 @@ export class Quotas {
     use.rows.begin();
     if (use.topics.isOld) use.topics.count();
     return use.rows.bytes + use.topics.bytes;
+  }
+
+  measureAgain(): void {
+    for (const { rows } of this.#uses.values()) rows?.measureAgain();
   }
 
   /** Throws LIMIT_EXCEEDED if a database has used up its storage. */
@@ -163,7 +168,7 @@ export class Quotas {
     const { version } = this.#parts.namespaces;
     if (version === this.#namespacesVersion) return;
     this.#namespacesVersion = version;
-    for (const { rows } of this.#uses.values()) rows?.measureAgain();
+    this.measureAgain();
     if (this.#owners !== undefined) this.#owners = this.#newOwners();
   }
 
@@ -173,6 +178,12 @@ export class Quotas {
     const changes = rowChanges(operation, this.#parts.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
     for (const [{ rows }, change] of changes) rows?.add(change);
+  }
+
+  /** Whether a quota counts the events of the namespace. */
+  countsEventsOf(namespaceId: number): boolean {
+    if (this.#owners !== undefined) this.#followNamespaces();
+    return (this.#owners?.ofNamespace(namespaceId).length ?? 0) > 0;
   }
 
   #checkEvents({ namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
@@ -200,7 +211,8 @@ export class Quotas {
     const { catalog, index } = this.#parts.series;
     const database = catalog.database(name);
     if (database === undefined) return 0;
-    if (limit === "storageBytes") return this.#points.of(database);
+    const [own, others] = this.#points;
+    if (limit === "storageBytes") return own.of(database) + others.of(database);
     return [...catalog.measurements(database)].reduce((sum, { id }) => {
       return sum + index.seriesCount(id);
     }, 0);

@@ -8,6 +8,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { EventsScope } from "../database-api.ts";
@@ -24,12 +26,15 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 import { NamespaceZMap } from "../keys/namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "../keys/namespace-zmap.ts";
 
-/** A session whose keys are on several shards. */
+/** A session whose keys and ordered maps are on several shards. */
 export interface SpreadSession {
   readonly transactions: Transactions;
   keysOf(namespace: string): KeysApi;
-  /** To be called before the transaction uses other data than keys. */
+  zmapOf(namespace: string): ZMapApi;
+  /** To be called before the transaction uses other data. */
   useOwn(): void;
+  /** What to wait for before it changes events of a topic: see SpreadTopics.claim(). */
+  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined;
   close(): void;
 }
 
@@ -100,13 +105,17 @@ export class Conversation {
   }
 
   namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
-    const { keys, zmap } = this.#parts;
+    const { keys, zmap, spread } = this.#parts;
+    if (spread !== undefined) {
+      this.#checkBegun();
+      return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
+    }
     const execute = async <T>(operation: (tx: Transaction) => T): Promise<T> => {
       return this.#sessionIn(name).write(operation);
     };
     const { shard } = zmap;
     return {
-      keys: this.#spreadKeys(name) ?? new NamespaceKeys({ ...keys, shard: { execute } }, name),
+      keys: new NamespaceKeys({ ...keys, shard: { execute } }, name),
       zmap: new NamespaceZMap(
         { ...zmap, shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() } },
         name,
@@ -126,16 +135,20 @@ export class Conversation {
     this.#parts.checkEvent(event);
   }
 
-  /** Does something to events of a namespace at commit; `heldBytes` is about what it will write. */
-  atCommit(name: string, run: (events: EventsScope) => void, heldBytes: number): void {
+  /**
+   * Does something to events of a namespace at commit, which must wait for what is returned.
+   * `heldBytes` is about what it will write.
+   */
+  atCommit(
+    name: string,
+    run: (events: EventsScope) => void,
+    about: { readonly heldBytes: number } & ({ topic: string } | { deliveryId: string }),
+  ): Promise<void> | undefined {
     const session = this.#sessionIn(name);
     const { id } = session.namespace;
-    session.blindly((tx) => run(this.#parts.eventsIn(tx, id)), heldBytes);
-  }
-
-  #spreadKeys(namespace: string): KeysApi | undefined {
-    if (this.#parts.spread !== undefined) this.#checkBegun();
-    return this.#parts.spread?.keysOf(namespace);
+    session.blindly((tx) => run(this.#parts.eventsIn(tx, id)), about.heldBytes);
+    const what = "topic" in about ? { topic: topicRef(id, about.topic) } : about;
+    return this.#parts.spread?.claim(what);
   }
 
   #checkBegun(): void {

@@ -72,6 +72,8 @@ export class Session {
   readonly #warnings: RareWarnings;
   /** Whose session it is, for the log. */
   owner = "A session";
+  /** With several shards: throws unless the ordered map of the namespace can be used here. */
+  checkMap: ((namespaceId: number) => void) | undefined;
   #namespace: SessionNamespace = globalNamespace;
   /** What was known about namespaces, and the transaction, when it was last looked up. */
   #namespaceVersion = 0;
@@ -152,6 +154,7 @@ export class Session {
   /** Rows of the ordered map of the namespace. */
   get zmap(): ZSpace {
     const { id } = this.namespace;
+    this.checkMap?.(id);
     if (this.#zmap.namespaceId !== id) this.#zmap = new ZSpace(id);
     return this.#zmap;
   }
@@ -383,8 +386,13 @@ export class Session {
   }
 
   /** Index of the newest record that the transaction, or a read outside of one, sees. */
-  get readVersion(): number {
+  get readIndex(): number {
     return this.transaction?.readVersion ?? this.#shard.durableIndex;
+  }
+
+  /** The same as stamps have it. */
+  get readVersion(): number {
+    return this.#shard.stamps.versionOf(this.readIndex);
   }
 
   /** Whether reads of the transaction are left out of what commit() checks. */

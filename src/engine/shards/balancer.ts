@@ -1,6 +1,6 @@
 /**
- * On the meta shard: spreads the slots evenly over so many shards. It stores only the map, and goes
- * on from that after a restart.
+ * On the meta shard: brings topics, keys and ordered maps, then points, to the shards that the plan
+ * names. It stores only the plan and the maps, and goes on from them after a restart. For keys:
  *
  *   hold commands ─▶ store the map that moves ─▶ drain its sources ─▶ store the settled map
  */
@@ -8,10 +8,15 @@ import { toCronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
+import type { TopicPlacer } from "../events/spread/topic-placer.ts";
+import type { PointMover } from "../series/spread/point-mover.ts";
+import type { MapMover } from "./map-mover.ts";
 import type { Mover } from "./mover.ts";
 import { persist } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
-import { mapKey } from "./rows.ts";
+import { planIn } from "./plan.ts";
+import type { Plan } from "./plan.ts";
+import { mapKey, planKey } from "./rows.ts";
 
 /** Tries after which the log says why slots do not move. */
 const QUIET_TRIES = 80;
@@ -21,14 +26,32 @@ interface Calls {
   hold(): void;
 }
 
-export class Balancer {
-  readonly #own: OwnShard;
-  readonly #mover: Mover;
-  readonly #service: Service<Calls>;
+interface Movers {
+  readonly keys: Mover;
+  readonly maps: MapMover;
+  readonly points: PointMover;
+  readonly topics: TopicPlacer | undefined;
+}
 
-  constructor(own: OwnShard, mover: Mover) {
+export class Balancer {
+  /** Called when the plan has changed, and when it is reached. */
+  onChange: () => void = () => {};
+  /** Why slots do not move now, if so. */
+  problem: string | undefined;
+  readonly #own: OwnShard;
+  readonly #keys: Mover;
+  readonly #maps: MapMover;
+  readonly #points: PointMover;
+  readonly #topics: Movers["topics"];
+  readonly #service: Service<Calls>;
+  #working: Promise<void> | undefined;
+
+  constructor(own: OwnShard, { keys, maps, points, topics }: Movers) {
     this.#own = own;
-    this.#mover = mover;
+    this.#keys = keys;
+    this.#maps = maps;
+    this.#points = points;
+    this.#topics = topics;
     this.#service = own.links.offer<Calls>("balancer", {
       // A shard that is in the map must know after a crash whose it is.
       ready: () => own.shard.tipDurable(),
@@ -36,34 +59,74 @@ export class Balancer {
     });
   }
 
-  /** Resolves when all keys are where they belong, or the shard is closed. */
-  spreadOver(count: number): Promise<void> {
+  get plan(): Plan {
+    return planIn(this.#own.shard.durable);
+  }
+
+  /** The shards that have slots, and are to keep some. */
+  get owners(): readonly number[] {
+    const now = this.#own.routes.map.owners;
+    return this.plan.map.owners.filter((shard) => now.includes(shard));
+  }
+
+  get isMoving(): boolean {
+    const { map } = this.plan;
+    if (!this.#maps.isFinished) return true;
+    return !this.#own.routes.map.hasReached(map) || !this.#points.hasReached(map);
+  }
+
+  /** Resolves when the new plan is stored. */
+  async change(change: (plan: Plan) => Plan): Promise<void> {
+    await this.#own.shard.execute((tx) => {
+      const plan = planIn(tx);
+      const next = change(plan);
+      tx.useReserve();
+      if (next !== plan) tx.put(planKey, jsonValue(next));
+    });
+    this.onChange();
+    void this.reached();
+  }
+
+  /** Resolves when all is where it belongs, or the shard is closed. */
+  async reached(): Promise<void> {
+    while (this.isMoving && !this.#own.links.isClosed) await (this.#working ??= this.#work());
+  }
+
+  async #work(): Promise<void> {
     let tries = 0;
-    return persist(this.#own, () => {
-      return this.#spread(count).catch((error: unknown) => {
-        const { message } = toCronosError(error);
-        if (++tries % QUIET_TRIES === 0) this.#own.warn(`Slots cannot move now: ${message}`);
+    await persist(this.#own, () => {
+      return this.#move(this.plan.map).catch((error: unknown) => {
+        this.problem = toCronosError(error).message;
+        if (++tries % QUIET_TRIES === 0) this.#own.warn(`Slots cannot move now: ${this.problem}`);
         throw error;
       });
     });
+    this.#working = this.problem = undefined;
+    if (!this.#own.links.isClosed) this.onChange();
   }
 
-  async #spread(count: number): Promise<void> {
+  async #move(wanted: SlotMap): Promise<void> {
     const { routes, links } = this.#own;
     await this.#settle();
-    const next = routes.map.spreadOver(count);
-    if (next === routes.map) return;
-    await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
-    const all = [links.own, ...links.others];
-    await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
-    await this.#store(next);
-    await this.#settle();
+    // First, so that topics are only on shards that the stored map has.
+    await this.#topics?.gatherOn(this.owners);
+    const next = routes.map.towards(wanted);
+    if (next !== routes.map) {
+      await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
+      this.problem = undefined;
+      await this.#maps.copyAhead(next);
+      const all = [links.own, ...links.others];
+      await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
+      await this.#store(next);
+      await this.#settle();
+    }
+    await this.#points.moveTo(wanted);
   }
 
   async #settle(): Promise<void> {
     const { map } = this.#own.routes;
-    if (!map.isMoving) return;
-    const drains = map.sources.map((source) => this.#mover.drain(source));
+    if (!map.isMoving) return this.#maps.finish();
+    const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
     await Promise.allSettled(drains);
     await Promise.all(drains);
     await this.#store(map.settled());

@@ -41,7 +41,8 @@ test("a transaction does not take a key that has just arrived for missing", asyn
   const client = all.connect(0);
   await client.call("SET a 1");
   const { shard } = all.engine(0).shardParts;
-  const moving = all.shards(0).routes.map.spreadOver(2);
+  const { map } = all.shards(0).routes;
+  const moving = map.towards(map.evenlyOver([0, 1]));
   await shard.execute((tx) => tx.put(mapKey, Buffer.from(JSON.stringify(moving))));
   await client.call("BEGIN");
   assert.match(String(await client.call("GET a")), /^-NOT_COMMITTED .*other shards/);

@@ -8,17 +8,21 @@
  * meets no conflicts. Any other takes it at the end, and is checked then.
  */
 import type { Key } from "../../base/key.ts";
-import { KeyNames } from "../../models/keys/key-names.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Decisions } from "./decisions.ts";
+import { Doubts } from "./doubts.ts";
 import { covers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
-import { processGone, slotsMoved, voided, withoutQuotas } from "./own-shard.ts";
+import { footprintOf, stampClaims, stripesOf } from "./lock-names.ts";
+import type { Entries } from "./lock-names.ts";
+import { notRun, processGone, slotsMoved, voided, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
+import type { Placement } from "./placement.ts";
 import type { Prepared } from "./prepared.ts";
 
 /** How long a lock is kept for a coordinator that says nothing. */
@@ -40,6 +44,14 @@ export interface CommitRequest {
   readonly token?: Key | undefined;
   /** Other shards have prepared it, or it only reads on several; absent: it is only here. */
   readonly among?: "writers" | "readers" | undefined;
+  /** The best that those shards have. */
+  readonly stamp?: ClaimedStamp | undefined;
+}
+
+/** The stamp that a transaction has on a shard: see stampClaims. */
+export interface ClaimedStamp {
+  readonly bytes: Uint8Array;
+  readonly claim: number;
 }
 
 export interface Committed {
@@ -52,6 +64,8 @@ export interface Committed {
 export interface KeyNeed {
   /** In the session's namespace. Undefined: all keys. */
   readonly keys: readonly Key[] | undefined;
+  /** Of its ordered map. */
+  readonly entries?: Entries | undefined;
   readonly isWrite: boolean;
   /** Of the map that it was routed by. */
   readonly version: number;
@@ -64,6 +78,11 @@ export interface BranchHost extends OwnShard {
   readonly open: Map<string, Branch>;
   /** What to wait for until these keys of a namespace are here, if they exist: see mover.ts. */
   fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
+  /** The same for ordered maps: see map-mover.ts. */
+  readonly maps: {
+    readonly awaited: readonly number[];
+    fetch(namespaceId: number): Promise<void> | undefined;
+  };
 }
 
 interface Open extends Omit<BeginRequest, "lock"> {
@@ -71,6 +90,13 @@ interface Open extends Omit<BeginRequest, "lock"> {
   timer: Timer | undefined;
   /** Keys may arrive that its snapshot does not have. */
   mayMiss: boolean;
+  /** The shards whose ordered maps its snapshot does not have. */
+  awaited: readonly number[];
+  doubts: Doubts | undefined;
+  /** As it was when the lock was granted. */
+  placement: Placement | undefined;
+  /** Set if it was needed before the end. */
+  stamp: Uint8Array | undefined;
   isEnding: boolean;
 }
 
@@ -90,6 +116,7 @@ export class Branch {
     this.#host = host;
     this.session = session;
     this.#coordinator = coordinator;
+    session.checkMap = (namespaceId) => this.#checkHasMap(namespaceId);
   }
 
   /** Whether a command needs no admit(). */
@@ -108,11 +135,15 @@ export class Branch {
     const { locks } = this.#host;
     this.#checkMap(need.version);
     const { space } = this.session.keys();
-    const lock = { names: need.keys?.map((key) => space.header(key)), isWrite: need.isWrite };
-    const fetched = need.keys && this.#host.fetch(space.namespaceId, need.keys);
+    const headers = need.keys?.map((key) => space.header(key));
+    const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
+    const lock = { names, isWrite: need.isWrite };
+    const ofKeys = need.keys && this.#host.fetch(space.namespaceId, need.keys);
+    const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
+    const fetched = ofKeys && ofMap ? Promise.all([ofKeys, ofMap]) : (ofKeys ?? ofMap);
     const go = (): T => {
       this.#checkMap(need.version);
-      if (open?.mayMiss === true) this.#checkSeen(lock.names);
+      if (open?.mayMiss === true) this.#checkSeen(headers);
       return run();
     };
     // A snapshot does not change.
@@ -130,6 +161,10 @@ export class Branch {
       lock: undefined,
       timer: undefined,
       mayMiss: false,
+      awaited: [],
+      doubts: undefined,
+      placement: undefined,
+      stamp: undefined,
       isEnding: false,
     };
     this.#open = open;
@@ -141,18 +176,22 @@ export class Branch {
     await open.lock?.granted;
     this.#stillOpen(open);
     routes.check(open.version);
+    open.placement = routes.map;
     this.keepAlive();
     if (request.lock === undefined) {
       await this.#beginInteractive(open);
       return false;
     }
     this.session.transaction = shard.begin();
+    this.session.transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     return open.purpose === "exec" && this.session.watchedChanged();
   }
 
   async #beginInteractive(open: Open): Promise<void> {
     const { routes, shard } = this.#host;
     open.mayMiss = routes.map.isMoving;
+    open.awaited = this.#host.maps.awaited;
+    open.doubts = new Doubts(shard, this.#host.prepared);
     await this.session.begin(open.isExclusive);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -185,26 +224,34 @@ export class Branch {
   }
 
   /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
-  async prepare(decider: number): Promise<void> {
-    await this.#end(undefined, (operation, open, lock) => {
+  async prepare(decider: number): Promise<ClaimedStamp | undefined> {
+    const { place, claim } = await this.#end({}, (operation, open, lock) => {
       const promised = { id: open.id, decider, coordinator: this.#coordinator, lock };
       const durable = this.#host.prepared.add(promised, operation);
       open.lock = undefined;
       return durable;
     });
+    return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;
   }
 
-  async commit({ token, among }: CommitRequest): Promise<Committed> {
-    const { shard, locks, decisions } = this.#host;
+  async commit(request: CommitRequest): Promise<Committed> {
+    const { token, among } = request;
+    const { shard, locks, links, decisions } = this.#host;
     const { open, transaction } = this.#ending();
     const { results } = this;
-    if (among === undefined && open.lock === undefined) {
+    const isAlone = among === undefined && open.lock === undefined;
+    if (isAlone && (transaction.hasWrites || open.doubts?.concern(transaction) !== true)) {
+      // What it has read must not be prepared, which nothing ever is on the meta shard.
+      if (transaction.hasWrites && links.own !== META) {
+        const needed = footprintOf(transaction);
+        transaction.checkAtCommit(() => locks.require(needed));
+      }
       const committed = this.session.commit(transaction, token);
       return { place: await committed.finally(() => this.#close(open)), results };
     }
     if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
     const { hasWrites } = transaction;
-    const place = await this.#end(token, (operation, _open, lock) => {
+    const { place } = await this.#end(request, (operation, _open, lock) => {
       // What only reads is done on a full disk, too.
       if (hasWrites) locks.as(lock, () => shard.run(operation));
       const durable = hasWrites ? shard.tipDurable() : this.#host.prepared.tryOut(operation);
@@ -228,9 +275,9 @@ export class Branch {
 
   /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
   async #end(
-    token: Key | undefined,
+    { token, stamp: offered }: CommitRequest,
     store: (operation: (tx: Transaction) => void, open: Open, lock: KeyLock) => Promise<void>,
-  ): Promise<CommitPlace | undefined> {
+  ): Promise<{ readonly place: CommitPlace | undefined; readonly claim: number }> {
     const { shard, locks } = this.#host;
     const { open, transaction } = this.#ending();
     try {
@@ -241,13 +288,17 @@ export class Branch {
       const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
       if (waitsForRoom) await shard.room();
       this.#stillOpen(open);
-      return await this.session.commit(transaction, token, async (operation) => {
+      const claim = needed.stampClaim;
+      const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
+      const place = await this.session.commit(transaction, token, async (operation) => {
         this.#stillOpen(open);
         let result: ReturnType<typeof operation> | undefined;
-        const run = () => store((tx) => void (result = operation(tx)), open, lock);
+        const apply = (tx: Transaction): void => void (result = operation(tx));
+        const run = () => shard.stamps.as(stamp, () => store(apply, open, lock));
         await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
         return result as ReturnType<typeof operation>;
       });
+      return { place, claim };
     } finally {
       if (this.#open === open) this.rollback();
     }
@@ -273,6 +324,17 @@ export class Branch {
     const { routes } = this.#host;
     if (open === undefined) routes.check(version);
     else if (open.version !== routes.map.version) this.#fail();
+  }
+
+  /** A name may have got another namespace since the command was routed. */
+  #checkHasMap(namespaceId: number): void {
+    const [open, { routes, links, maps }] = [this.#open, this.#host];
+    const placement = (open?.lock && open.placement) ?? routes.map;
+    const source = placement.sourceOfMap(namespaceId);
+    if (source !== undefined && open?.awaited.includes(source) === true) this.#fail();
+    const hasArrived = source === undefined || !maps.awaited.includes(source);
+    if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
+    throw notRun(voided("its ordered map is on another shard now"));
   }
 
   /** A key that has arrived since the beginning would look as if it did not exist. */
@@ -305,13 +367,6 @@ export class Branch {
     this.#open = undefined;
     this.results = [];
   }
-}
-
-function footprintOf(transaction: InteractiveTransaction): LockRequest {
-  const [all, written] = [new KeyNames(), new KeyNames()];
-  transaction.showRows(all.reads, written);
-  const names = all.names && written.names && [...all.names, ...written.names];
-  return { names, isWrite: written.names?.size !== 0 };
 }
 
 function ended(): Error {

@@ -1,9 +1,11 @@
 /** The branches of the clients of all processes on this shard, and the calls that reach them. */
 import type { Service } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
+import { byProcess } from "../../cluster/links.ts";
 import type { Session } from "../sessions/session.ts";
 import { Branch } from "./branch.ts";
-import type { BeginRequest, BranchHost, CommitRequest, Committed, KeyNeed } from "./branch.ts";
+import type { BeginRequest, BranchHost, ClaimedStamp, CommitRequest } from "./branch.ts";
+import type { Committed, KeyNeed } from "./branch.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
 import { slotsMoved, voided } from "./own-shard.ts";
@@ -14,12 +16,18 @@ export interface OperationRequest extends KeyNeed {
   readonly args: readonly unknown[];
 }
 
+export interface WatchRequest extends Pick<OperationRequest, "namespace" | "version"> {
+  readonly key: Key;
+}
+
 /** `client` is the number that a coordinator has in its process. */
 export interface BranchCalls {
   begin(client: number, request: BeginRequest): boolean;
   keepAlive(client: number): void;
   operate(client: number, request: OperationRequest): unknown;
-  prepare(client: number, decider: number): void;
+  /** Ends when an entry of an ordered map has changed, or the client is gone. */
+  watch(client: number, request: WatchRequest): void;
+  prepare(client: number, decider: number): ClaimedStamp | undefined;
   commit(client: number, request: CommitRequest): Committed;
   rollback(client: number): void;
   close(client: number): void;
@@ -29,6 +37,7 @@ export interface BranchCalls {
   finish(id: string, isCommitted: boolean | undefined): void;
   /** Takes those of the keys from their sources that are still there. */
   fetch(namespaceId: number, keys: readonly Key[], version: number): void;
+  fetchMap(namespaceId: number, version: number): void;
   /** Of a client's token: the stamp of its commit, if it was done. */
   stampOf(token: Key): Uint8Array | undefined;
 }
@@ -44,11 +53,12 @@ export class Branches {
   constructor(host: BranchHost) {
     this.#host = host;
     const { links, prepared, routes } = host;
-    this.#all = Array.from({ length: links.count }, () => new Map());
+    this.#all = byProcess(() => new Map());
     this.service = links.offer<BranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
       keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
       operate: (from, client, request) => operate(host, this.of(from, client), request),
+      watch: (from, client, request) => watch(host, this.of(from, client), request),
       prepare: (from, client, decider) => this.of(from, client).prepare(decider),
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),
@@ -60,6 +70,10 @@ export class Branches {
       fetch: async (...[, namespaceId, keys, version]) => {
         await routes.reached(version);
         await host.fetch(namespaceId, keys);
+      },
+      fetchMap: async (_from, namespaceId, version) => {
+        await routes.reached(version);
+        await host.maps.fetch(namespaceId);
       },
       stampOf: async (_from, token) => (await host.openSession().outcomeOf(token)).stamp,
     });
@@ -113,4 +127,19 @@ async function operate(
   });
   await session.settled();
   return result;
+}
+
+async function watch(
+  { routes, shard }: BranchHost,
+  branch: Branch,
+  { namespace, key, version }: WatchRequest,
+): Promise<void> {
+  const gone = new Promise<void>((resolve) => (branch.onClose = resolve));
+  await routes.reached(version);
+  branch.session.enterNamespace(namespace);
+  // What was written before is then part of the durable value that the watch begins with.
+  const need = { keys: [], entries: [key], isWrite: false, version };
+  await branch.admit(need, () => shard.tipDurable());
+  const { changed, cancel } = branch.session.watchZMap(key);
+  await Promise.race([changed, gone]).finally(cancel);
 }

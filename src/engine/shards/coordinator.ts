@@ -8,7 +8,7 @@
  *   3. The others *finish*. The client is answered then.
  *
  * The coordinator stores nothing: a shard that does not hear from it asks the decider. Only keys
- * are ever prepared, because everything else is on the meta shard, which is the lowest.
+ * and ordered maps are ever prepared: everything else is on the meta shard, which is the lowest.
  *
  * A transaction that has used one shard commits there as if there were no others. One that only
  * reads is checked on each.
@@ -20,17 +20,18 @@ import type { Key } from "../../base/key.ts";
 import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
-import type { BeginRequest, Branch, Committed } from "./branch.ts";
+import type { BeginRequest, Branch, ClaimedStamp, Committed } from "./branch.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ArgumentsOf, KeyOperation, ResultOf } from "./key-operations.ts";
+import type { Entries } from "./lock-names.ts";
 import { notRun, processGone, slotsMoved, voided } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
+import type { Placement } from "./placement.ts";
 
 /** How often shards hear that a transaction is not idle. */
 const KEEP_ALIVE_MS = 250;
@@ -48,12 +49,13 @@ export interface KeysUse {
   readonly namespace: string;
   /** Undefined: all of the shard. */
   readonly keys: readonly Key[] | undefined;
+  readonly entries?: Entries;
   readonly isWrite: boolean;
 }
 
 interface Open {
   readonly id: string;
-  readonly map: SlotMap;
+  readonly map: Placement;
   /** It has held its locks from the beginning. */
   readonly isLocked: boolean;
   /** The shards on which it has begun, each with its link of then. */
@@ -88,7 +90,7 @@ export class Coordinator implements Transactions {
   }
 
   /** That of the transaction, which keeps it to its end. */
-  get map(): SlotMap {
+  get map(): Placement {
     return this.#open?.map ?? this.#host.routes.map;
   }
 
@@ -112,6 +114,21 @@ export class Coordinator implements Transactions {
 
   ownerOf(key: Key): number {
     return this.map.ownerOf(keySlot(keyToBytes(key)));
+  }
+
+  /** The shard of a namespace's ordered map. Any shard can say that there is no such namespace. */
+  ownerOfMap(namespace: string): number {
+    const id = this.idOf(namespace);
+    return id === undefined ? this.#host.links.own : this.map.ownerOfMap(id);
+  }
+
+  /** Undefined: there is no such namespace. */
+  idOf(namespace: string): number | undefined {
+    try {
+      return this.branch.session.findNamespace(namespace).id;
+    } catch {
+      return undefined;
+    }
   }
 
   /** To be called before anything is sent to a branch. */
@@ -184,7 +201,7 @@ export class Coordinator implements Transactions {
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
-    { map, purpose }: { readonly map: SlotMap } & Pick<BeginRequest, "purpose">,
+    { map, purpose }: { readonly map: Placement } & Pick<BeginRequest, "purpose">,
   ): Promise<boolean> {
     const open = this.#start(map, true);
     const shards = [...locks.keys()].sort((a, b) => b - a);
@@ -204,6 +221,20 @@ export class Coordinator implements Transactions {
   async fetch(shard: number, namespaceId: number, keys: readonly Key[]): Promise<void> {
     await this.#host.links.whenUp(shard);
     await this.#service.call(shard, "fetch", namespaceId, keys, this.map.version);
+  }
+
+  /** The same for an ordered map. */
+  async fetchMap(shard: number, namespaceId: number): Promise<void> {
+    await this.#host.links.whenUp(shard);
+    await this.#service.call(shard, "fetchMap", namespaceId, this.map.version);
+  }
+
+  /** Resolves when an entry of an ordered map has changed, or after close(). */
+  async watch(shard: number, about: { readonly namespace: string; readonly key: Key }) {
+    const request = { ...about, version: this.map.version };
+    await this.#host.links.whenUp(shard);
+    this.reach(shard);
+    await this.#service.call(shard, "watch", this.client, request);
   }
 
   async commit(_own: InteractiveTransaction, token?: Key): Promise<CommitPlace | undefined> {
@@ -235,8 +266,8 @@ export class Coordinator implements Transactions {
   }
 
   async #commit(open: Open, shards: number[], token: Key | undefined): Promise<Committed> {
-    const commit = (shard: number, among?: "writers" | "readers"): Promise<Committed> => {
-      const request = { token: shard === META ? token : undefined, among };
+    const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
+      const request = { token: shard === META ? token : undefined, among, stamp };
       return this.#ending(open, shard, this.#service.call(shard, "commit", this.client, request));
     };
     const decider = shards.pop();
@@ -252,11 +283,11 @@ export class Coordinator implements Transactions {
       // A shard that does not hear it asks.
       return Promise.allSettled(calls);
     };
-    await this.#prepare(open, shards, decider).catch(async (error: unknown) => {
+    const stamp = await this.#prepare(open, shards, decider).catch(async (error: unknown) => {
       await finish(false);
       throw notDone(error);
     });
-    const committed = await commit(decider, "writers").catch(async (error: unknown) => {
+    const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
       await finish(undefined);
       throw error;
     });
@@ -264,16 +295,19 @@ export class Coordinator implements Transactions {
     return committed;
   }
 
-  /** Locks that are taken only now must be taken in order. */
-  async #prepare(open: Open, shards: readonly number[], decider: number): Promise<void> {
-    const prepare = (shard: number): Promise<void> => {
-      return this.#ending(open, shard, this.#service.call(shard, "prepare", this.client, decider));
+  /** Locks that are taken only now must be taken in order. Resolves with the best stamp. */
+  async #prepare(open: Open, shards: readonly number[], decider: number) {
+    const stamps: (ClaimedStamp | undefined)[] = [];
+    const prepare = async (shard: number): Promise<void> => {
+      const call = this.#service.call(shard, "prepare", this.client, decider);
+      stamps[shard] = await this.#ending(open, shard, call);
     };
     if (!open.isLocked) for (const shard of shards) await prepare(shard);
     const outcomes = await Promise.allSettled(open.isLocked ? shards.map(prepare) : []);
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     if (this.#open !== open) throw voided("its client is gone");
     if (!this.#isIntact(open, decider)) throw voided(`shard ${decider} was not running`);
+    return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
   }
 
   /** A call after which the branch has no transaction, whatever the answer. */
@@ -307,7 +341,7 @@ export class Coordinator implements Transactions {
     this.#reached.clear();
   }
 
-  #start(map: SlotMap, isLocked: boolean): Open {
+  #start(map: Placement, isLocked: boolean): Open {
     this.rollback();
     const { clock } = this.#host;
     const about = { id: this.#host.newId(), map, isLocked, keptAliveAt: clock.monotonic() };

@@ -8,12 +8,12 @@
  * waits in a circle. Whoever holds none, as a single command, takes one only to wait in line.
  */
 import type { Key } from "../../base/key.ts";
-import { KeyNames } from "../../models/keys/key-names.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLocked } from "../../shard/spread.ts";
+import { LockNames } from "./lock-names.ts";
 
 export interface LockRequest {
-  /** See key-names.ts. Undefined: all keys. */
+  /** See lock-names.ts. Undefined: all keys and ordered maps. */
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
 }
@@ -111,9 +111,13 @@ export class KeyLocks {
   /** Throws RowsLocked if the operation writes what another holds. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
-    const written = new KeyNames();
+    const written = new LockNames();
     operation.peek(written);
-    const request = { names: written.names && [...written.names], isWrite: true };
+    this.require({ names: written.names && [...written.names], isWrite: true });
+  }
+
+  /** In an operation: throws RowsLocked unless it can be done now. */
+  require(request: LockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
     throw new RowsLocked((run) => this.inTurn(request, run));
   }

@@ -12,10 +12,18 @@ import { findHeader } from "../../models/keys/keys.ts";
 import { getTexts, setString } from "../../models/keys/strings.ts";
 import type { HashScope, KeyOperations } from "../keys/keys-api.ts";
 import { keysScope } from "../keys/keys-scope.ts";
+import type { ZMapScope } from "../keys/zmap-api.ts";
+import { zmapScope } from "../keys/zmap-scope.ts";
 import type { Session } from "../sessions/session.ts";
 
 /** A method of the library's keys. */
 export type KeyMethod = Exclude<keyof KeyOperations, "hash"> | `hash.${keyof HashScope}`;
+
+type NumberType = "i64" | "f64" | "d128";
+/** One of its ordered maps. */
+export type MapMethod =
+  | Exclude<keyof ZMapScope, NumberType>
+  | `${NumberType}.${keyof ZMapScope[NumberType]}`;
 
 export interface SliceRequest {
   readonly prefix: Key;
@@ -33,12 +41,11 @@ export interface ListedSlice {
 export const keyOperations = {
   call(session: Session, method: KeyMethod, args: readonly unknown[]): unknown {
     const keys = session.keys();
-    return session.write((tx): unknown => {
-      const scope = keysScope(tx, keys);
-      const [first = "", second] = method.split(".");
-      const target = second === undefined ? scope : scope.hash;
-      return Reflect.apply(Reflect.get(target, second ?? first) as () => unknown, target, args);
-    });
+    return session.write((tx) => callIn(keysScope(tx, keys), method, args));
+  },
+  callMap(session: Session, method: MapMethod, args: readonly unknown[]): unknown {
+    const space = session.zmap;
+    return session.write((tx) => callIn(zmapScope(tx, space), method, args));
   },
   get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
     const texts = getTexts(session.view(), session.keys(), names);
@@ -89,6 +96,12 @@ export const keyOperations = {
     return keys;
   },
 } as const;
+
+function callIn(scope: object, method: string, args: readonly unknown[]): unknown {
+  const [first = "", second] = method.split(".");
+  const target = second === undefined ? scope : (Reflect.get(scope, first) as object);
+  return Reflect.apply(Reflect.get(target, second ?? first) as () => unknown, target, args);
+}
 
 export type KeyOperation = keyof typeof keyOperations;
 export type ArgumentsOf<Name extends KeyOperation> =

@@ -26,8 +26,9 @@ import type { Limits } from "../limits/limits.ts";
 import { limitsPrefix } from "../limits/subjects.ts";
 import { persist, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
-import { identityKey, mapIn, mapKey, readIdentity, rowsOf } from "./rows.ts";
+import { identityKey, mapKey, placementIn, readIdentity, rowsOf } from "./rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
+import { dropPurgedMaps } from "./drop-maps.ts";
 
 /** How long the meta shard waits for a process, and with it all its writes. */
 const COPY_MS_MAX = 10_000;
@@ -77,6 +78,8 @@ export class MetaCopy {
       given: (_from, state) => users.follow(state),
       denied: (_from, entry) => users.denials.add(entry),
     });
+    // A map may have arrived after its namespace was purged.
+    own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
     if (links.own === META) this.#lead();
     else {
       users.denials.onEntry((entry) => this.#service.tell(META, "denied", entry));
@@ -112,6 +115,7 @@ export class MetaCopy {
       if (account !== users.default) return;
       for (const other of links.others) this.#service.tell(other, "given", users.givenDefault);
     });
+    this.#purgeMapsSoon();
     this.#settle();
   }
 
@@ -120,7 +124,7 @@ export class MetaCopy {
     for (const [key, value] of changes) {
       if (value === undefined) this.#rows.delete(key);
       else this.#rows.set(key, value);
-      if (key === mapKey) routes.adopt(mapIn(value));
+      if (key === mapKey) routes.adopt(placementIn(value));
     }
     const calls = links.others.map(async (other) => {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
@@ -134,7 +138,8 @@ export class MetaCopy {
     const { shard, links } = this.#own;
     const identity = { database, shard: links.own };
     const known = readIdentity(shard.tip);
-    const isInMap = mapIn(rows.find(([key]) => key === mapKey)?.[1]).shards.includes(links.own);
+    const { shards } = placementIn(rows.find(([key]) => key === mapKey)?.[1]);
+    const isInMap = shards.includes(links.own);
     const isOther = known !== undefined && JSON.stringify(known) !== JSON.stringify(identity);
     if (isOther || (!isInMap && countAllKeys(shard.tip) > 0)) {
       return this.#refuse("does not belong to the shard 0 in the directory above");
@@ -174,7 +179,7 @@ export class MetaCopy {
     const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
     if (of(usersPrefix).length > 0) this.#parts.users.reload(shard.tip);
     if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
-    for (const [, value] of of(mapKey)) routes.adopt(mapIn(value));
+    for (const [, value] of of(mapKey)) routes.adopt(placementIn(value));
     const isGone = ([, value]: Change) => value === undefined || decodeNamespace(value).isRemoved;
     if (of(childKind).some(isGone)) namespaces.reload();
     if (of(childKind).some(([, value]) => value === undefined)) this.#purgeSoon();
@@ -196,9 +201,14 @@ export class MetaCopy {
     if (isNew) clock.after(1_000, () => links.drop(META));
   }
 
+  #purgeMapsSoon(): void {
+    void persist(this.#own, async () => this.behind ?? dropPurgedMaps(this.#own));
+  }
+
   /** Removes the keys of namespaces that were purged. Their ids are never used again. */
   #purgeSoon(): void {
     const { shard } = this.#own;
+    this.#purgeMapsSoon();
     void persist(this.#own, () => {
       return shard.execute((tx) => {
         const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));

@@ -9,7 +9,6 @@ import { keySlot } from "../../base/crc16.ts";
 import { keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
-import type { SlotMap } from "../../cluster/slot-map.ts";
 import { hashCount, headerKey, headerType, keyTypes } from "../../models/keys/header.ts";
 import { copyOf, fieldRows, replaceKey } from "../../models/keys/key-copies.ts";
 import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
@@ -19,6 +18,7 @@ import type { ArrivingFields } from "./arriving-fields.ts";
 import { Coordinator, notDone } from "./coordinator.ts";
 import type { CoordinatorHost } from "./coordinator.ts";
 import { notRun } from "./own-shard.ts";
+import type { Placement } from "./placement.ts";
 
 /** Of one transaction: clients wait for its keys. */
 const STEP_KEYS = 256;
@@ -128,7 +128,7 @@ export class Mover {
     await locks.inTurn({ names: undefined, isWrite: true }, () => shard.tipDurable());
   }
 
-  async #handOver(all: readonly PlacedKey[], owner: number, map: SlotMap): Promise<void> {
+  async #handOver(all: readonly PlacedKey[], owner: number, map: Placement): Promise<void> {
     const { shard, locks } = this.#host;
     let keys = all.filter((key) => {
       const name = nameOf(key);
@@ -141,7 +141,7 @@ export class Mover {
   }
 
   /** One transaction. Resolves with how many of the keys it has dealt with. */
-  async #move(keys: readonly PlacedKey[], owner: number, map: SlotMap): Promise<number> {
+  async #move(keys: readonly PlacedKey[], owner: number, map: Placement): Promise<number> {
     const { links, shard, openSession } = this.#host;
     const coordinator = new Coordinator(this.#host, openSession());
     try {

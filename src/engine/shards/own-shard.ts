@@ -1,10 +1,14 @@
 /** What the parts of this folder know of the shard of their process. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Links } from "../../cluster/links.ts";
+import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { KeysShared } from "../keys/keys-shared.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { ZMapWatches } from "../keys/zmap-watches.ts";
 import type { Session } from "../sessions/session.ts";
 import type { KeyLocks } from "./key-locks.ts";
 import type { Routes } from "./routes.ts";
@@ -12,9 +16,11 @@ import type { Routes } from "./routes.ts";
 /** Of an open database. */
 export interface ShardParts {
   readonly shard: Shard;
+  readonly log: Pick<Log, "sync">;
   readonly clock: Clock;
   readonly keys: KeysShared;
   readonly namespaces: NamespacesService;
+  readonly zmapWatches: ZMapWatches;
   readonly openSession: () => Session;
   readonly warn: (message: string) => void;
 }
@@ -50,6 +56,22 @@ export function withoutQuotas<T>(shard: Shard, run: () => T): T {
   } finally {
     shard.guard = guard;
   }
+}
+
+/** The same for one operation, as Shard.execute() runs it. */
+export async function executeWithoutQuotas<T>(
+  shard: Shard,
+  operation: (tx: Transaction) => T,
+): Promise<T> {
+  await shard.room();
+  const run = async (): Promise<T> => {
+    const result = withoutQuotas(shard, () => shard.run(operation));
+    await shard.tipDurable();
+    return result;
+  };
+  return run().catch((error: unknown) => {
+    return error instanceof RowsLocked ? error.rerun(run) : Promise.reject(error);
+  });
 }
 
 /** A transaction that has ended through no fault of its own. */

@@ -1,8 +1,8 @@
 /**
  * What a transaction will write on a shard once another has decided for it, as the value of a row.
  *
- * Its keys stay locked until then, so its mutations are right whenever they are applied. Only the
- * counts of keys change meanwhile; of these the difference is kept.
+ * Its keys and entries stay locked until then, so its mutations are right whenever they are
+ * applied. Only the counts of keys change meanwhile; of these the difference is kept.
  */
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -39,11 +39,16 @@ export interface Trial {
 
 /** Runs operations on the side. Their memory is shared, as that of the batches of a shard is. */
 export class Trials {
+  readonly #stamp: () => Uint8Array;
   #arena = new MutationArena();
+
+  constructor(stamp: () => Uint8Array = noStamp) {
+    this.#stamp = stamp;
+  }
 
   run(now: ShardTimeMs, view: ReadView, run: (tx: Transaction) => void): Trial {
     const arena = this.#arena;
-    const operation = new Operation(view, Number.POSITIVE_INFINITY, noStamp);
+    const operation = new Operation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);
     try {
       run(operation);

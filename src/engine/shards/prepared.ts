@@ -38,10 +38,12 @@ interface Entry extends Promised {
 }
 
 export class Prepared {
+  /** How many there have been in this process. */
+  count = 0;
   readonly #own: OwnShard;
   readonly #decisions: Decisions;
   readonly #entries = new Map<string, Entry>();
-  readonly #trials = new Trials();
+  readonly #trials = new Trials(() => this.#own.shard.stamps.next());
 
   constructor(own: OwnShard, decisions: Decisions) {
     this.#own = own;
@@ -60,6 +62,10 @@ export class Prepared {
 
   get ids(): readonly string[] {
     return [...this.#entries.keys()];
+  }
+
+  get writeLocks(): readonly KeyLock[] {
+    return [...this.#entries.values()].flatMap(({ lock }) => (lock.isWrite ? lock : []));
   }
 
   /**
@@ -132,6 +138,7 @@ export class Prepared {
     const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
     const entry = { ...promised, hooks, timer, isAsking: false, finishing: undefined };
     this.#entries.set(promised.id, entry);
+    this.count++;
     return entry;
   }
 

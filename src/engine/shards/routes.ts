@@ -6,8 +6,9 @@
  * before it, until those on their way are done.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { SlotMap } from "../../cluster/slot-map.ts";
-import type { Clock, Timer } from "../../ports/clock.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Placement } from "./placement.ts";
 
 /** How long commands on their way are waited for, and how long others wait for the new map. */
 const DRAIN_MS_MAX = 500;
@@ -16,15 +17,15 @@ const HOLD_MS_MAX = 2_000;
 const BEHIND_MS_MAX = 10_000;
 
 export class Routes {
-  map: SlotMap;
+  map: Placement;
   /** What new commands on keys must wait for. */
   held: Promise<void> | undefined;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #onTheirWay = 0;
-  #drained: (() => void) | undefined;
+  readonly #drained: (() => void)[] = [];
 
-  constructor(map: SlotMap, clock: Clock) {
+  constructor(map: Placement, clock: Clock) {
     this.map = map;
     this.#clock = clock;
   }
@@ -35,7 +36,8 @@ export class Routes {
   }
 
   readonly leave = (): void => {
-    if (--this.#onTheirWay === 0) this.#drained?.();
+    if (--this.#onTheirWay > 0 || this.#drained.length === 0) return;
+    for (const done of this.#drained.splice(0)) done();
   };
 
   /** Runs work that goes by the map, when there is no hold. */
@@ -46,21 +48,32 @@ export class Routes {
   }
 
   /** Holds new commands until the next version; resolves when the others are done, or slow. */
-  async hold(): Promise<void> {
+  hold(): Promise<void> {
     const { version } = this.map;
-    this.held ??= this.#until(() => this.map.version > version, HOLD_MS_MAX).then(() => {
-      this.held = undefined;
-    });
-    if (this.#onTheirWay === 0) return;
-    let timer: Timer | undefined;
-    await new Promise<void>((resolve) => {
-      this.#drained = resolve;
-      timer = this.#clock.after(DRAIN_MS_MAX, resolve);
-    });
-    timer?.cancel();
+    this.#holdUntil(this.#until(() => this.map.version > version, HOLD_MS_MAX));
+    return this.#drain();
   }
 
-  adopt(map: SlotMap): void {
+  /** Holds new commands until the others are done, or slow, and then `change` has run. */
+  between(change: () => void): Promise<void> {
+    const changed = this.#drain().then(change);
+    this.#holdUntil(changed);
+    return changed;
+  }
+
+  #holdUntil(end: Promise<void>): void {
+    const held: Promise<void> = Promise.all([this.held, end]).then(() => {
+      if (this.held === held) this.held = undefined;
+    });
+    this.held = held;
+  }
+
+  async #drain(): Promise<void> {
+    if (this.#onTheirWay === 0) return;
+    await within(this.#clock, DRAIN_MS_MAX, new Promise<void>((done) => this.#drained.push(done)));
+  }
+
+  adopt(map: Placement): void {
     this.map = map;
     for (const listener of this.#listeners) listener();
   }

@@ -4,10 +4,19 @@
  *
  *   kind         row key after "X" + kind   value
  *   0  identity  nothing                    JSON of Identity; not on the meta shard
- *   1  map       nothing                    JSON of StoredMap
+ *   1  map       nothing                    JSON of StoredPlacement
  *   2  prepared  id of a transaction        u32 n, n bytes JSON of PreparedHead, mutations
  *   3  decision  id of a transaction        empty: it is committed
  *   4  arriving  row key of a header        empty: the key has fields here, but no header yet
+ *   5  plan      nothing                    JSON of StoredPlan (plan.ts)
+ *   6  points    nothing                    JSON of StoredMap: where points are
+ *   7  left      nothing                    JSON of StoredMap: its sources still have old points
+ *   8  bypass    nothing                    JSON (series/standing/feed-bypass.ts)
+ *   9  ahead     nothing                    JSON of StoredPlacement: maps are being copied for it
+ *   10 arrived   number of a source, u8     JSON: the last version for which its maps have come
+ *   11 lead      nothing                    see shard/stamps.ts
+ *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): how far that one has got
+ *                nothing                    JSON of OwnLog
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
@@ -16,12 +25,21 @@ import { SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
+import { Placement } from "./placement.ts";
+import type { StoredPlacement } from "./placement.ts";
 
 export const identityKey: Key = `X${keyU8(0)}`;
 export const mapKey: Key = `X${keyU8(1)}`;
 export const preparedKind: Key = `X${keyU8(2)}`;
 export const decisionKind: Key = `X${keyU8(3)}`;
 export const arrivingKind: Key = `X${keyU8(4)}`;
+export const planKey: Key = `X${keyU8(5)}`;
+export const pointsMapKey: Key = `X${keyU8(6)}`;
+export const leftBehindKey: Key = `X${keyU8(7)}`;
+export const bypassKey: Key = `X${keyU8(8)}`;
+export const aheadKey: Key = `X${keyU8(9)}`;
+export const arrivedKind: Key = `X${keyU8(10)}`;
+export const logEndKind: Key = `X${keyU8(12)}`;
 
 export const noBytes = new Uint8Array(0);
 
@@ -40,6 +58,10 @@ export function mapIn(row: Uint8Array | undefined): SlotMap {
   return new SlotMap(row && readJson<StoredMap>(row));
 }
 
+export function placementIn(row: Uint8Array | undefined): Placement {
+  return new Placement(row && readJson<StoredPlacement>(row));
+}
+
 /** The rows with a prefix, each with what follows it. */
 export function rowsOf(view: ReadView, prefix: Key, limit = Infinity): Row[] {
   return Array.from(view.range(prefix, keyAfterPrefix(prefix), { limit }), ([key, value]): Row => {
@@ -47,10 +69,16 @@ export function rowsOf(view: ReadView, prefix: Key, limit = Infinity): Row[] {
   });
 }
 
+/** On the meta shard: how many shards may have keys, ordered maps or points. */
+export function storedShards(view: ReadView): number {
+  const keys = [mapKey, aheadKey, pointsMapKey, leftBehindKey];
+  return Math.max(...keys.map((key) => placementIn(view.get(key)).shards.length));
+}
+
 /** Throws INVALID_ARGUMENT if these are not all rows of their database. */
 export function checkWhole(view: ReadView, path: string): void {
   const identity = readIdentity(view);
-  const count = mapIn(view.get(mapKey)).shards.length;
+  const count = storedShards(view);
   if (identity === undefined && count === 1) return;
   const text =
     identity === undefined

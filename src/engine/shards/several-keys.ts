@@ -1,22 +1,26 @@
 /** Operations on keys that may be on several shards, for whoever has a coordinator. */
 import type { Key } from "../../base/key.ts";
-import type { SlotMap } from "../../cluster/slot-map.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../keys/session-namespace.ts";
 import { notDone } from "./coordinator.ts";
 import type { Coordinator } from "./coordinator.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ListedSlice, SliceRequest } from "./key-operations.ts";
+import { stripesOf } from "./lock-names.ts";
+import type { Entries } from "./lock-names.ts";
 import { notRun } from "./own-shard.ts";
+import type { Placement } from "./placement.ts";
 
-/** The keys of a transaction, collected before it begins. */
+/** The keys and entries of a transaction, collected before it begins. */
 export class KeyPlan {
   isWrite = false;
   readonly #coordinator: Coordinator;
-  readonly #map: SlotMap;
+  readonly #map: Placement;
   /** By shard and namespace. */
   readonly #keys = new Map<number, Map<number, Key[]>>();
   readonly #whole = new Set<number>();
+  /** The stripes of ordered maps, by namespace. */
+  readonly #stripes = new Map<number, Set<Key>>();
 
   constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
@@ -43,6 +47,13 @@ export class KeyPlan {
     return this;
   }
 
+  addEntries(namespaceId: number, entries: Entries): void {
+    this.addShard(this.#map.ownerOfMap(namespaceId));
+    const known = this.#stripes.get(namespaceId) ?? new Set();
+    for (const name of stripesOf(namespaceId, entries)) known.add(name);
+    this.#stripes.set(namespaceId, known);
+  }
+
   addAll(shards: readonly number[] = this.#coordinator.map.shards): this {
     for (const shard of shards) {
       this.addShard(shard);
@@ -60,6 +71,11 @@ export class KeyPlan {
         if (this.#map.isMoving) await this.#coordinator.fetch(shard, id, keys);
         const space = new Keyspace(id);
         for (const key of keys) names.push(space.header(key));
+      }
+      for (const [id, stripes] of this.#stripes) {
+        if (this.#map.ownerOfMap(id) !== shard) continue;
+        if (this.#map.sourceOfMap(id) !== undefined) await this.#coordinator.fetchMap(shard, id);
+        names.push(...stripes);
       }
       locks.set(shard, {
         names: this.#whole.has(shard) ? undefined : names,

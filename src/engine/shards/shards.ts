@@ -1,17 +1,25 @@
 /**
- * Makes the open database of this process one shard of several. It has the keys of some slots; the
- * meta shard has everything else, too. docs/design/shards.md says why.
+ * Makes the open database of this process one shard of several. It has the keys, ordered maps and
+ * points of some slots, and some topics; the meta shard has the rest. See docs/design/shards.md.
  */
 import type { CronosError } from "../../base/errors.ts";
 import { Links } from "../../cluster/links.ts";
 import type { LinksParts, Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { firstShards, META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Random } from "../../ports/random.ts";
+import { SpreadTopics } from "../events/spread/spread-topics.ts";
+import type { EventParts } from "../events/spread/topic-parts.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { KeyspaceEvents } from "../keys/keyspace-events.ts";
 import type { PubSub } from "../keys/pubsub.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { StatsSource } from "../metrics.ts";
+import { PointMover } from "../series/spread/point-mover.ts";
+import { shareSeries } from "../series/spread/share-series.ts";
+import type { SeriesParts } from "../series/spread/share-series.ts";
 import type { SpreadSession } from "../sessions/conversation.ts";
 import type { Session } from "../sessions/session.ts";
 import { AllKeys } from "./all-keys.ts";
@@ -23,31 +31,46 @@ import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorHost } from "./coordinator.ts";
 import { Decisions } from "./decisions.ts";
 import { KeyLocks } from "./key-locks.ts";
+import { LogEnds } from "./log-ends.ts";
+import { MapMover } from "./map-mover.ts";
 import { MetaCopy } from "./meta-copy.ts";
 import type { MetaParts } from "./meta-copy.ts";
 import { Mover } from "./mover.ts";
 import type { OwnShard, ShardParts } from "./own-shard.ts";
+import { persist } from "./own-shard.ts";
+import { processesNeeded, spreadOver } from "./plan.ts";
 import { Prepared } from "./prepared.ts";
+import { ReadBack } from "./read-back.ts";
 import { routedKeys } from "./routed-keys.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
+import { routedZMap } from "./routed-zmap.ts";
 import { Routes } from "./routes.ts";
-import { mapIn, mapKey } from "./rows.ts";
+import { mapKey, placementIn } from "./rows.ts";
+import { ShardHealth } from "./shard-health.ts";
 import { SharedChanges } from "./shared-changes.ts";
 import { SharedChannels } from "./shared-channels.ts";
 import { SharedLimits } from "./shared-limits.ts";
 
 /** How long a report waits for a process. */
 const REPORT_MS_MAX = 2_000;
+const LEAVE_MS_MAX = 2_000;
 
 /** What is needed of the open database. */
 export interface ShardEngine extends MetaParts, StatsSource {
-  readonly shardParts: ShardParts & { readonly random: Random };
+  readonly shardParts: ShardParts & {
+    readonly random: Random;
+    readonly series: SeriesParts;
+    readonly topics: EventParts;
+  };
   readonly pubsub: PubSub;
   readonly keyspaceEvents: KeyspaceEvents;
   shards: Shards | undefined;
 }
 
-export type ShardsOptions = Omit<LinksParts, "clock" | "time">;
+export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
+  /** In a cluster, whose logs are not in the directories of the shards. */
+  readonly isNode?: boolean;
+}
 
 export interface ShardFigures {
   readonly keys: number;
@@ -61,12 +84,14 @@ export interface ShardFigures {
 export interface ShardReport {
   readonly shard: number;
   readonly slots: number;
+  readonly topics: number;
   /** Undefined: its process does not answer. */
   readonly figures: ShardFigures | undefined;
 }
 
 interface Calls {
   figures(): ShardFigures;
+  leaving(): void;
 }
 
 export class Shards {
@@ -75,17 +100,22 @@ export class Shards {
   readonly branches: Branches;
   readonly changes: SharedChanges;
   readonly allKeys: AllKeys;
+  readonly topics: SpreadTopics;
+  readonly health: ShardHealth;
+  /** Of use on the meta shard. */
+  readonly balancer: Balancer;
+  readonly readBack: ReadBack;
   readonly #own: OwnShard;
   readonly #host: CoordinatorHost;
   readonly #meta: MetaCopy;
-  readonly #balancer: Balancer;
-  readonly #reports: Service<Calls>;
+  readonly #ends: LogEnds | undefined;
+  readonly #service: Service<Calls>;
 
   /** Others are not reached before start(): services can be offered until then. */
   constructor(engine: ShardEngine, options: ShardsOptions) {
-    const { shard, clock, random } = engine.shardParts;
+    const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
-    const routes = new Routes(mapIn(shard.tip.get(mapKey)), clock);
+    const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
     const locks = new KeyLocks();
     const own: OwnShard = { ...engine.shardParts, links, routes, locks };
     const open = new Map<string, Branch>();
@@ -93,20 +123,33 @@ export class Shards {
     const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
     const prepared: Prepared = new Prepared(own, decisions);
     const fetch: Mover["fetch"] = (namespaceId, keys) => mover.fetch(namespaceId, keys);
-    const branches = new Branches({ ...own, open, decisions, prepared, fetch });
+    const maps = new MapMover(own);
+    const branches = new Branches({ ...own, open, decisions, prepared, fetch, maps });
     const run = Buffer.from(random.bytes(9)).toString("base64");
     let [lastId, lastClient] = [0, 0];
     const newId = (): string => run + (++lastId).toString(36);
     this.#host = { ...own, branches, newId, newClient: () => ++lastClient };
     const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
     [this.#own, this.links, this.routes, this.branches] = [own, links, routes, branches];
-    this.#balancer = new Balancer(own, mover);
+    shareSeries({ ...own, ...series });
+    const owners = (): readonly number[] => this.balancer.owners;
+    const topics = new SpreadTopics({ ...own, ...engine.shardParts.topics, owners });
+    const points = new PointMover(shard, series.models);
+    this.balancer = new Balancer(own, { keys: mover, maps, points, topics: topics.placer });
+    this.topics = topics;
     const meta = (this.#meta = new MetaCopy(own, engine));
+    this.#ends = options.isNode === true ? undefined : new LogEnds(own);
     this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);
     void new SharedChannels(links, engine.pubsub);
     void new SharedLimits(own, engine.limits);
+    this.health = new ShardHealth(own);
+    this.readBack = new ReadBack(own);
     this.allKeys = new AllKeys(this.#alone);
-    this.#reports = links.offer<Calls>("report", {
+    this.#service = links.offer<Calls>("report", {
+      leaving: async (from) => {
+        await routes.between(() => links.awaitNext(from));
+        await Promise.all([series.models.spread.directWritesDone(), topics.callsDone()]);
+      },
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
         const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
@@ -114,27 +157,41 @@ export class Shards {
         return { ...sizes, prepared: prepared.ids.length, notWritable };
       },
     });
-    shard.spread = { check: (each) => locks.check(each), copying: (each) => meta.copying(each) };
+    shard.spread = {
+      check: (operation) => {
+        locks.check(operation);
+        topics.copies.see(operation);
+      },
+      copying: (operation) => meta.copying(operation),
+    };
     engine.shards = this;
   }
 
   /** Why this process must serve no commands now, if so. */
   get behind(): CronosError | undefined {
-    return this.#meta.behind;
+    return this.#ends?.refusal ?? this.#meta.behind;
   }
 
   /** Resolves when this process can serve. Rejects if its shard is not the right one. */
   async start(): Promise<void> {
     const { links } = this;
+    await this.#ends?.sync();
     if (links.own !== META) links.dial(META);
-    await this.#meta.ready;
+    await Promise.race([this.#meta.ready, this.#ends?.failed ?? this.#meta.ready]);
     await links.listen();
     for (let shard = META + 1; shard < links.own; shard++) links.dial(shard);
   }
 
   /** On the meta shard: see balancer.ts. */
-  spreadOver(count: number): Promise<void> {
-    return this.#balancer.spreadOver(count);
+  async spreadOver(count: number): Promise<void> {
+    await persist(this.#own, () => this.balancer.change((plan) => spreadOver(plan, count)));
+    await this.balancer.reached();
+  }
+
+  /** On the meta shard: see TopicPlacer.place(). */
+  moveTopic(wanted: { namespace: string; topic: string; shard: number }): void {
+    const { id } = this.#own.namespaces.find(this.#own.shard.tip, wanted.namespace);
+    this.topics.place(topicRef(id, wanted.topic), wanted.shard);
   }
 
   /** For a client with this session; to be closed. */
@@ -147,32 +204,51 @@ export class Shards {
     return routedKeys(this.#alone, namespace);
   }
 
+  zmapOf(namespace: string, run = this.#alone): ZMapApi {
+    const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));
+    return routedZMap({ run, apart }, namespace);
+  }
+
   /** For the library's transactions in a session of the meta shard. */
   spread(session: Session): SpreadSession {
     const coordinator = this.coordinate(session);
     return {
       transactions: coordinator,
       keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
+      zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
       useOwn: () => coordinator.use(META, false),
+      claim: (what) => this.topics.claim(what),
       close: () => coordinator.close(),
     };
   }
 
+  /** On the meta shard. */
   report(): Promise<ShardReport[]> {
     const { map } = this.routes;
     return Promise.all(
-      map.shards.map(async (shard) => {
-        const figures = await new Promise<ShardFigures | undefined>((resolve) => {
-          const timer = this.#own.clock.after(REPORT_MS_MAX, () => resolve(undefined));
-          const asked = this.#reports.call(shard, "figures").catch(() => undefined);
-          void asked.then(resolve).finally(() => timer.cancel());
-        });
-        return { shard, slots: map.slotCountOf(shard), figures };
+      firstShards(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
+        const asked = this.#service.call(shard, "figures").catch(() => undefined);
+        const figures = await within(this.#own.clock, REPORT_MS_MAX, asked);
+        const topics = this.topics.countOn(shard);
+        return { shard, slots: map.slotCountOf(shard), topics, figures };
       }),
     );
   }
 
+  /** Before another node leads this shard: the others finish what they do here, and then wait. */
+  async leave(): Promise<void> {
+    const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));
+    await within(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
+  }
+
+  /** At an orderly stop, while the others are open: see log-ends.ts. */
+  async tellEnd(): Promise<void> {
+    await this.#ends?.tellEnd();
+  }
+
   close(): void {
+    this.health.close();
+    this.topics.close();
     this.links.close();
   }
 

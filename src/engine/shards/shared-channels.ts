@@ -3,6 +3,7 @@
  * counts and lists them like its own, and sends a message only where somebody listens.
  */
 import type { Links, Service } from "../../cluster/links.ts";
+import { byProcess } from "../../cluster/links.ts";
 import type { PubSub, PubSubMessage, Subscriber, SubscriptionKind } from "../keys/pubsub.ts";
 
 const kinds: readonly SubscriptionKind[] = ["channel", "pattern", "shard"];
@@ -26,7 +27,7 @@ export class SharedChannels {
 
   constructor(links: Links, pubsub: PubSub) {
     this.#pubsub = pubsub;
-    this.#standIns = Array.from({ length: links.count }, () => new Map());
+    this.#standIns = byProcess(() => new Map());
     this.#service = links.offer<Calls>("channels", {
       subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
       message: (_from, message) => {

@@ -3,6 +3,7 @@
  * second what was used. So a limit can be overdrawn for that long; a rate makes up for it later.
  */
 import type { Service } from "../../cluster/links.ts";
+import { byProcess } from "../../cluster/links.ts";
 import type { LimitName } from "../limits/limit-names.ts";
 import type { Limits } from "../limits/limits.ts";
 import type { Rate } from "../limits/rate.ts";
@@ -41,7 +42,7 @@ export class SharedLimits {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;
-    this.#held = Array.from({ length: links.count }, () => new Map());
+    this.#held = byProcess(() => new Map());
     this.#service = links.offer<Calls>("limits", { used: (from, uses) => this.#hear(from, uses) });
     links.onUp(() => void (this.#told = new WeakMap()));
     links.onDown((other) => {
@@ -49,6 +50,8 @@ export class SharedLimits {
       for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
       this.#hear(other, []);
     });
+    // What moves to another shard is not counted on the way.
+    own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
     limits.onChange(() => {
       this.#told = new WeakMap();
       this.#plan();

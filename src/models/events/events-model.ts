@@ -31,7 +31,7 @@ import { InWork } from "./deliveries/in-work.ts";
 import { Firing } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { Groups } from "./groups/groups.ts";
-import { Leases } from "./deliveries/leases.ts";
+import { isSingle, Leases, putLease, RETURN_MS } from "./deliveries/leases.ts";
 import { LongReads } from "./topics/long-reads.ts";
 import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
@@ -51,10 +51,11 @@ import type { Partition } from "./topics/partition.ts";
 import { loadPartition } from "./topics/partition-checkpoint.ts";
 import { namespaceOf } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
-import type { Topic, TopicSettings } from "./topics/topic.ts";
+import type { Topic, TopicRow, TopicSettings } from "./topics/topic.ts";
 import { unanswered } from "./groups/unanswered.ts";
 import { indexDeadLetters } from "./groups/dead-indexer.ts";
 import { EventHistory } from "./history/event-history.ts";
+import { encodePosition } from "./topics/position.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -99,6 +100,10 @@ export class EventsModel implements DerivedState {
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
   onTopicCreated: () => void = () => {};
+  /** The same when it is removed, which is not durable yet. */
+  onTopicRemoved: (topic: Topic) => void = () => {};
+  /** Called with how many events a topic has got. */
+  onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or moves events of a client; may throw to undo it. */
   onStored: ((events: StoredEvents) => void) | undefined;
   readonly #shard: Shard;
@@ -130,7 +135,10 @@ export class EventsModel implements DerivedState {
     this.dedup = new DedupKeeper(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
-      onPublished: (partition, bytes) => this.dedup.published(partition, bytes),
+      onPublished: (partition, { bytes, events }) => {
+        this.dedup.published(partition, bytes);
+        this.onPublished?.(partition.topic.id, events);
+      },
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
     });
@@ -332,6 +340,73 @@ export class EventsModel implements DerivedState {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
   }
 
+  /**
+   * Ends all work on a topic, so that its rows stay as they are. What consumers have is leased to
+   * them, and they are told to subscribe again. `away`: see Topic.away. Returns how many ms are
+   * left for each delivery in work.
+   */
+  closeTopic(topic: Topic, away: number): Map<string, number> {
+    this.#settler.flush();
+    const out = [...this.dispatcher.open].filter(({ group }) => group.topic === topic);
+    const leased = new Set(out.filter(outlivesMove));
+    this.#shard.run((tx) => {
+      tx.useReserve();
+      for (const delivery of leased) putLease(tx, delivery);
+      // Those of private groups are only in memory otherwise.
+      for (const { ephemeral, partitions } of this.groups.of(topic).values()) {
+        if (!ephemeral) continue;
+        for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
+      }
+      this.catalog.replace(tx, topic.ref, { ...topic.row, away });
+    });
+    for (const delivery of out) {
+      if (leased.has(delivery) || delivery.isSettling) continue;
+      this.dispatcher.revoke(delivery, "Its topic has moved to another shard");
+    }
+    for (const group of this.groups.of(topic).values()) {
+      for (const member of Array.from(group.members.values())) {
+        const held = [...member.deliveries].filter((delivery) => leased.has(delivery));
+        member.leave();
+        const heldIds = held.map(({ deliveryId }) => deliveryId);
+        member.subscriber.moved?.({ group: group.name, heldIds, hasAnswered: member.hasAnswered });
+      }
+    }
+    for (const delivery of out) this.dispatcher.drop(delivery);
+    this.#forget(topic);
+    const now = this.#clock.monotonic();
+    const inWork = [...leased].filter(({ startedAt }) => startedAt !== undefined);
+    return new Map(inWork.map(({ deliveryId, endsAt }) => [deliveryId, Math.ceil(endsAt - now)]));
+  }
+
+  /** Goes on from the rows of a closed topic. `hasIds`: see DedupKeeper.opened(). */
+  openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
+    const topic = this.#shard.run((tx) => {
+      tx.useReserve();
+      const opened = this.catalog.replace(tx, ref, { ...row, away: undefined });
+      this.#loadTopic(tx, opened);
+      return opened;
+    });
+    topic.hasArrived = true;
+    for (const partition of topic.partitions) this.#firing.arm(partition);
+    this.dedup.opened(this.#shard.tip, topic, hasIds);
+    for (const group of this.groups.of(topic).values()) this.#startGroup(group);
+    this.retention.touch();
+    this.#alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
+  }
+
+  /** Private groups whose subscribers have not followed the topic. */
+  #removeDeserted(topic: Topic): void {
+    const removing = this.#shard.execute((tx) => {
+      if (this.catalog.byId(topic.id) !== topic) return;
+      for (const group of Array.from(this.groups.of(topic).values())) {
+        const isOld = group.createdAt < tx.now - RETURN_MS / 2;
+        if (group.ephemeral && isOld && group.members.size === 0) this.groups.remove(tx, group);
+      }
+    });
+    // The next start removes them, too.
+    removing.catch(() => {});
+  }
+
   #startGroup(group: Group): void {
     const { tip } = this.#shard;
     this.leases.load(tip, group);
@@ -346,18 +421,20 @@ export class EventsModel implements DerivedState {
     this.catalog.load(view);
     for (const topic of this.catalog.topics()) {
       before.delete(topic);
-      this.#adopt(topic);
-      for (const partition of topic.partitions) {
-        loadPartition(view, partition);
-        this.#firing.arm(partition);
-      }
-      for (const gone of this.groups.load(view, topic)) {
-        this.consumers.end(gone, `Group ${gone.name} could not be stored`);
-      }
+      if (topic.away === undefined) this.#loadTopic(view, topic);
+      for (const partition of topic.partitions) this.#firing.arm(partition);
     }
     for (const topic of before) this.#topicRemoved(topic);
     this.consumers.reload(this.allGroups());
     this.schedules.load(view);
+  }
+
+  #loadTopic(view: ReadView, topic: Topic): void {
+    this.#adopt(topic);
+    for (const partition of topic.partitions) loadPartition(view, partition);
+    for (const gone of this.groups.load(view, topic)) {
+      this.consumers.end(gone, `Group ${gone.name} could not be stored`);
+    }
   }
 
   /** The key of delivery ids, made at the first start. */
@@ -382,6 +459,11 @@ export class EventsModel implements DerivedState {
 
   #topicRemoved(topic: Topic): void {
     this.schedules.forgetTopic(topic.id);
+    this.#forget(topic);
+    this.onTopicRemoved(topic);
+  }
+
+  #forget(topic: Topic): void {
     this.history.watchers.end(topic);
     for (const partition of topic.partitions) this.#alarm.cancel(partition);
     for (const group of this.groups.of(topic).values()) {
@@ -429,4 +511,9 @@ export class EventsModel implements DerivedState {
     const fired = { kind: "fired", time: this.#clock.now() } as const;
     for (const span of spans) watchers.tellSpan(partition, span, fired);
   }
+}
+
+/** One of several events is known only to this process. */
+export function outlivesMove(delivery: Delivery): boolean {
+  return isSingle(delivery) && !delivery.isSettling;
 }

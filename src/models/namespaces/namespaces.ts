@@ -258,11 +258,16 @@ function rowKey(tx: Transaction, names: readonly string[]): Key {
 }
 
 function takeId(tx: Transaction): number {
-  const bytes = tx.get(nextIdKey);
-  const id =
-    bytes === undefined ? FIRST_ID : Buffer.from(bytes.buffer, bytes.byteOffset, 4).readUInt32LE(0);
+  const id = nextNamespaceId(tx);
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
+}
+
+/** All ids before it have been given out. */
+export function nextNamespaceId(view: ReadView): number {
+  const bytes = view.get(nextIdKey);
+  if (bytes === undefined) return FIRST_ID;
+  return Buffer.from(bytes.buffer, bytes.byteOffset, 4).readUInt32LE(0);
 }
 
 /** Whether there are at most `levels` levels of namespaces below one. */

@@ -11,7 +11,7 @@
  * beginning, in the order of their hashes: so reading in order sorts that group.
  */
 import type { Key } from "../../base/key.ts";
-import { joinKey, keyAfterPrefix, keyFromBytes, keyU32 } from "../../base/key.ts";
+import { joinKey, keyAfterPrefix, keyFromBytes, keyU32, readKeyU32 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 
 /** Bytes of a key that stand in row keys; keys up to this are stored as they are. */
@@ -19,6 +19,15 @@ export const SHORT_KEY_BYTES_MAX = 1800;
 /** Before the key: "Z" and the namespace. */
 const PREFIX_BYTES = 5;
 const LENGTH_BYTES = 4;
+
+/** The rows of all maps. */
+export const mapRows = { start: "Z", end: "[" } as const;
+
+/** The id of the namespace whose map has the row; undefined: it is no row of a map. */
+export function mapOfRow(row: Key): number | undefined {
+  const isOfMap = row.startsWith(mapRows.start) && row.length >= PREFIX_BYTES;
+  return isOfMap ? readKeyU32(row, mapRows.start.length) : undefined;
+}
 
 /** An entry of a map. */
 export interface ZEntry {

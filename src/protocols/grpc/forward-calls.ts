@@ -78,7 +78,7 @@ export class ForwardedCalls {
     upstream: Upstream,
   ): Promise<void> {
     const { leader } = this.#options;
-    const isStale = leader.hasRows && headers[staleHeader] === "true";
+    const isStale = headers[staleHeader] === "true" && leader.hasRows && !leader.isPartial;
     const isHere = isStale || answeredHere.test(headers[":path"] ?? "");
     if (isHere) leader.refresh();
     for (let attempt = 1; ; attempt++) {

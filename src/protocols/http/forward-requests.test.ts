@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { followingServer } from "../../../test/support/following-server.ts";
+import { cookieName } from "./console/session-cookie.ts";
 import { withoutStale } from "./forward-requests.ts";
 
 test("forwardRequests() passes requests on, with bodies, errors and streams", async (t) => {
@@ -51,6 +52,19 @@ test("forwardRequests() answers here what is about the node or may be old", asyn
   assert.equal(state.refreshed, before + 1);
   const write = await fetch(`${http}/write?db=old&stale=true`, { method: "POST", body: "m v=1" });
   assert.equal(write.status, 503);
+});
+
+test("forwardRequests() tells of a session when this node has caught up", async (t) => {
+  const { http, old, state } = await followingServer(t);
+  const { token, expiresAt } = await old.users.logins.begin("default", undefined);
+  const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
+  const ask = async (): Promise<unknown> => {
+    const answer = await fetch(`${http}/session`, { headers });
+    return ((await answer.json()) as { readonly expiresAt?: number }).expiresAt;
+  };
+  assert.equal(await ask(), expiresAt);
+  state.catchUp = () => old.users.logins.end(token);
+  assert.equal(await ask(), undefined);
 });
 
 test("withoutStale() takes out that parameter and no other", () => {

@@ -43,8 +43,16 @@ export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSe
   server.on("request", (request, response) => {
     const url = withoutPrefix(request.url ?? "", web?.prefix ?? "");
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
+    if (isSession && request.headers.cookie !== undefined) {
+      // It may have logged in or out just now, which the leader has stored.
+      void leader.catchUp().then(() => {
+        leader.refresh("logins");
+        answer?.(request, response);
+      });
+      return;
+    }
     const isPage = isSession || ofConsole.test(url);
-    if (isPage || isAnsweredHere(url, request, leader.hasRows)) {
+    if (isPage || isAnsweredHere(url, request, leader)) {
       leader.refresh(isPage ? "keys" : "all");
       answer?.(request, response);
       return;
@@ -68,16 +76,16 @@ function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined)
 function isAnsweredHere(
   url: string,
   { method, headers }: IncomingMessage,
-  hasRows: boolean,
+  leader: LeaderRoute,
 ): boolean {
   const [path = "", query = ""] = url.split("?", 2);
   if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
-  if (!hasRows) return false;
+  if (!leader.hasRows) return false;
   // It ends with the log of the cluster, so it is never old, and the leader is spared the work.
   if (path === "/api/v1/backup") return true;
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
-  return method === "GET" || method === "HEAD" || path === "/query";
+  return (method === "GET" || method === "HEAD" || path === "/query") && !leader.isPartial;
 }
 
 /** Opens one connection at a time, for one client. */

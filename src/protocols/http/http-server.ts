@@ -360,7 +360,7 @@ function guarded(
     stats: {
       stats: async () => {
         mayRead();
-        return { ...(await stats.stats()), ...encoded.countsOfTopics?.() };
+        return { ...(await stats.stats()), ...(await encoded.countsOfTopics?.()) };
       },
     },
     cluster: () => {

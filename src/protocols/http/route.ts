@@ -29,6 +29,7 @@ import type { ServerControl } from "./server-control.ts";
 import type { Monitors } from "../../engine/events/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
 import type { Webhooks } from "../../engine/events/webhooks/webhooks.ts";
+import type { ShardControl } from "../../engine/shards/shard-control.ts";
 
 /** What consumers of events need. */
 export type ConsumersApi = Pick<
@@ -87,6 +88,8 @@ export interface HttpBackend {
   cluster?(): ClusterView;
   /** Lets another node lead, and resolves with its name; absent: there is none. */
   transfer?(to?: string): Promise<string>;
+  /** With several shards. */
+  readonly shards?: Pick<ShardControl, "status" | "change"> | undefined;
   /** The NATS servers that keep the log; absent: there are none. */
   brokers?(): Promise<BrokerReport>;
   /**

@@ -104,6 +104,11 @@ const samples: Readonly<Record<string, Sample>> = {
   getCluster: {},
   getClusterBrokers: {},
   transferLeadership: {},
+  getShards: {},
+  addShards: {},
+  drainShards: { body: { shard: 1 } },
+  moveShards: { body: { shard: 1, slots: "0-9" } },
+  rebalanceShards: {},
   getSchedulerStatus: { query: "?partition=0" },
   listBuckets: {},
   getBucket: {},
@@ -195,7 +200,10 @@ async function backend() {
   ends.push(() => webhooks.close());
   await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
-  const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits };
+  const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 2, topics: 0, followers: ["n2"] };
+  const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });
+  const shards = { status, change: async () => {} };
+  const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
   const queries = engine.queries.registry;
   const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
   return { events, encoded: events, stats: events, queries, ...parts, ...own };

@@ -28,6 +28,7 @@ import { commandRoutes } from "./routes/command-routes.ts";
 import { jobRoutes } from "./routes/job-routes.ts";
 import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
+import { shardRoutes } from "./routes/shard-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
 
 const document: Route = route({
@@ -68,6 +69,7 @@ export const routes: readonly Route[] = [
   ...limitRoutes,
   ...operationRoutes,
   ...serverRoutes,
+  ...shardRoutes,
   ...sessionRoutes,
   document,
 ];

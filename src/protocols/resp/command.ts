@@ -13,6 +13,7 @@ import type { Documents } from "../../engine/documents/documents-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventTakes } from "../../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
+import type { SpreadTopics } from "../../engine/events/spread/spread-topics.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
@@ -142,12 +143,18 @@ export interface CommandRouter {
   reset?(): void;
 }
 
+/** Where clients of Redis Cluster reach a shard. Without a host: on this machine. */
+export interface ShardPort {
+  readonly host?: string | undefined;
+  readonly port: number;
+}
+
 /** Of a database with several shards. */
 export interface RespRouting {
   readonly shards: Pick<Shards, "links" | "routes">;
   routerFor(client: RespClient): CommandRouter;
   /** Where clients of Redis Cluster reach a shard. */
-  portOf(shard: number): number | undefined;
+  portOf(shard: number): ShardPort | undefined;
   /** Whether the id is one of another process. */
   isElsewhere(id: number): boolean;
   /** Tells such a client which keys to drop from a cache. */
@@ -187,6 +194,8 @@ export interface RespEngine {
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
+  /** Set while this is one of several shards. */
+  readonly shards?: { readonly topics: Pick<SpreadTopics, "claim" | "isAway"> } | undefined;
   /** Buckets of documents, through a session. */
   readonly documents: Documents;
   /** Streaming queries, and the permissions for them. */

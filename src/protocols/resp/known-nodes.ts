@@ -75,9 +75,11 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
   const { links, routes: { map } } = routing.shards;
   const settled = map.settled().ranges;
   return [...new Set([...map.shards, links.own])].map((shard) => {
-    const port = routing.portOf(shard);
+    const { host, port } = routing.portOf(shard) ?? {};
+    // All nodes of a cluster must tell the same ids.
+    const id = nodeId(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
     const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
-    const node = { id: nodeId(`${nodeName}/${shard}`), host: address(client).host, ...about };
+    const node = { id, host: host ?? address(client).host, ...about };
     const own = settled.filter(([, , owner]) => owner === shard);
     const ranges = own.map(([first, last]) => [first, last] as const);
     const nodes = port === undefined ? [] : [{ ...node, port }];

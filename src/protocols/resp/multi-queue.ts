@@ -86,6 +86,7 @@ export function runQueued(client: RespClient, request: CountedCommand, reply: Re
   } catch (error) {
     if (error instanceof TransactionError) throw error;
     if (isCronosError(error, "LIMIT_EXCEEDED")) throw error;
+    if (isCronosError(error) && error.details["isMoving"] === true) throw error;
     reply.rewind(before);
     reply.error(errorText(error));
   }

@@ -19,6 +19,8 @@ const answeredHere = new Set(
   ("ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
     "asking time slowlog latency").split(" "),
 );
+/** Those of them that tell of the shards, if there are several. */
+const ofAllShards = new Set(["cluster", "info"]);
 /** Those that change what later commands do: they are repeated where the connection goes on. */
 const repeated = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
@@ -40,16 +42,17 @@ export class Relay {
    */
   isHere(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
-    const { hasRows } = this.#leader;
-    const isRead = hasRows && client.readsOld && spec.flags.includes("readonly");
-    if (isRead || !client.authenticated || answeredHere.has(spec.name)) {
+    const { hasRows, isPartial } = this.#leader;
+    const isRead = hasRows && !isPartial && client.readsOld && spec.flags.includes("readonly");
+    const isOfNode = answeredHere.has(spec.name) && !(isPartial && ofAllShards.has(spec.name));
+    if (isRead || !client.authenticated || isOfNode) {
       // Users change, too.
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");
       return true;
     }
     const [key] = keysOf(spec, args);
     const { address } = this.#leader;
-    if (key === undefined || address === undefined) return false;
+    if (key === undefined || address === undefined || isPartial) return false;
     if (!client.readsOld && !this.#knowsCluster) return false;
     throw new ReplyError(`MOVED ${keySlot(key)} ${address}`);
   }

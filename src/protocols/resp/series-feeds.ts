@@ -4,7 +4,8 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { StreamItem } from "../../engine/series/standing/query-stream.ts";
-import type { ColumnType, SeriesChunk, Value } from "../../influxql/result.ts";
+import type { ColumnType } from "../../influxql/column-type.ts";
+import type { SeriesChunk, Value } from "../../influxql/result.ts";
 import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 

@@ -215,7 +215,7 @@ export const declaration = {
   processes: {
     form: "count",
     default: "last",
-    help: "Processes that share the keys; auto: one for each core; last: as before, at first 1",
+    help: "Shards, each in a process; auto: one for each core; last: as before, at first 1",
     check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {

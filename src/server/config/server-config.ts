@@ -186,8 +186,8 @@ function webConfig(
 function shardConfig(values: SettingValues): Pick<ServerConfig, "processes" | "shardPorts"> {
   const { processes, "shard-ports": shardPorts } = values;
   const isOne = processes === "last" || processes === 1;
-  if (isOne || (values.cluster === "off" && !values.detach)) return { processes, shardPorts };
-  throw refused("processes", String(processes), "A node of a cluster has one shard");
+  if (isOne || !values.detach) return { processes, shardPorts };
+  throw refused("processes", String(processes), "Only a database of one shard can be detached");
 }
 
 function publicAddress(address: string): Pick<ServerConfig, "mongoPublicAddress"> {

@@ -11,8 +11,8 @@ test("processes end with their supervisor, and one line says why one cannot star
   // It resolves when nobody has its log open any more.
   assert.equal((await server.stop("SIGKILL")).signal, "SIGKILL");
   await assert.rejects(
-    start(["--cluster", "127.0.0.1:1", "--node-id", "a"]),
-    /has several shards, but a cluster/,
+    start(["--cluster", "127.0.0.1:1", "--node-id", "a", "--detach"]),
+    /has several shards, each as of another moment/,
   );
   renameSync(join(dataDir, "records"), join(dataDir, "away"));
   await assert.rejects(start(), /the log of shard 0 is missing/);

@@ -1,4 +1,5 @@
 /** What the supervisor and the processes of the shards tell each other. */
+import type { Socket } from "node:net";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ReadyLine } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
@@ -7,21 +8,10 @@ import type { CheckedTls } from "../config/read-tls.ts";
 /** The variable that makes `cronosdb serve` the process of a shard. */
 export const shardVariable = "CRONOSDB_SHARD";
 
-export interface ShardCounts {
-  /** Processes that run. */
-  readonly count: number;
-  /** Shards that are to have keys: the others are drained. */
-  readonly wanted: number;
-}
-
 export interface ShardPlace {
   readonly shard: number;
   /** Where the sockets of the links are. */
   readonly linksDir: string;
-  /** Absent at the first start of the meta shard, which finds them out. */
-  readonly counts?: ShardCounts | undefined;
-  /** The highest number of a shard that has a directory. */
-  readonly highest: number;
   /** Where the supervisor accepts clients of RESP. */
   readonly resp?: ListenAddress | undefined;
   /** What the process before it has listened at: port 0 must not become another one. */
@@ -41,13 +31,27 @@ export interface Ready {
   readonly shardPort?: number | undefined;
 }
 
+/** From the meta shard, at its start and with each change. */
+export interface Planned {
+  readonly kind: "planned";
+  /** Processes that must run. */
+  readonly count: number;
+  /** Shards that have data, and so must have directories; and those that are to get clients. */
+  readonly stored: number;
+  readonly wanted: number;
+  /** Nothing moves: further processes can be ended, and their directories removed. */
+  readonly isReached: boolean;
+  readonly isEmpty: boolean;
+}
+
 export type ShardMessage =
-  /** `stored`: shards that the map names. */
-  | ({ readonly kind: "opened"; readonly stored: number; readonly isEmpty: boolean } & ShardCounts)
+  | Planned
   | Ready
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
-  /** All keys are where they belong. */
-  | { readonly kind: "spread" }
+  /** Whether its shard is open for clients: in a cluster, while it leads. */
+  | { readonly kind: "serving"; readonly isOn: boolean }
+  /** With the socket of a client that it does not serve. */
+  | { readonly kind: "returned" }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
   /** Its clients are answered; it still serves those of the others. */
@@ -55,6 +59,11 @@ export type ShardMessage =
 
 /**
  * "client" comes with a socket. "reload" lets the meta shard read the settings; the others get what
- * it has read.
+ * it has read. "followed" answers each "planned", when no directory will be removed because of it.
  */
-export type Order = "client" | "ping" | "reload" | "drain" | "close" | SettingValues;
+export type Order = "client" | "ping" | "reload" | "followed" | "drain" | "close" | SettingValues;
+
+/** Resolves when it is on its way, or the supervisor is gone. */
+export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
+  return new Promise((resolve) => void process.send?.(message, socket, () => resolve()));
+}

@@ -13,7 +13,8 @@ import { RunningSettings } from "../running-settings.ts";
 import { tellConsole, tellWarnings } from "../tell-console.ts";
 import { startTracing } from "../tracing/start-tracing.ts";
 import type { Start } from "./messages.ts";
-import { pinned, ShardProcess, tell } from "./shard-process.ts";
+import { tell } from "./messages.ts";
+import { pinned, ShardProcess } from "./shard-process.ts";
 
 /** Resolves with the exit status. */
 export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read">) {

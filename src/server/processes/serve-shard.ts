@@ -1,5 +1,4 @@
 /** Links an open database to the other shards, and gives it its port for Redis Cluster. */
-import { META } from "../../cluster/slot-map.ts";
 import { Shards } from "../../engine/shards/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../engine/shards/shards.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
@@ -15,20 +14,22 @@ export interface ShardServing {
   readonly resp: Omit<RespListenOptions, "table" | "host" | "port">;
   /** Absent: it has no port of its own. */
   readonly address: ListenAddress | undefined;
+  /** In a cluster: where clients on other machines reach that. */
+  readonly host?: string | undefined;
 }
 
 export interface ServedShard {
   readonly shards: Shards;
   readonly routing: Routing;
   readonly port: number | undefined;
-  /** Why not all keys can be reached, if so. */
+  /** Why not all shards take writes, if so. */
   notReady(): string | undefined;
   /** Answers the clients of its port, and ends them. */
   drain(): Promise<void>;
 }
 
 export async function serveShard(engine: ShardEngine, serving: ShardServing): Promise<ServedShard> {
-  const { address } = serving;
+  const { address, host } = serving;
   const shards = new Shards(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
   const routing = new Routing(shards, resp);
@@ -38,15 +39,12 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
     (await listenResp({ ...resp, ...address, routing, redirects: true }).catch((error: unknown) => {
       throw listenError("shard", address, error);
     }));
-  if (listener !== undefined) await routing.shared.listensAt(listener.port);
+  if (listener !== undefined) await routing.shared.listensAt({ host, port: listener.port });
   return {
     shards,
     routing,
     port: listener?.port,
-    notReady: () => {
-      const down = shards.routes.map.shards.find((each) => shards.links.to(each) === undefined);
-      return down === undefined || down === META ? undefined : `Shard ${down} is not running`;
-    },
+    notReady: () => shards.health.problem,
     drain: async () => {
       routing.close();
       await listener?.close();

@@ -24,7 +24,10 @@ test("all protocols and clients of Redis Cluster see the same keys", async (t) =
   await nodeRedis.close();
 
   const db = await connectLibrary(must(server.ready.grpc ?? undefined));
+  // The map of the second one is on shard 1.
+  for (const name of ["first", "second"]) await db.namespaces.create(name);
   await db.transact(async (tx) => {
+    await tx.zmap("second").set("k", "v");
     await tx.keys().increment("a", await tx.keys().increment("b"));
     await tx.events.publish({ topic: "t", id: "1", at: Date.now() + 60_000, payload: "x" });
   });
@@ -34,6 +37,9 @@ test("all protocols and clients of Redis Cluster see the same keys", async (t) =
   const headers = { "content-type": "application/json" };
   const answer = await fetch(server.url("/api/v1/command"), { method: "POST", headers, body });
   assert.match(await answer.text(), /\["6","4"\]/);
+  const range = { method: "POST", headers, body: '{"command":["ZGETRANGE","*","*"]}' };
+  const entries = await fetch(server.url("/api/v1/command?namespace=second"), range);
+  assert.match(await entries.text(), /\[\["k","v"\]\]/);
 
   const cli = findServer("redis-cli");
   if (cli === undefined) return;

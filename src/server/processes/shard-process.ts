@@ -1,35 +1,42 @@
 /**
  * The process of one shard, started by the supervisor. That of the meta shard is a whole server;
- * the others serve only RESP.
+ * the others serve only RESP. On a node of a cluster they do so while they lead.
  */
 import type { Socket } from "node:net";
-import { availableParallelism } from "node:os";
+import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
-import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
+import { KeptMetrics } from "../../engine/events/spread/topic-loads.ts";
+import type { OpenNode } from "../../engine/open-node.ts";
 import { open } from "../../engine/open.ts";
 import type { ShardOpenOptions } from "../../engine/open.ts";
 import { shardDirectory } from "../../engine/shards/directories.ts";
-import { mapIn, mapKey } from "../../engine/shards/rows.ts";
+import { LeaderKeeper } from "../../engine/shards/leader-keeper.ts";
+import { ShardControl } from "../../engine/shards/shard-control.ts";
+import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";
 import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
+import type { SettingValues } from "../config/declaration.ts";
 import { parseListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
-import type { SettingValues } from "../config/declaration.ts";
-import type { ServerConfig } from "../config/server-config.ts";
+import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { commandParts } from "../listeners.ts";
+import { reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { listenerNames, Server } from "../server.ts";
-import type { ServerParts } from "../server.ts";
-import type { Order, Ready, ShardCounts, ShardMessage, ShardPlace } from "./messages.ts";
+import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
+import { tell } from "./messages.ts";
+import type { Order, ShardPlace } from "./messages.ts";
+import { Planner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
 import type { ServedShard, ShardServing } from "./serve-shard.ts";
-import { countAllKeys } from "../../models/keys/keys.ts";
-import { removeDirectory } from "../../ports/real-directories.ts";
+
+type Stop = () => Promise<void>;
 
 /** The values with the addresses of the process before. */
 export function pinned(values: SettingValues, { before }: ShardPlace): SettingValues {
@@ -44,14 +51,21 @@ export class ShardProcess {
   readonly #place: ShardPlace;
   readonly #config: ServerConfig;
   readonly #parts: ServerParts;
+  readonly #planner: Planner;
   readonly #orders = new Map<Order, Expected>();
   #acceptor: Acceptor | undefined;
-  #served: ServedShard | undefined;
+  /** Port 0 must not become another one. */
+  #shardPort: number | undefined;
 
   constructor(place: ShardPlace, config: ServerConfig, parts: ServerParts) {
     this.#place = place;
     this.#config = config;
     this.#parts = parts;
+    this.#shardPort = place.before?.shardPort;
+    const isNode = config.cluster !== undefined;
+    // The plan may have been changed since the server was started.
+    const processes = place.before === undefined || isNode ? config.processes : "last";
+    this.#planner = new Planner({ ...parts, processes, isNode, tell: (each) => void tell(each) });
   }
 
   /** Resolves with the exit status. */
@@ -65,12 +79,13 @@ export class ShardProcess {
       else if (order === "reload") reload();
       else if (order === "ping") void tell({ kind: "pong" });
       else if (order === "client") this.#accept(socket);
+      else if (order === "followed") this.#planner.followed();
       else this.#ordered(order).resolve();
     });
     if (!process.connected) return exitCodes.fault;
-    let stop: () => Promise<void>;
+    let stop: Stop;
     try {
-      stop = await (this.#place.shard === META ? this.#startServer() : this.#startKeys());
+      stop = await this.#start();
     } catch (error) {
       const { code, message } = toCronosError(error);
       await tell({ kind: "failed", code, message });
@@ -81,48 +96,57 @@ export class ShardProcess {
     return exitCodes.ok;
   }
 
-  async #startServer(): Promise<() => Promise<void>> {
+  #start(): Promise<Stop> {
+    const { cluster } = this.#config;
+    const isMeta = this.#place.shard === META;
+    if (cluster === undefined) return isMeta ? this.#startMeta() : this.#startOther();
+    return isMeta ? this.#startMetaOfNode(cluster) : this.#startOtherOfNode(cluster);
+  }
+
+  async #startMeta(): Promise<Stop> {
     let engine: Engine | undefined;
-    let counts: ShardCounts | undefined;
     const server = await Server.start(this.#config, {
       ...this.#parts,
-      openEngine: async (_, reports) => {
-        engine = await this.#open({ ...reports, sendPoints });
-        counts = await this.#count(engine);
-        return engine;
-      },
-      join: async (context) => {
-        const { tls, clients } = context;
-        const resp = { ...commandParts(context), tls, clients };
-        const served = await this.#serve(engine as Engine, resp, counts as ShardCounts);
-        context.metrics.observeShards(() => served.shards.report());
-        return { ...served, sharedPort: this.#sharedPort, drain: (all) => this.#drain(all) };
-      },
+      openEngine: async (_, reports) => (engine = await this.#open({ ...reports, sendPoints })),
+      join: (context) => this.#join(must(engine), context),
     });
-    await this.#ready({ line: server.readyLine });
-    void this.#spread(counts as ShardCounts);
+    await this.#ready(server.readyLine);
     return () => server.stop();
   }
 
-  async #startKeys(): Promise<() => Promise<void>> {
-    const { clock, log, tls, settings } = this.#parts;
-    const { resp: address, counts, shard } = this.#place;
+  async #startOther(): Promise<Stop> {
+    const { log } = this.#parts;
     const warn = (message: string): void => log.warn({}, message);
-    const engine = await this.#open({ warn, info: (message) => log.info({}, message) });
-    settings?.onChange((config) => engine.changeSettings(config.engine));
-    engine.limits.start();
-    const clients = new Clients(clock, engine.users, engine.limits);
-    const [config, configNow] = [this.#config, () => settings?.config ?? this.#config];
-    const resp = { ...commandParts({ engine, clock, log, clients, config, configNow }), tls };
-    const { routing } = await this.#serve(engine, resp, counts as ShardCounts);
-    const shared = { ...resp, routing, table: commandTable, openPort: this.#sharedPort };
-    const isWanted = shard < (counts?.wanted ?? 0);
-    const listener = isWanted && address ? await listenResp({ ...shared, ...address }) : undefined;
-    await this.#ready({});
-    return async () => {
-      await this.#drain(listener?.close() ?? Promise.resolve());
-      await engine.close();
-    };
+    const info = (message: string): void => log.info({}, message);
+    const engine = await this.#open({ warn, info, metrics: new KeptMetrics() });
+    const stop = await this.#serveClients(engine);
+    await this.#ready();
+    return () => stop().then(() => engine.close());
+  }
+
+  async #startMetaOfNode(cluster: ClusterConfig): Promise<Stop> {
+    const { ClusterServer } = await import("../cluster-server.ts");
+    const server = await ClusterServer.start({
+      config: this.#config,
+      cluster,
+      parts: this.#parts,
+      onReady: (line) => void this.#ready(line),
+      shards: {
+        sharedPort: this.#sharedPort,
+        join: (engine, context, node) => this.#join(engine, context, node),
+        follow: (engine) => this.#planner.follow(engine),
+      },
+    });
+    return () => server.stop();
+  }
+
+  async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
+    const { openShardNode } = await import("./shard-node.ts");
+    const [{ shard }, config] = [this.#place, this.#config];
+    const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
+    const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve });
+    await this.#ready();
+    return () => node.close();
   }
 
   #open(reports: ShardOpenOptions): Promise<Engine> {
@@ -130,61 +154,83 @@ export class ShardProcess {
     return open(shardDirectory(this.#config.dataDir, this.#place.shard), options);
   }
 
-  async #count({ shardParts: { shard } }: Engine): Promise<ShardCounts> {
-    const map = mapIn(shard.tip.get(mapKey));
-    const { processes } = this.#config;
-    const given = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
-    const wanted = given === "last" ? map.settled().shards.length : given;
-    const stored = map.shards.length;
-    const count = Math.max(wanted, stored, this.#place.highest + 1);
-    const counts = this.#place.counts ?? { wanted, count };
-    const isEmpty = stored === 1 && countAllKeys(shard.tip) === 0;
-    await tell({ kind: "opened", ...counts, stored, isEmpty });
-    return counts;
+  /** For the meta shard, whose server has the listeners. */
+  async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
+    const { tls, clients, clock } = context;
+    const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
+    const { shards } = served;
+    context.metrics.observeShards(() => shards.report());
+    shards.topics.onMoved = (topic, to) => context.log.info({ topic, to }, "Topic has moved");
+    await this.#planner.lead(engine, shards);
+    const control = new ShardControl({
+      shards,
+      leaders: node?.process && new LeaderKeeper(shards, node.process, clock),
+      change: (change) => this.#planner.change(shards, change),
+    });
+    await tell({ kind: "serving", isOn: true });
+    const drain = (listeners: Promise<void>) => this.#drain(served, listeners);
+    const readOthers = (goesOn: () => boolean) => shards.readBack.others(goesOn);
+    const readOtherRows = node === undefined ? readOthers : undefined;
+    return { ...served, control, sharedPort: this.#sharedPort, drain, readOtherRows };
   }
 
-  async #serve(
-    engine: Engine,
-    resp: ShardServing["resp"],
-    { count }: ShardCounts,
-  ): Promise<ServedShard> {
+  /** For the other shards. */
+  async #serveClients(engine: Engine, node?: OpenNode): Promise<Stop> {
+    const { clock, log, tls, settings } = this.#parts;
+    const [config, configNow] = [this.#config, () => settings?.config ?? this.#config];
+    engine.changeSettings(configNow().engine);
+    const ignoreReloads = settings?.onChange((now) => engine.changeSettings(now.engine));
+    engine.limits.start();
+    const clients = new Clients(clock, engine.users, engine.limits);
+    const resp = { ...commandParts({ engine, clock, log, clients, config, configNow }), tls };
+    const served = await this.#serve(engine, resp, node);
+    const { resp: address } = this.#place;
+    const shared = { routing: served.routing, table: commandTable, openPort: this.#sharedPort };
+    const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
+    await tell({ kind: "serving", isOn: true });
+    return () => {
+      ignoreReloads?.();
+      return this.#drain(served, listener?.close());
+    };
+  }
+
+  async #serve(engine: Engine, resp: ShardServing["resp"], node?: OpenNode): Promise<ServedShard> {
     const { shard: own, linksDir } = this.#place;
+    const { cluster } = this.#config;
     const onFault = (err: unknown): void => this.#parts.log.error({ err }, "A link failed");
-    const addressOf = (shard: number): string => `${linksDir}/${shard}`;
-    const links = { own, count, network: new RealNetwork(), addressOf, onFault };
-    return (this.#served = await serveShard(engine, { links, resp, address: this.#shardAddress }));
+    const way =
+      node?.process === undefined
+        ? { network: new RealNetwork(), addressOf: (shard: number) => `${linksDir}/${shard}` }
+        : { network: node.process.network, addressOf: String };
+    const address = this.#shardAddress;
+    const host = cluster && address && reachableHost(address.host, cluster.advertise);
+    const links = { own, ...way, onFault, isNode: cluster !== undefined };
+    const served = await serveShard(engine, { links, resp, address, host });
+    this.#shardPort = served.port;
+    return served;
   }
 
   get #shardAddress(): ListenAddress | undefined {
     const { resp, shardPorts } = this.#config;
-    const { shard, before } = this.#place;
     if (resp === undefined || shardPorts === "off") return undefined;
     const first = shardPorts === "auto" ? resp.port && resp.port + 1 : shardPorts;
-    return { host: resp.host, port: before?.shardPort ?? (first && first + shard) };
+    return { host: resp.host, port: this.#shardPort ?? (first && first + this.#place.shard) };
   }
 
-  async #spread({ wanted }: ShardCounts): Promise<void> {
-    const { shards } = this.#served as ServedShard;
-    const { map } = shards.routes;
-    const willMove = map.isMoving || map.spreadOver(wanted) !== map;
-    if (willMove) this.#parts.log.info({ shards: wanted }, "Keys are moving to their shards");
-    await shards.spreadOver(wanted);
-    if (shards.links.isClosed) return;
-    if (willMove) this.#parts.log.info({ shards: wanted }, "All keys are on their shards");
-    await tell({ kind: "spread" });
-  }
-
-  /** The shard stays open until no process has clients any more. */
-  async #drain(listeners: Promise<unknown>): Promise<void> {
-    await Promise.all([listeners, this.#served?.drain()]);
+  /** The shard stays open until no process needs it any more, or all wait for its next leader. */
+  async #drain(served: ServedShard, listeners: Promise<void> | undefined): Promise<void> {
+    void tell({ kind: "serving", isOn: false });
+    await Promise.all([listeners, served.drain()]);
+    if (this.#config.cluster !== undefined) return served.shards.leave();
     // It has failed to start.
     if (!this.#orders.has("drain")) return;
+    await served.shards.tellEnd();
     await tell({ kind: "drained" });
     await this.#ordered("close").promise;
   }
 
-  #ready({ line }: Pick<Ready, "line">): Promise<void> {
-    return tell({ kind: "ready", line, shardPort: this.#served?.port });
+  #ready(line?: ReadyLine): Promise<void> {
+    return tell({ kind: "ready", line, shardPort: this.#shardPort });
   }
 
   readonly #sharedPort: OpenPort = async (address, acceptor) => {
@@ -198,7 +244,7 @@ export class ShardProcess {
   #accept(socket: Socket | undefined): void {
     if (socket === undefined) return;
     socket.allowHalfOpen = true;
-    if (this.#acceptor === undefined) socket.destroy();
+    if (this.#acceptor === undefined) void tell({ kind: "returned" }, socket);
     else this.#acceptor.accept(socket.setNoDelay());
   }
 
@@ -215,9 +261,4 @@ export class ShardProcess {
 interface Expected {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
-}
-
-/** Resolves when it is on its way, or the supervisor is gone. */
-export function tell(message: ShardMessage): Promise<void> {
-  return new Promise((resolve) => void process.send?.(message, () => resolve()));
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
@@ -40,4 +40,51 @@ test("a database is spread, survives its processes, and becomes one shard again"
   const after = await open(copy);
   assert.equal(await after.keys.exists(...keys), keys.length);
   await after.close();
+});
+
+test("shards are added and drained while the server runs, and it remembers them", async (t) => {
+  const { folder, dataDir, start, connect } = shardedServers(t);
+  const server = await start(["--processes", "2"]);
+  assert.equal(await (await connect(server))("MSET", ...keys.flatMap((key) => [key, key])), "OK");
+  const cluster = async (words: string): Promise<string> => {
+    const { stdout, stderr } = await runCommand(["cluster", ...words.split(" "), server.url("")]);
+    return stdout + stderr;
+  };
+  assert.match(await cluster("add"), /^2 +up +5462 +(?:9|10|11)\d /m);
+  assert.doesNotMatch(await cluster("drain --shard 2"), /^2 /m);
+  assert.match(await cluster("move --shard 2 --slots 0-99"), /^2 +up +100 /m);
+  assert.match(await cluster("move --shard 1 --slots a-b"), /first-last: got "a-b"/);
+  assert.match(await cluster("drain"), /Exactly one of shard and node/);
+  assert.equal((await server.stop()).code, 0);
+  assert.ok(existsSync(join(dataDir, "shards/2")));
+
+  const [last, copy] = [join(dataDir, "shards/2"), join(folder, "copy")];
+  cpSync(last, copy, { recursive: true });
+  const again = await start();
+  assert.equal(await (await connect(again))("MGET", ...keys), String(keys));
+  assert.match((await runCommand(["cluster", "status", again.url("")])).stdout, /^2 +up +100 /m);
+  assert.equal((await again.stop()).code, 0);
+
+  rmSync(last, { recursive: true });
+  cpSync(copy, last, { recursive: true });
+  await assert.rejects(start(), /cronosdb: Shard 2 is an older copy: .*repair --yes` on shards\/2/);
+  assert.match((await runCommand(["repair", last, "--yes"])).stdout, /^LOST .*an older copy/);
+  assert.equal(await (await connect(await start()))("MGET", ...keys), String(keys));
+});
+
+test("points are on all shards, and survive their processes", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2"]);
+  await server.logged(spread, "ever");
+  const post = (path: string, body = "") => fetch(server.url(path), { method: "POST", body });
+  await post("/query?q=CREATE DATABASE db");
+  // Large enough to be read by either process, from the third on.
+  for (let time = 1; time <= 6; time++) {
+    const lines = keys.map((key) => `measurement,key=${key} value=${time} ${time}`);
+    assert.equal((await post("/write?db=db", lines.join("\n"))).status, 204);
+  }
+  const ready = server.logged('"shard":1,"process"');
+  process.kill(must(server.shards[1]).pid, "SIGKILL");
+  await ready;
+  const answer = await post("/query?db=db&q=SELECT count(value), sum(value) FROM /./");
+  assert.match(await answer.text(), /,1800,6300\]/);
 });

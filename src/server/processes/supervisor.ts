@@ -4,13 +4,14 @@
  * to the next process.
  *
  *   start   the meta shard, which knows how many there are; then all others
+ *   change  it starts those that the plan needs, and ends those that are drained
  *   stop    all drain their clients; then all close their shards
  */
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Server as NetServer, Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { firstShards, META } from "../../cluster/slot-map.ts";
 import { furtherShards, shardDirectory } from "../../engine/shards/directories.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
@@ -20,22 +21,19 @@ import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
 import { Child } from "./child.ts";
-import type { Ready, ShardCounts, ShardMessage } from "./messages.ts";
+import type { Planned, Ready, ShardMessage } from "./messages.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
+import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
 const RESTART_MS_MIN = 100;
 const RESTART_MS_MAX = 30_000;
 /** Clients that wait while no process is ready. */
 const WAITING_MAX = 511;
-
-/** Pings without an answer after which a process gets no clients, is reported, and is ended. */
-const PING_MS = 1_000;
-const [SLOW_PINGS, REPORTED_PINGS, FATAL_PINGS] = [2, 5, 30];
 
 export interface SupervisorParts extends Pick<ServerParts, "clock" | "log"> {
   readonly values: SettingValues;
@@ -53,13 +51,15 @@ export class Supervisor {
   readonly #waiting: Socket[] = [];
   #listener: NetServer | undefined;
   #resp: ListenAddress | undefined;
-  #counts: ShardCounts | undefined;
+  #plan: Planned | undefined;
   /** Those in force. */
   #values: SettingValues;
   #highest = META;
   #turn = 0;
   #state: "starting" | "ready" | "stopping" = "starting";
-  #retired: Promise<void> | undefined;
+  /** Plans are followed one after the other. */
+  #following = Promise.resolve();
+  #isStarted: () => void = () => {};
 
   constructor(config: ServerConfig, parts: SupervisorParts) {
     this.#config = config;
@@ -76,24 +76,26 @@ export class Supervisor {
     try {
       await this.#findShards();
       await this.#listen();
+      this.#following = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META);
-      const { count, wanted, stored, isEmpty } = await meta.says("opened");
-      this.#counts = { count, wanted };
-      for (let shard = META + 1; shard < stored; shard++) await this.#checkThere(shard);
-      for (let shard = META + 1; shard < count; shard++) this.#fork(shard);
+      const { count, stored, isEmpty } = await meta.says("planned");
+      const isNode = this.#config.cluster !== undefined;
+      // A node copies what it does not have.
+      const needed = isNode ? 0 : stored;
+      for (let shard = META + 1; shard < needed; shard++) await this.#checkThere(shard);
+      this.#forkUpTo(Math.max(count, this.#highest + 1));
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
       const ready = Promise.all(children.map((child) => child.says("ready")));
       // A new database has its slots spread before anybody looks.
-      const all = ready
-        .then(() => (isEmpty ? meta.says("spread") : undefined))
-        .then(() => undefined);
+      const spread = isEmpty && !isNode && meta.says("planned", ({ isReached }) => isReached);
+      const all = Promise.all([ready, spread]).then(() => undefined);
       const failure = await Promise.race([all, failed]);
       if (failure !== undefined) throw failure;
       this.#state = "ready";
-      if (meta.heard("spread") !== undefined) this.#retireSoon();
+      this.#isStarted();
       this.#handOut();
-      this.#watch();
+      watchChildren(this.#children, this.#parts);
       return meta.heard("ready")?.line as ReadyLine;
     } catch (error) {
       await this.#stopAll([...this.#children.values()], "now");
@@ -110,8 +112,7 @@ export class Supervisor {
     const children = [...this.#children.values()];
     const running = children.filter(({ isReady }) => isReady);
     await this.#stopAll(children, "in order");
-    if (this.#children.get(META)?.heard("spread") !== undefined) this.#retireSoon();
-    await this.#retired;
+    await this.#following;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
   }
@@ -128,11 +129,7 @@ export class Supervisor {
   async #listen(): Promise<void> {
     const { resp } = this.#config;
     if (resp === undefined) return;
-    const listener = createServer({ pauseOnConnect: true }, (socket) => {
-      socket.on("error", () => {});
-      if (this.#waiting.push(socket) > WAITING_MAX) this.#waiting.shift()?.destroy();
-      this.#handOut();
-    });
+    const listener = createServer({ pauseOnConnect: true }, (socket) => this.#take(socket));
     this.#listener = listener.listen({ ...resp, backlog: 511 });
     await once(listener, "listening").catch((error: unknown) => {
       throw listenError("resp", resp, error);
@@ -141,38 +138,39 @@ export class Supervisor {
     this.#resp = { host, port };
   }
 
-  /** Pings are counted, not time: the whole machine may have stood still. */
-  #watch(): void {
-    const { clock, log } = this.#parts;
-    for (const [shard, child] of this.#children) {
-      if (!child.isReady) continue;
-      const silent = `The process of shard ${shard} has not answered for ${child.unanswered} s`;
-      if (child.unanswered === REPORTED_PINGS) log.warn({ shard }, silent);
-      if (child.unanswered === FATAL_PINGS) {
-        log.error({ shard }, `${silent}, and is ended`);
-        child.kill();
-      }
-      child.ping();
-    }
-    clock.after(PING_MS, () => this.#watch());
+  #take(socket: Socket): void {
+    socket.on("error", () => {});
+    if (this.#state === "stopping") return void socket.destroy();
+    if (this.#waiting.push(socket) > WAITING_MAX) this.#waiting.shift()?.destroy();
+    this.#handOut();
   }
 
+  /** On a node that leads no shard, the process of the meta shard passes clients on. */
   #handOut(): void {
-    if (this.#state !== "ready") return;
-    const ready = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
-      return isReady && unanswered < SLOW_PINGS && shard < (this.#counts?.wanted ?? 0);
+    if (this.#state !== "ready" || this.#waiting.length === 0) return;
+    const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
+      return isReady && unanswered < SLOW_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
+    const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
+    const ready = serving.length > 0 ? serving : awake.filter(([shard]) => shard === META);
     if (ready.length === 0) return;
     for (const socket of this.#waiting.splice(0)) {
       ready[this.#turn++ % ready.length]?.[1].order("client", socket);
     }
   }
 
+  #forkUpTo(count: number): void {
+    for (const shard of firstShards(count)) if (!this.#children.has(shard)) this.#fork(shard);
+  }
+
   #fork(shard: number, restartMs = RESTART_MS_MIN): Child {
-    const known = { counts: this.#counts, resp: this.#resp, before: this.#addresses.get(shard) };
-    const place = { shard, linksDir: this.#linksDir, highest: this.#highest, ...known };
+    const known = { resp: this.#resp, before: this.#addresses.get(shard) };
+    const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
-    const child = new Child(start, (message) => this.#hear(shard, message));
+    const child = new Child(start, (message, socket) => {
+      if (socket === undefined) this.#hear(shard, message);
+      else this.#take(socket);
+    });
     this.#children.set(shard, child);
     void child.ended.then(({ message }) => {
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
@@ -195,8 +193,8 @@ export class Supervisor {
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
       this.#parts.log.info(about, "A shard is ready");
       this.#handOut();
-    } else if (message.kind === "spread" && this.#state === "ready") this.#retireSoon();
-    else if (message.kind === "pong" && this.#waiting.length > 0) this.#handOut();
+    } else if (message.kind === "planned") this.#followSoon(message);
+    else if (message.kind === "pong" || message.kind === "serving") this.#handOut();
     else if (message.kind === "reloaded" && shard === META) this.#reloaded(message.values);
   }
 
@@ -211,25 +209,35 @@ export class Supervisor {
     }
   }
 
-  #retireSoon(): void {
-    this.#retired ??= this.#retire().catch((err: unknown) => {
-      this.#parts.log.error({ err }, "The directory of a drained shard could not be removed");
+  #followSoon(plan: Planned): void {
+    const meta = this.#children.get(META);
+    this.#plan = plan;
+    this.#following = this.#following.then(async () => {
+      // One that is not the newest may have too few.
+      const isFinal = plan.isReached && plan === this.#plan && this.#config.cluster === undefined;
+      if (this.#state === "ready") this.#forkUpTo(plan.count);
+      if (isFinal) {
+        await this.#retire(plan.count).catch((err: unknown) => {
+          this.#parts.log.error({ err }, "The directory of a drained shard could not be removed");
+        });
+      }
+      meta?.order("followed");
     });
   }
 
   /** Ends the shards that have been drained. */
-  async #retire(): Promise<void> {
+  async #retire(count: number): Promise<void> {
     const { dataDir } = this.#config;
-    const { count, wanted } = this.#counts as ShardCounts;
-    const drained = [...this.#children].filter(([shard]) => shard >= wanted);
+    const drained = [...this.#children].filter(([shard]) => shard >= count);
+    if (drained.length === 0) return;
     for (const [shard] of drained) {
       this.#children.delete(shard);
+      this.#addresses.delete(shard);
       this.#restarts.get(shard)?.cancel();
     }
     await stopInOrder(drained.map(([, child]) => child));
     for (const [shard] of drained.toReversed()) removeDirectory(shardDirectory(dataDir, shard));
-    const isLast = wanted === 1 && count > 1;
-    if (isLast && (await new RealDisk().list(`${dataDir}/shards`)).length === 0) {
+    if (count === 1 && (await new RealDisk().list(`${dataDir}/shards`)).length === 0) {
       removeDirectory(`${dataDir}/shards`);
     }
   }
@@ -238,7 +246,12 @@ export class Supervisor {
   async #findShards(): Promise<void> {
     const [{ dataDir }, disk] = [this.#config, new RealDisk()];
     this.#highest = (await furtherShards(disk, dataDir)).at(-1) ?? META;
-    if (this.#highest === META || (await findLogDirectory(disk, dataDir)) !== undefined) return;
+    if (this.#highest === META || this.#config.cluster !== undefined) return;
+    if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
+    if (await disk.exists(`${dataDir}/node`)) {
+      const way = "start it with --cluster, or restore a backup of the cluster";
+      throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${way}`);
+    }
     await refuseUnfinishedCopy(disk, dataDir);
     const text = `Database in ${dataDir} has further shards, but the log of shard 0 is missing`;
     throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
@@ -247,7 +260,7 @@ export class Supervisor {
   async #checkThere(shard: number): Promise<void> {
     const path = shardDirectory(this.#config.dataDir, shard);
     if (await new RealDisk().exists(path)) return;
-    const text = `Database has keys in ${path}, which is missing`;
+    const text = `Database has data in ${path}, which is missing`;
     throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
   }
 }

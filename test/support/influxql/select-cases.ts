@@ -1,6 +1,6 @@
 /**
  * Queries and what they give: one line per series, with its tags and columns, then its rows; "-" is
- * null, times are seconds. Their data is in execute-select.test.ts. InfluxDB answers the same.
+ * null, times are seconds. Their data is selectLines(). InfluxDB answers the same.
  */
 export const selectCases: readonly (readonly string[])[] = [
   [
@@ -454,3 +454,34 @@ export const selectCases: readonly (readonly string[])[] = [
   ["select * + 1 from cpu", "error: unable to use wildcard in a binary expression"],
   ["select mean(u) from cpu where host = 'a' and time > 0 or time < 5s", ],
 ];
+
+/** Three hosts over ten minutes with gaps, and small measurements for the odd cases. */
+export function selectLines(): string[] {
+  const lines: string[] = [];
+  for (let i = 0; i < 40; i++) {
+    const time = 1_600_000_020 + i * 15;
+    for (const [h, host] of ["a", "b", "c"].entries()) {
+      if (host === "c" && i % 3 !== 0) continue;
+      const fields = [`u=${(((i * 37 + h * 53 + i * i * 7) % 1000) + 1) / 10}`];
+      if (i % 2 === 0) fields.push(`n=${((i * 5 + h * 3) % 15) - 5}i`);
+      if (i % 4 === 0) fields.push(`s="${["ok", "warn", "bad"][(i / 4 + h) % 3] ?? ""}"`);
+      if (i % 5 === 0) fields.push(`up=${(i + h) % 2 === 0}`);
+      const region = host === "a" ? "eu" : "us";
+      lines.push(`cpu,host=${host},region=${region} ${fields.join(",")} ${time}000000000`);
+    }
+    if (i % 4 === 1) lines.push(`mem,host=a free=${(i * 13) % 99}i,u=${i} ${time + 5}000000000`);
+    if (i % 6 === 1) lines.push(`mem,host=d free=${(i * 17) % 99}i ${time + 7}000000000`);
+  }
+  lines.push(
+    "disk used=1 1600000000000000000",
+    "disk,host=a used=2 1600000000000000000",
+    "disk,path=x used=3 1600000001000000000",
+    'dup,host=a host="f",v=1 1600000000000000000',
+    "old v=1i -5000000000",
+    "old v=2i 5000000000",
+    "big v=9223372036854775807i 1000",
+    "big v=5i 2000",
+    "big v=-9223372036854775807i 3000",
+  );
+  return lines;
+}

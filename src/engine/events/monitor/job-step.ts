@@ -10,6 +10,7 @@ import { scanDeadSlice } from "../../../models/events/monitor/dead-scan.ts";
 import type { FoundLetter } from "../../../models/events/monitor/dead-scan.ts";
 import { scanSlice } from "../../../models/events/monitor/event-scan.ts";
 import type { Found } from "../../../models/events/monitor/event-scan.ts";
+import { movedAway } from "../../../models/events/topics/catalog.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import { deleteKey } from "../../../models/keys/generic.ts";
 import { scanKeySlice } from "../../../models/keys/key-levels.ts";
@@ -134,6 +135,7 @@ function stepOf(parts: StepParts, stepping: Stepping): Stepped {
   if (topic === undefined) {
     throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
   }
+  if (topic.away !== undefined) throw movedAway(topic.name);
   return (isOfDeadLetters(job) ? lettersStep : eventsStep)(parts, topic, stepping);
 }
 

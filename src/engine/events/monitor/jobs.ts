@@ -10,6 +10,7 @@ import { isOver } from "./job.ts";
 import type { JobRequest, JobRow, JobState } from "./job.ts";
 import { nextStep, spreadStep } from "./job-step.ts";
 import type { StepParts } from "./job-step.ts";
+import type { AwayReads } from "./topic-reads.ts";
 
 /** Of real ones, and of dry runs. */
 const OPEN_JOBS_MAX = 32;
@@ -19,6 +20,8 @@ const RETRY_MS = 1000;
 
 export interface JobsParts extends StepParts {
   readonly metrics: EngineMetrics;
+  /** See AwayReads. */
+  readonly awayStep?: AwayReads["step"];
 }
 
 export class Jobs {
@@ -179,10 +182,11 @@ export class Jobs {
   async #step(job: JobRow): Promise<number> {
     const parts = this.#parts;
     const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
-    const step = all === undefined ? nextStep(parts, job) : await spreadStep(parts, job, all);
+    const away = all === undefined ? parts.awayStep?.(job) : spreadStep(parts, job, all);
+    const step = away === undefined ? nextStep(parts, job) : { change() {}, ...(await away) };
     const { row, count, change } = step;
     // It was cancelled meanwhile.
-    if (all !== undefined && this.#rows.get(job.id) !== job) return count;
+    if (away !== undefined && this.#rows.get(job.id) !== job) return count;
     // What has only been looked at may be looked at again after a restart.
     if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);

@@ -5,13 +5,8 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
-import type { TimedNote } from "../../../models/events/topics/note.ts";
 import type { Watcher } from "../../../models/events/history/topic-watchers.ts";
-import { findById } from "../../../models/events/dedup/find-event.ts";
 import { contentMatcher } from "../../../models/events/monitor/event-filter.ts";
-import { whereabouts } from "../../../models/events/monitor/event-life.ts";
-import type { EventWhereabouts } from "../../../models/events/monitor/event-life.ts";
-import { deadTally } from "../../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../../models/events/monitor/time-bins.ts";
 import { scheduleKey } from "../../../models/events/topics/rows.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
@@ -21,9 +16,8 @@ import type { WithPayload } from "../../auth/payload-rights.ts";
 import type { Users } from "../../auth/users.ts";
 import { rescheduleTo } from "../event-queries.ts";
 import type { DeadLetter, Schedule } from "../events-api.ts";
-import { Budget } from "./budget.ts";
-import type { MonitorParts, TallyReader } from "./budget.ts";
-import { checkTimes, groupsOf } from "./filter.ts";
+import type { MonitorParts } from "./budget.ts";
+import { checkTimes } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { checkJob, operationOf } from "./job.ts";
 import type { Job, JobRequest, JobRow } from "./job.ts";
@@ -38,17 +32,14 @@ import type { Rates, RatesQuery } from "./read-rates.ts";
 import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
 import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
 import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
-import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
-import type { DeadError, DeadQuery } from "./search-dead-letters.ts";
-import { searchEvents } from "./search-events.ts";
+import type { DeadQuery } from "./search-dead-letters.ts";
 import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
-import { groupStanding, topicStanding } from "./standings.ts";
 import type { GroupStanding, TopicStanding } from "./standings.ts";
-import type { TimelineReader, Timelines } from "./timelines.ts";
-import { sharedGroups } from "./viewer.ts";
+import type { Timelines } from "./timelines.ts";
+import { readEach } from "./topic-reads.ts";
+import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
 import type { Viewer } from "./viewer.ts";
 
-const HISTORY_NOTES_MAX = 200;
 /** Most jobs are done by then, and their answer says so. */
 const JOB_ANSWER_MS = 200;
 /** Of rates that were recorded before, or by another node. */
@@ -56,8 +47,7 @@ const INTERVAL_MS_USUAL = 10_000;
 
 /** What the monitors of all viewers share. */
 export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
-  readonly tallies: TallyReader;
-  readonly timelines: TimelineReader;
+  readonly reads: () => TopicReads;
   readonly jobs: Jobs;
   readonly rates: RateHistory;
   readonly users: Users;
@@ -68,13 +58,6 @@ export interface TimelineQuery extends TimeAxis {
   /** Most topics, and the one after which they begin. */
   readonly limit: number;
   readonly after?: string | undefined;
-}
-
-export interface EventLife {
-  /** Undefined: it was cancelled, or retention has removed it. */
-  readonly whereabouts: EventWhereabouts | undefined;
-  /** Oldest first. */
-  readonly history: readonly TimedNote[];
 }
 
 export class Monitor {
@@ -88,21 +71,15 @@ export class Monitor {
 
   /** Of topics that the viewer was allowed to list; undefined for one that is gone meanwhile. */
   topics(names: readonly string[]): Promise<readonly (TopicStanding | undefined)[]> {
-    return this.#each(names, (name) => {
-      const topic = this.#viewer.find(name);
-      return topic && topicStanding(this.#parts, topic);
-    });
+    return this.#parts.reads().topics(names.map((name) => this.#idOf(name)));
   }
 
   /** The same for groups. */
   groups(
     names: readonly { readonly topic: string; readonly group: string }[],
   ): Promise<readonly (GroupStanding | undefined)[]> {
-    return this.#each(names, (name) => {
-      const topic = this.#viewer.find(name.topic);
-      const group = topic && this.#parts.model.groups.of(topic).get(name.group);
-      return group && groupStanding(this.#parts, group);
-    });
+    const places = names.map(({ topic, group }) => ({ topicId: this.#idOf(topic), group }));
+    return this.#parts.reads().groups(places);
   }
 
   async timeline(
@@ -110,65 +87,48 @@ export class Monitor {
   ): Promise<Timelines & { readonly next?: string | undefined }> {
     const { after = "", limit } = query;
     const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
-    const read = await this.#parts.timelines.read(topics.slice(0, limit), query);
+    const read = await this.#parts.reads().timeline(idsOf(topics.slice(0, limit)), query);
     const next = read.topics.length < topics.length ? read.topics.at(-1)?.topic : undefined;
     return this.#durable({ ...read, next });
   }
 
   async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const topics = this.#topicsOf("replay", query);
-    groupsOf(this.#parts.model, topics, query);
     const filter = this.#allowedFilter("replay", topics, query);
-    return this.#shownPage("replay", await searchEvents(this.#parts, topics, filter));
+    return this.#shownPage("replay", await this.#parts.reads().search(idsOf(topics), filter));
   }
 
   /** Undefined: nothing is known of the id. */
   async life(topicName: string, id: string): Promise<EventLife | undefined> {
     this.#viewer.require("get", topicName);
     checkWellFormed("Event id", id);
-    const { shard, model, clock } = this.#parts;
-    const topic = this.#viewer.find(topicName);
-    if (topic === undefined) return undefined;
-    const stored = await model.changes.find(topic.ref, id);
-    const { tip } = shard;
-    // Retention may have left only its dead letter.
-    const place =
-      stored ?? findById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
-    const groups = sharedGroups(model, topic);
-    const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
-    const { rows, recentAcks } = model.history;
-    const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
-    const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
-    if (found === undefined && notes.length === 0) return undefined;
+    const life = await this.#parts.reads().life(this.#idOf(topicName), id);
+    if (life === undefined) return undefined;
+    const { whereabouts: found } = life;
     const shown = found && { ...found, event: asShown(this.#viewer.access, "get", found.event) };
-    return this.#durable({ whereabouts: shown, history: notes.sort((a, b) => a.time - b.time) });
+    return this.#durable({ ...life, whereabouts: shown });
   }
 
   /** Tells what fires and settles from now on; the result ends that. */
   watch(topic: string, watcher: Watcher): () => void {
     this.#viewer.require("replay", topic);
-    return this.#parts.model.history.watchers.add(this.#viewer.topic(topic), watcher);
+    return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
   }
 
   async deadLetters(query: DeadQuery): Promise<SearchPage<Listed<DeadLetter>>> {
     const topics = this.#topicsOf("listDeadLetters", query);
-    const groups = groupsOf(this.#parts.model, topics, query);
     const filter = this.#allowedFilter("listDeadLetters", topics, query);
-    return this.#shownPage("listDeadLetters", await searchDeadLetters(this.#parts, groups, filter));
+    const { places: _, ...page } = await this.#parts.reads().deadLetters(idsOf(topics), filter);
+    return this.#shownPage("listDeadLetters", page);
   }
 
-  async deadErrors(
-    query: Pick<EventFilter, "topic" | "group">,
-  ): Promise<{ readonly errors: readonly DeadError[]; readonly complete: boolean }> {
-    const groups = groupsOf(this.#parts.model, this.#topicsOf("listDeadLetters", query), query);
-    const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
-    const isCounted = await this.#parts.tallies.read(dying.map(deadTally), new Budget(this.#parts));
-    const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
-    return this.#durable({ errors: deadErrors(dying), complete });
+  async deadErrors(query: Pick<EventFilter, "topic" | "group">): Promise<DeadErrors> {
+    const topics = this.#topicsOf("listDeadLetters", query);
+    return this.#durable(await this.#parts.reads().deadErrors(idsOf(topics), query));
   }
 
   async rates(query: RatesQuery): Promise<Rates> {
-    groupsOf(this.#parts.model, this.#topicsOf("listPartitions", query), query);
+    await this.#parts.reads().checkGroup(idsOf(this.#topicsOf("listPartitions", query)), query);
     const { series, clock, rates } = this.#parts;
     const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
     return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
@@ -183,7 +143,7 @@ export class Monitor {
 
   /** Of schedules that the viewer was given. */
   withLastRuns(schedules: readonly Schedule[]): Promise<readonly ListedSchedule[]> {
-    return this.#each(schedules, (schedule) => {
+    return readEach(this.#parts, schedules, (schedule) => {
       const topic = this.#viewer.find(schedule.topic);
       if (topic === undefined) return schedule;
       return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topic.id, schedule.name));
@@ -205,13 +165,13 @@ export class Monitor {
   }
 
   async startJob(request: JobRequest): Promise<Job> {
-    const { jobs, model, clock } = this.#parts;
+    const { jobs, clock } = this.#parts;
     const { action, filter, at } = request;
     checkJob(request);
     this.#requireAction(request);
     // What a filter matches tells what the events hold.
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
-    groupsOf(model, topics, filter);
+    await this.#parts.reads().checkGroup(idsOf(topics), filter);
     contentMatcher(filter);
     if (at !== undefined) rescheduleTo(at, clock.now());
     await this.#parts.shard.room();
@@ -307,17 +267,9 @@ export class Monitor {
     return this.#viewer.topics(operation, filter.topic);
   }
 
-  async #each<Item, Result>(
-    items: readonly Item[],
-    read: (item: Item) => Result,
-  ): Promise<Result[]> {
-    const budget = new Budget(this.#parts, Infinity);
-    const results: Result[] = [];
-    for (const item of items) {
-      results.push(read(item));
-      await budget.goOn();
-    }
-    return results;
+  /** No topic has the id 0. */
+  #idOf(name: string): number {
+    return this.#viewer.find(name)?.id ?? 0;
   }
 
   /** It was read at the tip. Throws UNAVAILABLE if another node may lead. */
@@ -327,4 +279,8 @@ export class Monitor {
     void shard.current;
     return answer;
   }
+}
+
+function idsOf(topics: readonly Topic[]): number[] {
+  return topics.map(({ id }) => id);
 }

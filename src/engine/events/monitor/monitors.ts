@@ -1,13 +1,13 @@
 /** The part of a database that operators look through: see monitor.ts. */
 import type { Account, Users } from "../../auth/users.ts";
-import { TallyReader } from "./budget.ts";
 import { Jobs } from "./jobs.ts";
 import type { JobsParts } from "./jobs.ts";
 import { Monitor } from "./monitor.ts";
 import type { SharedMonitor } from "./monitor.ts";
 import { RateHistory } from "./rate-history.ts";
 import type { RateHistoryParts } from "./rate-history.ts";
-import { TimelineReader } from "./timelines.ts";
+import { OwnReads } from "./topic-reads.ts";
+import type { AwayReads, TopicReads } from "./topic-reads.ts";
 import { Viewer } from "./viewer.ts";
 
 export interface MonitorsParts extends JobsParts, RateHistoryParts {
@@ -17,18 +17,24 @@ export interface MonitorsParts extends JobsParts, RateHistoryParts {
 }
 
 export class Monitors {
+  /** Of the topics of this shard. */
+  readonly own: OwnReads;
   readonly #parts: MonitorsParts;
   readonly #shared: SharedMonitor;
+  #spread: (TopicReads & AwayReads) | undefined;
 
   constructor(parts: MonitorsParts) {
-    const { shard } = parts;
-    const tallies = new TallyReader(parts);
-    const timelines = new TimelineReader(parts, tallies);
-    const jobs = new Jobs(parts);
-    shard.attach(timelines);
-    shard.attach(jobs);
+    const jobs = new Jobs({ ...parts, awayStep: (job) => this.#spread?.step(job) });
+    const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#spread?.points(time) });
+    this.own = new OwnReads(parts, rates);
+    parts.shard.attach(jobs);
     this.#parts = parts;
-    this.#shared = { ...parts, tallies, timelines, jobs, rates: new RateHistory(parts) };
+    this.#shared = { ...parts, jobs, rates, reads: () => this.#spread ?? this.own };
+  }
+
+  /** Topics may be on other shards from now on. */
+  spreadOver(reads: TopicReads & AwayReads): void {
+    this.#spread = reads;
   }
 
   /** Begins the work that only a leader does. */

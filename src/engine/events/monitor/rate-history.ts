@@ -32,11 +32,13 @@ export interface RateHistoryParts extends MonitorParts {
   /** Undefined: it does not exist any more. */
   readonly namespaceName: (id: number) => string | undefined;
   readonly warnings: RareWarnings;
+  /** Of the topics of other shards. */
+  readonly awayPoints?: (time: number) => Promise<readonly Figures[]> | undefined;
 }
 
 type Totals = Readonly<Record<string, number>>;
 
-interface Figures {
+export interface Figures {
   readonly measurement: string;
   readonly tags: Readonly<Record<string, string>> & { readonly namespace: string };
   readonly fields: Totals;
@@ -92,12 +94,10 @@ export class RateHistory {
     });
   }
 
-  async #write(time: number): Promise<void> {
-    // The timer may be a moment early: the next one would be for the same interval.
-    if (time === this.#lastTime) return;
-    this.#lastTime = time;
+  /** Of the topics of this shard, for the interval that began at this time and is over. */
+  async pointsAt(time: number): Promise<Figures[]> {
     const budget = new Budget(this.#parts, Infinity);
-    const points: Point[] = [];
+    const points: Figures[] = [];
     const rests = new Map<string, Figures>();
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
@@ -105,7 +105,15 @@ export class RateHistory {
       else for (const point of own) addToRest(rests, point);
       await budget.goOn();
     }
-    points.push(...rests.values());
+    return [...points, ...rests.values()];
+  }
+
+  async #write(time: number): Promise<void> {
+    // The timer may be a moment early: the next one would be for the same interval.
+    if (time === this.#lastTime) return;
+    this.#lastTime = time;
+    const own = await this.pointsAt(time);
+    const points: Point[] = [...own, ...((await this.#parts.awayPoints?.(time)) ?? [])];
     if (points.length === 0) return;
     const database = this.#parts.series(serverDatabase);
     await database.write(points).catch(async (error: unknown) => {
@@ -118,6 +126,9 @@ export class RateHistory {
   #pointsOf(topic: Topic, time: number): Figures[] {
     const { model, clock, namespaceName } = this.#parts;
     const tags = { namespace: namespaceName(topic.namespaceId) ?? "", topic: tagText(topic.name) };
+    // What came before a move or a restart of another shard was counted then.
+    const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
+    if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
     const groups = sharedGroups(model, topic).map((group) => {
       const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStanding(

@@ -29,16 +29,24 @@ export interface DeadError {
   readonly example: string;
 }
 
+export interface DeadPage extends SearchPage<Listed<DeadLetter>> {
+  /** Of the items. */
+  readonly places: readonly DeadCursor[];
+}
+
 export async function searchDeadLetters(
   parts: MonitorParts,
   groups: readonly Group[],
   query: DeadQuery,
-): Promise<SearchPage<Listed<DeadLetter>>> {
+): Promise<DeadPage> {
   requireIndexed(groups);
   const scan = deadScan(groups, query, query.order !== "oldest");
   const page = new PageItems<DeadLetter>(query);
+  const places: DeadCursor[] = [];
   const take = (found: FoundLetter): boolean => {
-    return page.add(deadLetterOf(found), Buffer.byteLength(found.failed.error));
+    const { failed, group, partition, offset } = found;
+    if (!page.add(deadLetterOf(found), Buffer.byteLength(failed.error))) return false;
+    return places.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
   const budget = new Budget(parts);
   let cursor = query.after === undefined ? undefined : placeIn(query.after, isCursor);
@@ -47,10 +55,10 @@ export async function searchDeadLetters(
     const slice = scanDeadSlice(parts.shard.tip, scan, { cursor, take });
     scanned += slice.scanned;
     cursor = slice.next;
-    if (slice.isOver) return { items: page.items, scanned, complete: true };
+    if (slice.isOver) return { items: page.items, places, scanned, complete: true };
     const complete = page.isFull || page.hasLimit;
     if (complete || !(await budget.goOn())) {
-      return { items: page.items, next: tokenOf(cursor), scanned, complete };
+      return { items: page.items, places, next: tokenOf(cursor), scanned, complete };
     }
   }
 }
@@ -62,7 +70,11 @@ export function deadErrors(groups: readonly Group[]): DeadError[] {
       return { topic: topic.name, group: name, pattern, ...counted };
     });
   });
-  return errors.sort((a, b) => b.count - a.count || b.lastAt - a.lastAt).slice(0, ERRORS_MAX);
+  return mostFrequent(errors);
+}
+
+export function mostFrequent(errors: readonly DeadError[]): DeadError[] {
+  return errors.toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt).slice(0, ERRORS_MAX);
 }
 
 export function deadLetterOf({ group, partition, offset, failed }: FoundLetter): DeadLetter {
@@ -71,7 +83,7 @@ export function deadLetterOf({ group, partition, offset, failed }: FoundLetter):
   return { ...event, group: group.name, attempts: failures, lastError: error, deadAt };
 }
 
-function isCursor(value: unknown): value is DeadCursor {
+export function isCursor(value: unknown): value is DeadCursor {
   const { time, group, partition } = placeMaxima;
   return areIntegers(value, [time, group, partition, time]);
 }

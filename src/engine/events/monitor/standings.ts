@@ -41,6 +41,8 @@ export interface TopicStanding extends Backlog {
   readonly published: number;
   readonly fired: number;
   readonly groups: number;
+  /** With several shards: the one that has it. */
+  readonly shard?: number;
 }
 
 export function groupStanding({ shard: { tip } }: MonitorParts, group: Group): GroupStanding {

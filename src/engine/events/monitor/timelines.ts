@@ -37,14 +37,14 @@ export class TimelineReader {
     this.#firedTimes = new WeakMap();
   }
 
-  /** Of the first of the topics, as many as there is time for. */
-  async read(topics: readonly Topic[], axis: TimeAxis): Promise<Timelines> {
+  /** Of the first of the topics, as many as there is time for. `at`: what is now for the axis. */
+  async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<Timelines> {
     const { shard, clock, model } = this.#parts;
     const budget = new Budget(this.#parts, ANSWER_MS_MAX);
     const groups = topics.flatMap((topic) => sharedGroups(model, topic));
     const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadTally)];
     const isCounted = await this.#tallies.read(tallies, new Budget(this.#parts));
-    const now = clock.now();
+    const now = at ?? clock.now();
     const edges = binEdges(axis, now);
     const read: Timelines["topics"][number][] = [];
     for (const topic of topics) {

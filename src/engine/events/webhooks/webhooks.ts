@@ -120,6 +120,7 @@ export class Webhooks {
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
     if (request.secret !== undefined) checkSecret(request.secret);
     await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
+    await model.consumers.claim(viewer.topic(name.topic));
     return shard.execute((tx) => {
       const topic = model.catalog.get(topicRef(viewer.namespaceId, name.topic));
       const group = model.groups.get(topic, name.group);

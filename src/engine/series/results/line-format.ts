@@ -1,5 +1,6 @@
 /** Rows of a result as line protocol, as InfluxDB 1.x reads it: what subscriptions send. */
-import type { ColumnType, SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { ColumnType } from "../../../influxql/column-type.ts";
+import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 
 /**
  * The lines of a chunk that has GROUP BY *: its tags are tags, its columns fields. A row without

@@ -1,6 +1,7 @@
 /** The result of a query: series of rows, piece by piece, and the outcome of each statement. */
 import type { ErrorCode } from "../../../base/errors.ts";
-import type { ColumnType, Value } from "../../../influxql/result.ts";
+import type { ColumnType } from "../../../influxql/column-type.ts";
+import type { Value } from "../../../influxql/result.ts";
 
 /** A value of a result; lists are destinations of subscriptions. */
 export type Cell = Value | readonly string[];

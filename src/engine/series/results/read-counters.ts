@@ -1,4 +1,5 @@
 /** Counts what a query reads, for EXPLAIN ANALYZE: every scan of the executor is counted. */
+import type { AskedSeries, PointShards, ReadCount } from "../../../influxql/point-shards.ts";
 import type { SelectData } from "../../../influxql/select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 
@@ -25,6 +26,25 @@ export class ReadCounters {
       scan: (place, fieldIds, range) => {
         this.#series.add(place.seriesId);
         return this.#counted(data.scan(place, fieldIds, range));
+      },
+    };
+  }
+
+  /** The same for points on several shards. */
+  overShards(shards: PointShards): PointShards {
+    const counted = <T extends ReadCount>(asked: readonly AskedSeries[], answers: readonly T[]) => {
+      for (const [, id] of asked) this.#series.add(id);
+      for (const { batches, points } of answers) {
+        this.batches += batches;
+        this.points += points;
+      }
+      return answers;
+    };
+    return {
+      shardOf: shards.shardOf,
+      scan: async (shard, request) => counted(request.series, await shards.scan(shard, request)),
+      fold: async (shard, request) => {
+        return counted(request.groups.flat(), await shards.fold(shard, request));
       },
     };
   }

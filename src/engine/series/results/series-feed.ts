@@ -16,12 +16,14 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
-import { chunkPrefix, removalKey } from "../../../models/series/catalog/rows.ts";
+import { broughtKey, chunkPrefix } from "../../../models/series/catalog/rows.ts";
+import { outboxPrefix, removalKey } from "../../../models/series/catalog/rows.ts";
 import { readRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import { readSealed } from "../../../models/series/points/sealer.ts";
 import { writeAfter } from "../../../models/series/points/stored-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { decodeEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
 /** The points of one record, a batch for each write in it; or what can no longer be read. */
@@ -71,12 +73,15 @@ type Source = Pick<Shard, "observe" | "durableIndex" | "durable" | "holdLog">;
 export class SeriesFeed {
   readonly #shard: Source;
   readonly #live = new Set<FeedReader>();
+  readonly #isSpread: () => boolean;
   #pump: AsyncIterableIterator<LogRecord> | undefined;
   /** The last record the pump delivered. */
   #pumped: LogIndex;
 
-  constructor(shard: Source) {
+  /** `isSpread`: whether other shards have points, too. */
+  constructor(shard: Source, isSpread = (): boolean => false) {
     this.#shard = shard;
+    this.#isSpread = isSpread;
     this.#pumped = shard.durableIndex;
   }
 
@@ -88,7 +93,7 @@ export class SeriesFeed {
     from?: LogIndex,
     wants: WantsPlace = () => true,
     mayHave: MayHave = () => true,
-  ): FeedReading {
+  ): FeedReading & Pick<FeedReader, "beginWithGap"> {
     const first = from ?? logIndex(this.#shard.durableIndex + 1);
     return new FeedReader(this, first, (fed) => {
       const isThere = fed.places.some((at) => wants(at.policyId, at.measurementId));
@@ -112,7 +117,8 @@ export class SeriesFeed {
    * after it are sealed; undefined: there is none.
    */
   storedAfter(last: LogIndex): Fed | undefined {
-    const { durable } = this.#shard;
+    const { durable, durableIndex } = this.#shard;
+    if (this.#isSpread()) return { kind: "gap", index: durableIndex };
     const sealed = readSealed(durable).record;
     if (sealed > last) return { kind: "gap", index: logIndex(sealed) };
     const write = writeAfter(durable, last);
@@ -200,6 +206,11 @@ class FeedReader implements FeedReading {
     this.#done = this.#last;
     this.#isLive = feed.join(this, this.#last);
     this.#release = feed.hold(() => logIndex(this.position + 1));
+  }
+
+  /** Before the first item is taken: that is a gap, since writes before it were missed. */
+  beginWithGap(): void {
+    this.#queue.unshift({ kind: "gap", index: this.#last });
   }
 
   get isUpToDate(): boolean {
@@ -330,10 +341,18 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
 function pointsOf(record: LogRecord): Fed | undefined {
   const batches: WriteBatch[] = [];
   const removals: Removal[] = [];
+  let isBrought = false;
   decodeMutations(record.body, {
     put: (key, value) => {
-      if (key.startsWith(chunkPrefix)) batches.push(decodeChunk(value));
-      else if (key === removalKey) removals.push(readRemoval(value));
+      if (key.startsWith(chunkPrefix)) {
+        if (!isBrought) batches.push(decodeChunk(value));
+        isBrought = false;
+      } else if (key.startsWith(outboxPrefix)) {
+        const entry = decodeEntry(value);
+        if (entry.kind === "points") batches.push(entry.batch);
+        if (entry.kind === "removals") for (const each of entry.removals) removals.push(each);
+      } else if (key === removalKey) removals.push(readRemoval(value));
+      else if (key === broughtKey) isBrought = true;
     },
     delete: () => {},
     deleteRange: () => {},

@@ -48,7 +48,12 @@ export interface WriteLines {
    * body. The group stays, so the next try stores all points but those of the later types.
    */
   readonly isStrict?: boolean;
+  /** The client does not count on an order among writes that are not answered yet. */
+  readonly isUnordered?: boolean;
 }
+
+/** Has a body read in another process, or calls `writeHere`: see spread/direct-writes.ts. */
+export type WriteElsewhere = (source: LineSource, writeHere: () => Promise<void>) => Promise<void>;
 
 export type WatchWrite = (
   lines: Uint8Array,
@@ -56,10 +61,12 @@ export type WatchWrite = (
 ) => void;
 
 export class SeriesWriteService {
+  /** Set with several shards. */
+  elsewhere: WriteElsewhere | undefined;
+  readonly writer: LineWriter;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #models: SeriesModels;
-  readonly #writer: LineWriter;
   readonly #batch = new BatchBuilder();
   #watcher: WatchWrite | undefined;
 
@@ -73,15 +80,15 @@ export class SeriesWriteService {
     this.#shard = options.shard;
     this.#clock = options.clock;
     this.#models = options.models;
-    this.#writer = new LineWriter({ ...options.models, max: options.max ?? noMaxima });
+    this.writer = new LineWriter({ ...options.models, max: options.max ?? noMaxima });
   }
 
   limitSeries(quota: SeriesQuota): void {
-    this.#writer.limits.quota = quota;
+    this.writer.limits.quota = quota;
   }
 
   changeMaxima(max: SeriesMaxima): void {
-    this.#writer.limits.changeMaxima(max);
+    this.writer.limits.changeMaxima(max);
   }
 
   /**
@@ -105,12 +112,18 @@ export class SeriesWriteService {
   async #write(request: WriteLines): Promise<WriteReport> {
     const source = this.#source(request);
     this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
-    const { isStrict = false } = request;
+    const writeHere = (): Promise<void> => this.#writeHere(source, request.isStrict === true);
+    const elsewhere = request.isUnordered === true ? this.elsewhere : undefined;
+    await (elsewhere === undefined ? writeHere() : elsewhere(source, writeHere));
+    return source.report;
+  }
+
+  async #writeHere(source: LineSource, isStrict: boolean): Promise<void> {
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length; ) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
-        const room = this.#shard.room() ?? this.#models.storage.room();
+        const room = this.#shard.room() ?? this.#models.points.room();
         // The room that was found is certain only in this turn of the event loop.
         if (room === undefined) break;
         await room;
@@ -130,7 +143,6 @@ export class SeriesWriteService {
       if (at < length) await new Promise<void>((resolve) => this.#clock.soon(resolve));
     }
     await Promise.all(durable);
-    return source.report;
   }
 
   /** Writes lines in a running operation. Throws NOT_FOUND. */
@@ -151,13 +163,13 @@ export class SeriesWriteService {
   ): number {
     const { catalog, storage } = this.#models;
     catalog.beginGroups(tx, () => storage.windows());
-    const next = this.#writer.readSlice({ tx, source, batch }, from, { ...slice, isOver });
+    const next = this.writer.readSlice({ tx, source, batch }, from, { ...slice, isOver });
     const { torn } = source.report;
     if (isStrict && torn !== undefined) {
       const { detail } = torn;
       throw new CronosError("INVALID_ARGUMENT", "field type conflict", { details: { detail } });
     }
-    storage.write(tx, batch);
+    this.#models.points.write(tx, batch);
     return next;
   }
 

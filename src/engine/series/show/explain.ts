@@ -26,11 +26,12 @@ import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { partsOf } from "../../../influxql/walk.ts";
 import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { StorageView } from "../../../models/series/points/view.ts";
+import { askOwners } from "../points/point-views.ts";
+import type { PointViews } from "../points/point-views.ts";
 
 export interface ExplainContext {
   readonly select: SelectContext;
-  readonly points: StorageView;
+  readonly views: PointViews;
   /** Length of a policy's windows, hours. */
   readonly windowHours: (policyId: number) => number;
 }
@@ -49,7 +50,7 @@ export async function explainLines(
   const sections: string[] = [];
   for (const part of sectionsOf(compiled, context)) {
     if (sections.length > 0) sections.push("");
-    sections.push(...(await sectionLines(part, context, pacer)));
+    sections.push(...(await sectionLines(part, context)));
   }
   return sections;
 }
@@ -101,11 +102,7 @@ function noRows(): never {
   throw new TypeError("A measurement is read without rows of others");
 }
 
-async function sectionLines(
-  { plan, call }: Section,
-  context: ExplainContext,
-  pacer: Pacer,
-): Promise<string[]> {
+async function sectionLines({ plan, call }: Section, context: ExplainContext): Promise<string[]> {
   const { compiled, inputs } = plan;
   const read = call === undefined ? undefined : readBy(call);
   const columns = new Map<string, Reference>();
@@ -121,7 +118,7 @@ async function sectionLines(
   const cost = newCost();
   for (const input of inputs) {
     const { info } = must(input.kind === "measurement" ? input : undefined);
-    await addCost(cost, { info, references, compiled, pacer }, context);
+    await addCost(cost, { info, references, compiled }, context);
   }
   const shown = cost.shards > 0 && read !== undefined ? typed(read, plan) : read;
   return [
@@ -155,15 +152,15 @@ async function addCost(
     readonly info: MeasurementInfo;
     readonly references: readonly Reference[];
     readonly compiled: CompiledSelect;
-    readonly pacer: Pacer;
   },
-  { points, select, windowHours }: ExplainContext,
+  { views, select, windowHours }: ExplainContext,
 ): Promise<void> {
-  const { info, references, compiled, pacer } = part;
+  const { info, references, compiled } = part;
   const { policyId, measurementId } = info;
   const { from = TIME_MIN, to = TIME_MAX } = compiled.range;
   const hours = BigInt(windowHours(policyId));
-  const starts = points.windowStarts(policyId).filter((startHour) => {
+  const asking = views.shards.map((shard) => views.ask(shard, "windowStarts", policyId));
+  const starts = [...new Set((await Promise.all(asking)).flat())].filter((startHour) => {
     const start = BigInt(startHour);
     return start * HOUR_NS_BIG <= to && (start + hours) * HOUR_NS_BIG > from;
   });
@@ -175,19 +172,18 @@ async function addCost(
     return field === undefined ? [] : (field.forms ?? [field]).map(({ id }) => id);
   });
   const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
-  let files = 0;
-  for (const seriesId of findSeries(compiled.condition, { data: select.data, info, isField })) {
-    if (pacer.isDue()) await pacer.pause();
-    const place = { policyId, measurementId, seriesId };
-    const found = points.costOf(place, { fieldIds, startHours: touched, from, to });
-    cost.series += found.windows;
-    cost.cachedValues += found.cachedValues;
-    cost.blocks += found.blocks;
-    cost.bytes += found.blockBytes;
-    files = Math.max(files, found.sealedWindows);
+  const ids = findSeries(compiled.condition, { data: select.data, info, isField });
+  const read = { policyId, measurementId, fieldIds, startHours: touched, from, to };
+  const costs = await askOwners(views, ids, (shard, seriesIds) => {
+    return views.ask(shard, "cost", { ...read, seriesIds });
+  });
+  for (const each of costs) {
+    for (const name of summed) cost[name] += each[name];
   }
-  cost.files += files;
+  cost.files += Math.max(0, ...costs.map(({ files }) => files));
 }
+
+const summed = ["series", "cachedValues", "blocks", "bytes"] as const;
 
 /** Functions that 1.x computes where it reads. */
 const computedAtSource: ReadonlySet<string> = new Set([

@@ -10,7 +10,7 @@ import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Tag } from "../../../models/series/index/series-tags.ts";
 import { table } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { ShowState } from "../state/series-state.ts";
 import { compareNames } from "../state/series-state.ts";
 import { chosen, keyTester } from "./show-schema.ts";
 import type { Tables } from "./show-schema.ts";
@@ -28,7 +28,7 @@ interface Group {
 export function* groupedCardinality(
   statement: Statement,
   dimensions: readonly string[],
-  state: SeriesState,
+  state: ShowState,
 ): Tables {
   const { of, condition } = statement;
   const namesOf = counted(statement);
@@ -52,7 +52,7 @@ export function* groupedCardinality(
 }
 
 /** The tags that the statement groups by; none: it gives one count for all. */
-export function dimensionsOf(statement: Statement, state: SeriesState): string[] {
+export function dimensionsOf(statement: Statement, state: ShowState): string[] {
   if (statement.dimensions.length === 0) return [];
   const isTag = ({ kind }: Expression): boolean =>
     kind === "reference" || kind === "wildcard" || kind === "regex";

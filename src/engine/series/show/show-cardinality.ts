@@ -10,14 +10,14 @@ import type { ResultSeries } from "../results/query-result.ts";
 import { table } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
 import { databaseOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { ShowState } from "../state/series-state.ts";
 import { chosen, hasSeries, keysWith, refuseTime, tagKeysWith, tagPairs } from "./show-schema.ts";
 import type { Tables } from "./show-schema.ts";
 import type { Steps } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
-export function* showCardinality(asked: Statement, state: SeriesState): Tables {
+export function* showCardinality(asked: Statement, state: ShowState): Tables {
   const condition = asked.condition === undefined ? undefined : onlyOfTags(asked.condition);
   const statement = { ...asked, condition };
   const { of, isExact, sources, dimensions, limit, offset } = statement;
@@ -49,7 +49,7 @@ export function* showCardinality(asked: Statement, state: SeriesState): Tables {
   }
 }
 
-function estimate({ of, database: on }: Statement, state: SeriesState): ResultSeries[] {
+function estimate({ of, database: on }: Statement, state: ShowState): ResultSeries[] {
   const { catalog, index } = state.models;
   const columns = ["cardinality estimation"];
   const name = on === "" ? state.database : on;
@@ -63,7 +63,7 @@ function estimate({ of, database: on }: Statement, state: SeriesState): ResultSe
 function* countOf(
   measurement: Measurement,
   statement: Statement,
-  state: SeriesState,
+  state: ShowState,
 ): Steps<number> {
   const { of, condition, filter } = statement;
   switch (of) {

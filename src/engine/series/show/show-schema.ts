@@ -14,7 +14,7 @@ import type { ResultSeries } from "../results/query-result.ts";
 import { table } from "../results/query-result.ts";
 import { formsOf, groupSpan } from "../state/measurement-fields.ts";
 import { compareNames, databaseOf, limited, measurementsOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { ShowState } from "../state/series-state.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
 import type { Steps } from "../state/steps.ts";
 import { STEP_ITEMS } from "../state/steps.ts";
@@ -61,7 +61,7 @@ interface Cut {
 
 export function* showMeasurements(
   statement: StatementOf<"show measurements">,
-  state: SeriesState,
+  state: ShowState,
 ): Tables {
   const { condition, filter } = statement;
   const name = statement.database === "" ? state.database : statement.database;
@@ -86,7 +86,7 @@ function isDescribed({ about }: Measurement): boolean {
 function* measurementRows(
   measurements: readonly Measurement[],
   condition: Expression | undefined,
-  state: SeriesState,
+  state: ShowState,
 ): RowGroups {
   const tellsAbout = measurements.some(isDescribed);
   for (const each of measurements) {
@@ -104,7 +104,7 @@ function* measurementRows(
 export function* hasSeries(
   measurement: Measurement,
   condition: Expression | undefined,
-  state: SeriesState & { readonly needsTag?: boolean },
+  state: ShowState & { readonly needsTag?: boolean },
 ): Steps<boolean> {
   if (condition === undefined) return true;
   return (yield* seriesInRange(measurement, condition, state)).length > 0;
@@ -116,7 +116,7 @@ export function refuseTime(condition: Expression | undefined, what: string): voi
   throw seriesError("INVALID_ARGUMENT", `${what} doesn't support time in WHERE clause`);
 }
 
-export function* showSeries(statement: StatementOf<"show series">, state: SeriesState): Tables {
+export function* showSeries(statement: StatementOf<"show series">, state: ShowState): Tables {
   const { limit, offset } = statement;
   const keys = new FirstTexts(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
   const condition = aboutTags(statement.condition);
@@ -149,7 +149,7 @@ function* keyRows(keys: readonly string[]): RowGroups {
 /** The measurements of ON and FROM. */
 export function chosen(
   statement: { readonly database: string; readonly sources: readonly MeasurementSource[] },
-  state: SeriesState,
+  state: ShowState,
 ): readonly Measurement[] {
   const database = databaseOf(state, statement.database);
   for (const { policy } of statement.sources) {
@@ -158,7 +158,7 @@ export function chosen(
   return measurementsOf(state, database, statement.sources);
 }
 
-export function* showTagKeys(statement: StatementOf<"show tag keys">, state: SeriesState): Tables {
+export function* showTagKeys(statement: StatementOf<"show tag keys">, state: ShowState): Tables {
   const { filter } = statement;
   const condition = aboutTags(statement.condition);
   for (const measurement of chosen(statement, state)) {
@@ -173,7 +173,7 @@ export function* showTagKeys(statement: StatementOf<"show tag keys">, state: Ser
 export function* keysWith(
   measurement: Measurement,
   condition: Expression | undefined,
-  state: SeriesState,
+  state: ShowState,
 ): Steps<readonly string[]> {
   const { index } = state.models;
   const keys = index.tagKeys(state.view, measurement.id);
@@ -205,7 +205,7 @@ export function keyTester(filter: TagKeyFilter | undefined): (key: string) => bo
 
 export function* showTagValues(
   statement: StatementOf<"show tag values">,
-  state: SeriesState,
+  state: ShowState,
 ): Tables {
   const { filter, limit, offset } = statement;
   const condition = aboutTags(statement.condition);
@@ -219,7 +219,7 @@ export function* showTagValues(
 export function tagKeysWith(
   measurement: Measurement,
   filter: TagKeyFilter,
-  { models, view }: SeriesState,
+  { models, view }: ShowState,
 ): readonly string[] {
   return models.index.tagKeys(view, measurement.id).filter(keyTester(filter));
 }
@@ -228,7 +228,7 @@ export function tagKeysWith(
 export function* tagPairs(
   measurement: Measurement,
   { filter, condition }: { filter: TagKeyFilter; condition: Expression | undefined },
-  state: SeriesState & { readonly needsTag?: boolean },
+  state: ShowState & { readonly needsTag?: boolean },
 ): RowGroups<readonly [string, string]> {
   const { index } = state.models;
   yield [];
@@ -259,7 +259,7 @@ function overlap(a: SeriesIds, b: SeriesIds): boolean {
 
 export function showFieldKeys(
   statement: StatementOf<"show field keys">,
-  state: SeriesState,
+  state: ShowState,
 ): readonly ResultSeries[] {
   const tables: ResultSeries[] = [];
   const { policies } = databaseOf(state, statement.database);

@@ -3,6 +3,7 @@ import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
+import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import { goDuration, shortGoDuration } from "../results/go-duration.ts";
 import type { QueryAsker } from "../results/query-asker.ts";
@@ -141,11 +142,19 @@ interface ShownShard {
 }
 
 /** Ids are places in this list: of an embedded server they need not outlive it. */
-export function shardsOf({ models }: SeriesState): readonly ShownShard[] {
+export function shardsOf(
+  { catalog }: SeriesState["models"],
+  windows: readonly WindowPlace[],
+): readonly ShownShard[] {
+  const starts = new Map<number, number[]>();
+  for (const { policyId, startHour } of windows) {
+    if (!starts.has(policyId)) starts.set(policyId, []);
+    starts.get(policyId)?.push(startHour);
+  }
   const shards: ShownShard[] = [];
-  for (const { name: database, policies } of models.catalog.databases) {
+  for (const { name: database, policies } of catalog.databases) {
     for (const policy of policies) {
-      for (const { startHour } of models.storage.windows(policy.id)) {
+      for (const startHour of starts.get(policy.id) ?? []) {
         const start = BigInt(startHour) * HOUR_NS_BIG;
         const end = start + BigInt(policy.windowHours) * HOUR_NS_BIG;
         const id = shards.length + 1;
@@ -158,10 +167,10 @@ export function shardsOf({ models }: SeriesState): readonly ShownShard[] {
   return shards;
 }
 
-export function showShards(state: SeriesState): Tables {
+export function showShards(state: SeriesState, windows: readonly WindowPlace[]): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
-  const shards = shardsOf(state);
+  const shards = shardsOf(state.models, windows);
   return state.models.catalog.databases.map(({ name }: SeriesDatabase) => {
     const rows = shards
       .filter(({ database }) => database === name)
@@ -170,9 +179,9 @@ export function showShards(state: SeriesState): Tables {
   });
 }
 
-export function showShardGroups(state: SeriesState): Tables {
+export function showShardGroups(state: SeriesState, windows: readonly WindowPlace[]): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
-  const rows = shardsOf(state).map((shard): Cell[] => {
+  const rows = shardsOf(state.models, windows).map((shard): Cell[] => {
     return [shard.id, shard.database, shard.policy, ...timesOf(shard)];
   });
   return [table(["id", "database", "retention_policy", ...times], rows, "shard groups")];

@@ -2,6 +2,7 @@
 import type { Statement } from "../../../influxql/ast.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
+import type { ShowState } from "../state/series-state.ts";
 import { showCardinality } from "./show-cardinality.ts";
 import { showFieldKeys, showMeasurements, showSeries } from "./show-schema.ts";
 import { showTagKeys, showTagValues } from "./show-schema.ts";
@@ -12,6 +13,7 @@ import { showShards, showStandingQueries, showSubscriptions } from "./show-serve
 import type { DefinedParts, StatsModule } from "./show-server.ts";
 
 export interface ShowParts extends DefinedParts {
+  readonly state: ShowState;
   readonly registry: QueryRegistry;
   readonly stats: () => readonly StatsModule[];
   readonly diagnostics: () => readonly StatsModule[];
@@ -48,9 +50,9 @@ export function show(statement: Statement, parts: ShowParts): Tables {
     case "show queries":
       return showQueries(registry, asker);
     case "show shards":
-      return showShards(state);
+      return ofWindows(showShards, state);
     case "show shard groups":
-      return showShardGroups(state);
+      return ofWindows(showShardGroups, state);
     case "show stats":
       return showModules(parts.stats(), statement.module);
     case "show diagnostics":
@@ -58,4 +60,8 @@ export function show(statement: Statement, parts: ShowParts): Tables {
     default:
       throw seriesError("INVALID_ARGUMENT", `${statement.kind.toUpperCase()} is not supported`);
   }
+}
+
+function* ofWindows(tablesOf: typeof showShards, state: ShowState): Tables {
+  yield* tablesOf(state, yield* state.wait(state.models.points.windows()));
 }

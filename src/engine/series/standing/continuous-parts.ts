@@ -27,7 +27,7 @@ export interface ContinuousParts {
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
   /** Those of the points that are stored. */
-  readonly find: (points: TargetPoints) => readonly SeriesTimes[];
+  readonly find: (points: TargetPoints) => Promise<readonly SeriesTimes[]>;
   /** Removes points; those that are written after the call stay. */
   readonly remove: (points: TargetPoints) => Promise<void>;
   /** ns since 1970. */

@@ -69,6 +69,8 @@ export interface QueryStreamOptions {
   readonly source: StreamSource;
   /** The token to continue from; from now on if not given. */
   readonly token?: StreamToken;
+  /** Writes up to this record may not be in the feed. */
+  readonly completeAfter?: number | undefined;
 }
 
 /** Text "index", or with fill() "index-time". */
@@ -81,10 +83,11 @@ export interface StreamToken {
 
 /** Leave the loop to end it. */
 export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<StreamItem> {
-  const { feed, token } = options;
+  const { feed, token, completeAfter = 0 } = options;
   const { reads, mayHave } = options.source;
-  const from = token === undefined ? undefined : logIndex(token.index + 1);
+  const from = token && logIndex(Math.max(token.index, completeAfter) + 1);
   const reader = feed.read(from, reads, mayHave);
+  if (token !== undefined && token.index < completeAfter) reader.beginWithGap();
   const items =
     options.source.windowOf === undefined
       ? rowItems(reader, options.source)

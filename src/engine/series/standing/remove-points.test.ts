@@ -17,7 +17,7 @@ test("removePoints() removes the given times only, and the feed tells which", as
   const reader = new SeriesFeed(db.shard).read();
   await removePoints(points(1n, 3n, 4n), db);
   const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
-  assert.deepEqual(findPoints(points(1n, 2n, 3n), db), left);
+  assert.deepEqual(await findPoints(points(1n, 2n, 3n), db), left);
   const { value }: IteratorResult<Fed, undefined> = await reader.next();
   assert.ok(value?.kind === "points");
   const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);

@@ -1,37 +1,28 @@
 /** Finds and removes single points of a target, such as results that are no longer right. */
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
-import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
+import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import { binaryOf } from "../../../models/series/index/series-tags.ts";
-import { noteRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { Transaction } from "../../../shard/transaction.ts";
+import { storedOf } from "../points/point-views.ts";
+import type { SinglePoints } from "../points/point-views.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { SeriesTimes, TargetPoints } from "./continuous-parts.ts";
-import { spanAround } from "./continuous-schedule.ts";
 
 interface PointParts {
   readonly shard: Shard;
+  readonly clock: Clock;
   readonly models: SeriesModels;
 }
 
 /** Those of the points that are stored. */
-export function findPoints(points: TargetPoints, parts: PointParts): SeriesTimes[] {
-  const { policyId, measurementId, series } = idsOf(points, parts);
-  const found: SeriesTimes[] = [];
-  const view = parts.models.storage.view();
-  try {
-    for (const [seriesId, { tags, times }] of series) {
-      const { from, to } = spanAround(times);
-      const stored = new Set<bigint>();
-      for (const batch of view.scan({ policyId, measurementId, seriesId }, [], { from, to })) {
-        for (const time of timesOf(batch)) if (times.has(time)) stored.add(time);
-      }
-      if (stored.size > 0) found.push({ tags, times: stored });
-    }
-  } finally {
-    view.release();
-  }
-  return found;
+export async function findPoints(points: TargetPoints, parts: PointParts): Promise<SeriesTimes[]> {
+  const { series, ...asked } = idsOf(points, parts);
+  if (series.size === 0) return [];
+  const stored = await storedOf(await parts.models.points.views(paceOn(parts.clock)), asked);
+  return [...series].flatMap(([id, { tags }]) => {
+    const times = stored.get(id);
+    return times === undefined ? [] : [{ tags, times }];
+  });
 }
 
 /**
@@ -39,34 +30,11 @@ export function findPoints(points: TargetPoints, parts: PointParts): SeriesTimes
  * removed, for the queries that have read them.
  */
 export async function removePoints(points: TargetPoints, parts: PointParts): Promise<void> {
-  const { policyId, measurementId, series } = idsOf(points, parts);
-  if (series.size === 0) return;
-  /** Of the operation that runs: series by time. */
-  const removed = new Map<bigint, number[]>();
-  const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
-    return Uint8Array.from(timesOf(batch), (time) => {
-      if (series.get(seriesId)?.times.has(time) !== true) return 0;
-      const ids = removed.get(time);
-      if (ids === undefined) removed.set(time, [seriesId]);
-      else ids.push(seriesId);
-      return 1;
-    });
-  };
-  const afterStep = (tx: Transaction): void => {
-    for (const [time, seriesIds] of removed) {
-      noteRemoval(tx, { policyId, measurementId, time, seriesIds });
-    }
-    removed.clear();
-  };
-  const { from, to } = spanAround(points.series.flatMap(({ times }) => [...times]));
-  const where = { fieldIds: [], matches };
-  const seriesIds = series.keys();
-  await parts.models.storage.deletePoints({ policyId, seriesIds, from, to, where, afterStep });
+  const { series, ...asked } = idsOf(points, parts);
+  if (series.size > 0) await parts.models.points.takeBack(asked);
 }
 
-interface StoredSeries {
-  readonly policyId: number;
-  readonly measurementId: number;
+interface StoredSeries extends SinglePoints {
   /** By id: those that exist. */
   readonly series: ReadonlyMap<number, SeriesTimes>;
 }
@@ -77,16 +45,12 @@ function idsOf({ target, name, series }: TargetPoints, parts: PointParts): Store
   const { id: policyId } = catalog.needPolicy(database, target.policy);
   const measurementId = catalog.measurement(database, name)?.id;
   const found = new Map<number, SeriesTimes>();
-  if (measurementId === undefined) return { policyId, measurementId: 0, series: found };
-  for (const each of series) {
+  for (const each of measurementId === undefined ? [] : series) {
     const present = each.tags.filter(([, value]) => value !== "");
     const stored = present.map(([key, value]) => [binaryOf(key), binaryOf(value)] as const);
-    const id = index.look(parts.shard.tip, measurementId, stored);
+    const id = index.look(parts.shard.tip, measurementId ?? 0, stored);
     if (typeof id === "number") found.set(id, each);
   }
-  return { policyId, measurementId, series: found };
-}
-
-function timesOf(batch: PointBatch): bigint[] {
-  return Array.from(batch.offsets(), (offset) => timeAt(batch.startHour, offset));
+  const times = new Map(Array.from(found, ([id, each]) => [id, each.times]));
+  return { policyId, measurementId: measurementId ?? 0, times, series: found };
 }

@@ -35,6 +35,10 @@ export class ResumeHold {
     shard.holdLog(() => this.#first());
   }
 
+  get isNeeded(): boolean {
+    return this.#streams > 0 || this.#lastEnd > this.#clock.now() - RESUME_MS;
+  }
+
   /** A stream is opened. */
   begin(): void {
     if (this.#marks.length === 0) this.#mark();
@@ -48,8 +52,8 @@ export class ResumeHold {
 
   #first(): LogIndex {
     const since = this.#clock.now() - RESUME_MS;
-    if (this.#streams === 0 && this.#lastEnd <= since) this.#marks = [];
-    else this.#mark();
+    if (this.isNeeded) this.#mark();
+    else this.#marks = [];
     while ((this.#marks[1]?.at ?? Number.POSITIVE_INFINITY) <= since) this.#marks.shift();
     return logIndex((this.#marks[0]?.index ?? this.#shard.durableIndex) + 1);
   }

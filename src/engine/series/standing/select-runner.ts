@@ -17,6 +17,7 @@ import type {
   SeriesChunk,
 } from "../../../influxql/result.ts";
 import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
+import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -30,6 +31,8 @@ import { BatchSelectData } from "../state/batch-select-data.ts";
 import { placesIn } from "../results/series-feed.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { Reads, StatementPlace } from "../results/statement-places.ts";
+import { openToSelect, storedData } from "../state/open-to-select.ts";
+import type { OpenToSelect } from "../state/open-to-select.ts";
 import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
 import { typeSpansOf, within } from "../state/type-spans.ts";
 import type { TypeSpan } from "../state/type-spans.ts";
@@ -71,11 +74,12 @@ export class SelectRunner {
     place: StatementPlace,
     options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
-    const data = this.#storedData();
+    const opening = this.#open(options.signal);
+    const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
-      yield* executeSelect(statement, { ...this.#context(data, place), ...options });
+      yield* executeSelect(statement, { ...this.#context(data, place), shards, ...options });
     } finally {
-      data.release();
+      release();
     }
     return undefined;
   }
@@ -86,13 +90,13 @@ export class SelectRunner {
     place: StatementPlace,
     { seamless, groups }: { seamless: SeamlessSpan; groups: readonly NamedGroup[] },
   ): Promise<Reach> {
-    const data = this.#storedData();
+    const { data, shards, release } = await this.#open();
     try {
       const span = { start: seamless.from, end: seamless.to };
-      const context = { ...this.#context(data, place), seamless };
+      const context = { ...this.#context(data, place), shards, seamless };
       return await reachOf(statement, context, { span, groups });
     } finally {
-      data.release();
+      release();
     }
   }
 
@@ -117,7 +121,7 @@ export class SelectRunner {
   }
 
   #withContext<T>(place: StatementPlace, use: (context: SelectContext) => T): T {
-    const data = this.#storedData();
+    const data = storedData({ ...this.#options, tags: this.#tags });
     try {
       return use(this.#context(data, place));
     } finally {
@@ -125,10 +129,11 @@ export class SelectRunner {
     }
   }
 
-  #storedData(): StoredSelectData {
-    const { shard, models } = this.#options;
-    const [snapshot, points] = [shard.snapshot(), models.storage.view()];
-    return new StoredSelectData({ models, tags: this.#tags, snapshot, points });
+  #open(signal?: AbortSignal): OpenToSelect | Promise<OpenToSelect> {
+    const { models, clock } = this.#options;
+    const open = () => openToSelect({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
+    // Writes that began before the query was defined do not come through the feed.
+    return models.spread.directWritesDone()?.then(open) ?? open();
   }
 
   /** Over the points of these batches, which are durable; without functions. */
@@ -208,15 +213,13 @@ export class SelectRunner {
   #context(data: SelectData, { database, policy }: StatementPlace): SelectContext {
     const { clock, random, queryMemory } = this.#options;
     return {
+      ...paceOn(clock),
       data,
       database,
       policy,
       now: BigInt(clock.now()) * NS_PER_MS,
       limits,
       memory: queryMemory,
-      signal: new AbortController().signal,
-      pause: () => new Promise((resolve) => clock.soon(resolve)),
-      clock: () => clock.monotonic(),
       random: () => random.next(),
       warn: () => {},
     };

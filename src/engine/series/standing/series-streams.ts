@@ -55,6 +55,8 @@ export interface SeriesStreamsOptions {
   readonly catalog: Catalog;
   readonly feed: SeriesFeed;
   readonly runner: SelectRunner;
+  /** See FeedBypass.streamOpens(). */
+  readonly onOpen: () => number;
   readonly warn: (message: string) => void;
 }
 
@@ -94,6 +96,11 @@ export class SeriesStreams {
     return this.#open.size;
   }
 
+  /** Whether one is open, or may still be continued. */
+  get needFeed(): boolean {
+    return this.#resume.isNeeded;
+  }
+
   /**
    * Opens a stream; leave the loop to end it. It ends automatically when the database closes.
    * Throws INVALID_ARGUMENT, NOT_FOUND, and OVERLOADED when there are too many.
@@ -113,7 +120,8 @@ export class SeriesStreams {
     ]);
     const shared = this.#statements.get(key) ?? { ...this.#statement(request), streams: 0 };
     const from = token === undefined ? {} : { token };
-    const items = streamQuery({ feed, clock, source: shared.source, ...from });
+    const completeAfter = this.#options.onOpen();
+    const items = streamQuery({ feed, clock, source: shared.source, completeAfter, ...from });
     shared.streams++;
     this.#statements.set(key, shared);
     const open: OpenStream = {

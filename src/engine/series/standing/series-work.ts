@@ -36,9 +36,11 @@ import { subscriptionFilter } from "./subscription-filter.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
 import type { SendPoints } from "./subscription-sender.ts";
 import type { ShowDefined, StandingReport, StandingState } from "../results/standing-report.ts";
+import { measurementsIn } from "../results/statement-places.ts";
 import { WorkUsers } from "../results/work-users.ts";
 import type { WorkKind } from "../results/work-users.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
+import { FeedBypass } from "./feed-bypass.ts";
 
 const NS_PER_MS = 1_000_000n;
 
@@ -60,6 +62,7 @@ export interface SeriesWorkOptions {
 export class SeriesWork {
   readonly streams: SeriesStreams;
   readonly users: WorkUsers;
+  readonly bypass: FeedBypass;
   readonly #options: SeriesWorkOptions;
   readonly #feed: SeriesFeed;
   readonly #runner: SelectRunner;
@@ -76,13 +79,16 @@ export class SeriesWork {
   constructor(options: SeriesWorkOptions) {
     this.#options = options;
     const { shard, clock, models, warn } = options;
-    const feed = new SeriesFeed(shard);
+    const isSpread = (): boolean => models.points.isSpread;
+    const feed = new SeriesFeed(shard, isSpread);
     const runner = new SelectRunner(options);
     this.users = new WorkUsers(options);
     this.#feed = feed;
     this.#runner = runner;
     const { catalog } = models;
-    this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, warn });
+    this.bypass = new FeedBypass({ shard, clock, isSpread, isRead: (id) => this.#isRead(id) });
+    const onOpen = (): number => this.bypass.streamOpens();
+    this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, onOpen, warn });
     this.#continuous = new ContinuousRunner({
       shard,
       clock,
@@ -198,6 +204,22 @@ export class SeriesWork {
     await this.#continuous.close();
     await this.#copier.close();
     this.#feed.close();
+  }
+
+  /** Whether anything reads the feed for a database with this policy. */
+  #isRead(policyId: number): boolean {
+    if (this.streams.needFeed) return true;
+    const { catalog, continuousQueries, subscriptions } = this.#options.models;
+    const hasIt = ({ policies }: SeriesDatabase): boolean => {
+      return policies.some(({ id }) => id === policyId);
+    };
+    const database = catalog.databases.find(hasIt);
+    if (database === undefined) return false;
+    const { id, name } = database;
+    if (subscriptions.list(id).length + continuousQueries.list(id).length > 0) return true;
+    return this.#continuousSelects().some(({ sources }) => {
+      return measurementsIn(sources).some((source) => source.database === name);
+    });
   }
 
   #now(): bigint {

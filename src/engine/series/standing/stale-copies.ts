@@ -60,7 +60,7 @@ export class DoubtedCopies {
     select: SelectStatement,
     { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
   ): Promise<string | undefined> {
-    this.#keepStored(parts);
+    await this.#keepStored(parts);
     if (this.#series.size === 0) return undefined;
     const owners = [...this.#series.values()];
     const span = spanAround(owners.flatMap(({ times }) => [...times]));
@@ -75,7 +75,7 @@ export class DoubtedCopies {
     return message;
   }
 
-  #keepStored({ find }: ContinuousParts): void {
+  async #keepStored({ find }: ContinuousParts): Promise<void> {
     const byName = new Map<string, DoubtedSeries[]>();
     for (const series of this.#series.values()) {
       if (series.times.size === 0) continue;
@@ -84,7 +84,7 @@ export class DoubtedCopies {
     }
     this.#series.clear();
     for (const [name, series] of byName) {
-      for (const { tags, times } of find({ target: this.#target, name, series })) {
+      for (const { tags, times } of await find({ target: this.#target, name, series })) {
         this.#series.set(seriesKey(name, tags), { name, tags, times: new Set(times) });
       }
     }

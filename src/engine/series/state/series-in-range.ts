@@ -13,15 +13,15 @@ import {
   windowStartOf,
 } from "../../../models/series/catalog/series-time.ts";
 import { matchInSteps } from "./match-series.ts";
-import type { SeriesState } from "./series-state.ts";
+import { askOwners } from "../points/point-views.ts";
+import type { ShowState } from "./series-state.ts";
 import type { Steps } from "./steps.ts";
-import { STEP_ITEMS } from "./steps.ts";
 
 /** Ids, ascending, in steps. */
 export function* seriesInRange(
   measurement: Measurement,
   condition: Expression | undefined,
-  { needsTag = false, ...state }: SeriesState & { readonly needsTag?: boolean },
+  { needsTag = false, ...state }: ShowState & { readonly needsTag?: boolean },
 ): Steps<SeriesIds> {
   const { models, view, now } = state;
   const place = { index: models.index, view, measurement, needsTag };
@@ -31,21 +31,15 @@ export function* seriesInRange(
   if (range.from === undefined && range.to === undefined) return ids;
   const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);
   const policies = database?.policies ?? [];
-  const points = state.points();
-  const hasPoints = (seriesId: number): boolean =>
-    policies.some(({ id: policyId, windowHours }) => {
-      const span = wholeWindows(from, to, windowHours);
-      if (span === undefined) return false;
-      const scan = points.scan({ policyId, measurementId: measurement.id, seriesId }, [], span);
-      for (const { count } of scan) if (count > 0) return true;
-      return false;
-    });
-  const found: number[] = [];
-  for (let i = 0; i < ids.length; i++) {
-    if (hasPoints(ids[i] as number)) found.push(ids[i] as number);
-    if (i % STEP_ITEMS === 0) yield;
-  }
-  return Uint32Array.from(found);
+  const spans = policies.flatMap(({ id: policyId, windowHours }) => {
+    const span = wholeWindows(from, to, windowHours);
+    return span === undefined ? [] : [{ policyId, ...span }];
+  });
+  const views = yield* state.wait(state.views());
+  const asking = askOwners(views, ids, (shard, seriesIds) => {
+    return views.ask(shard, "withPoints", { measurementId: measurement.id, seriesIds, spans });
+  });
+  return Uint32Array.from((yield* state.wait(asking)).flat()).sort();
 }
 
 /** The windows that a span touches; 1.x looks at them whole. */

@@ -8,17 +8,25 @@ import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { SpreadPoints } from "../points/spread-points.ts";
 import type {
   ApiKeyContent,
   BindingContent,
   ContinuousContent,
   SubscriptionContent,
 } from "./definition-contents.ts";
+import { OwnPoints } from "../points/own-points.ts";
+import type { PointStore } from "../points/point-store.ts";
 
 export interface SeriesModels {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
+  /** Of this shard. What is meant for all points goes through `points`. */
   readonly storage: SeriesStorage;
+  /** `own` or `spread`, whichever has them now. */
+  readonly points: PointStore;
+  readonly own: OwnPoints;
+  readonly spread: SpreadPoints;
   readonly continuousQueries: Definitions<ContinuousContent>;
   readonly subscriptions: Definitions<SubscriptionContent>;
   readonly bindings: Definitions<BindingContent>;
@@ -51,5 +59,17 @@ export function openSeriesModels(shard: Shard, background: SeriesBackground): Se
   // Attaches itself.
   const storage = new SeriesStorage({ shard, ...background });
   index.resumeWork(tip);
-  return { catalog, index, storage, ...definitions };
+  const own = new OwnPoints(shard, storage, background.clock);
+  const spread = new SpreadPoints(shard, own, background.clock);
+  return {
+    catalog,
+    index,
+    storage,
+    own,
+    spread,
+    get points() {
+      return spread.isInUse ? spread : own;
+    },
+    ...definitions,
+  };
 }

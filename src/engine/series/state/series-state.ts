@@ -6,20 +6,26 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
 import { binaryOf } from "../../../models/series/index/series-tags.ts";
-import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { regexTester } from "./match-series.ts";
+import type { PointViews } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
+import type { Steps } from "./steps.ts";
 
 export interface SeriesState {
   readonly models: SeriesModels;
   readonly view: ReadView;
-  /** Created on demand. */
-  readonly points: () => SeriesView;
   /** The database of the request; "" if none was given. */
   readonly database: string;
   /** ns since 1970. */
   readonly now: bigint;
+}
+
+export interface ShowState extends SeriesState {
+  /** Opened on demand. */
+  readonly views: () => Promise<PointViews>;
+  /** Pauses the statement until there is an answer. */
+  readonly wait: <T>(answer: Promise<T>) => Steps<T>;
 }
 
 /** The database of ON or of the request. */

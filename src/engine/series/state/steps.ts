@@ -54,3 +54,18 @@ function* mergeRuns(
 function compareUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
+
+/** Lets steps wait for a promise. Whoever runs them awaits `pending` between two. */
+export class StepWaits {
+  pending: Promise<void> | undefined;
+
+  *wait<T>(answer: Promise<T>): Steps<T> {
+    const given: T[] = [];
+    this.pending = answer.then((value) => {
+      given.push(value);
+      this.pending = undefined;
+    });
+    while (given.length === 0) yield;
+    return given[0] as T;
+  }
+}

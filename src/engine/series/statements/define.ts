@@ -95,7 +95,7 @@ export function define(
     }
     case "drop retention policy": {
       const dropped = catalog.dropPolicy(tx, statement.database, statement.name);
-      if (dropped !== undefined) models.storage.dropPolicy(tx, dropped.id);
+      if (dropped !== undefined) models.points.drop(tx, { policyIds: [dropped.id] });
       return;
     }
     case "create continuous query":
@@ -154,7 +154,7 @@ function dropDatabase(tx: Transaction, name: string, models: SeriesModels): void
   for (const { id } of models.catalog.measurements(database)) {
     models.index.removeMeasurement(tx, id);
   }
-  for (const { id } of database.policies) models.storage.dropPolicy(tx, id);
+  models.points.drop(tx, { policyIds: database.policies.map(({ id }) => id) });
   models.continuousQueries.removeAll(tx, database.id);
   models.subscriptions.removeAll(tx, database.id);
   models.bindings.removeAll(tx, database.id);

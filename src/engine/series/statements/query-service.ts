@@ -16,10 +16,10 @@ import { HeldPart } from "../../../influxql/held-memory.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
 import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
 import type { SelectData } from "../../../influxql/select-data.ts";
+import type { Pace } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
 import { databasesOf } from "../../auth/series-privileges.ts";
 import { define, isDefining } from "./define.ts";
 import type { Defining, DefiningKind } from "./define.ts";
@@ -42,12 +42,16 @@ import { dropShard } from "./drop-window.ts";
 import { isRemoving, remove } from "./remove.ts";
 import { concernsNames, warnOfNames } from "./warn-of-names.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { SeriesState, ShowState } from "../state/series-state.ts";
 import { retentionNotes } from "../show/retention-notes.ts";
 import { show } from "../show/show.ts";
 import type { StandingWork, StatsModule } from "../show/show-server.ts";
+import { openToSelect, storedData } from "../state/open-to-select.ts";
+import type { PointViews } from "../points/point-views.ts";
 import type { Steps } from "../state/steps.ts";
-import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
+import { StepWaits } from "../state/steps.ts";
+import { TagCache } from "../state/stored-select-data.ts";
+import type { StoredSelectData } from "../state/stored-select-data.ts";
 
 /** What a query may take; 0: no limit. The settings say it. */
 export interface QueryLimits {
@@ -259,10 +263,10 @@ export class QueryService {
       return;
     }
     if (statement.kind === "delete" && deletesPoints(statement, this.#stateOf(request))) {
-      return await deletePoints(statement, this.#stateOf(request), shard);
+      return await deletePoints(statement, this.#stateOf(request));
     }
     if (statement.kind === "drop shard") {
-      return await dropShard(statement.id, this.#stateOf(request), this.#options);
+      return await dropShard(statement.id, this.#options);
     }
     if (isRemoving(statement)) {
       const { signal } = query;
@@ -292,14 +296,16 @@ export class QueryService {
     statement: Statement,
     { request, query, pause }: StatementRun,
   ): AsyncGenerator<ResultSeries, void, undefined> {
-    const { clock } = this.#options;
-    const snapshot = this.#options.shard.snapshot();
-    let points: SeriesView | undefined;
+    const { clock, shard, models } = this.#options;
+    const snapshot = shard.snapshot();
+    const waits = new StepWaits();
+    let views: Promise<PointViews> | undefined;
     try {
-      const state: SeriesState = {
+      const state: ShowState = {
         ...this.#stateOf(request),
         view: snapshot,
-        points: () => (points ??= this.#options.models.storage.view()),
+        views: () => (views ??= models.points.views(this.#paceOf({ query, pause }))),
+        wait: (answer) => waits.wait(answer),
       };
       const steps = show(statement, {
         ...this.#options,
@@ -310,21 +316,21 @@ export class QueryService {
       let since = clock.monotonic();
       for (const step of steps) {
         if (step !== undefined) yield step;
+        if (waits.pending !== undefined) await waits.pending;
         if (clock.monotonic() - since < TURN_MS) continue;
         await pause();
         query.signal.throwIfAborted();
         since = clock.monotonic();
       }
     } finally {
-      points?.release();
+      views?.then((each) => each.release()).catch(() => {});
       snapshot.release();
     }
   }
 
   #stateOf({ database }: QueryRequest): SeriesState {
     const { models, shard, clock } = this.#options;
-    const points = (): SeriesView => models.storage.view();
-    return { models, view: shard.tip, points, database, now: BigInt(clock.now()) * 1_000_000n };
+    return { models, view: shard.tip, database, now: BigInt(clock.now()) * 1_000_000n };
   }
 
   async *#select(
@@ -360,31 +366,33 @@ export class QueryService {
     run: StatementRun,
     counters?: ReadCounters,
   ): AsyncGenerator<SeriesChunk, void, undefined> {
-    const { shard, models } = this.#options;
-    const snapshot = shard.snapshot();
-    const points = models.storage.view();
+    const opening = openToSelect({ ...this.#options, tags: this.#tags }, this.#paceOf(run));
+    const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
-      const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
-      yield* this.#options.select(statement, this.#contextOf(run, counters?.over(data) ?? data));
+      yield* this.#options.select(statement, {
+        ...this.#contextOf(run, counters?.over(data) ?? data),
+        shards: shards && (counters?.overShards(shards) ?? shards),
+      });
     } finally {
-      points.release();
-      snapshot.release();
+      release();
     }
   }
 
+  #paceOf({ query, pause }: Pick<StatementRun, "query" | "pause">): Pace {
+    return { signal: query.signal, pause, clock: () => this.#options.clock.monotonic() };
+  }
+
   #contextOf(run: StatementRun, data: SelectData): SelectContext {
-    const { request, query, memory, pause, messages } = run;
+    const { request, memory, messages } = run;
     const { clock, random } = this.#options;
     return {
+      ...this.#paceOf(run),
       data,
       database: request.database,
       policy: request.policy,
       now: BigInt(clock.now()) * 1_000_000n,
       limits: this.#limitsOf(request),
       memory,
-      signal: query.signal,
-      pause,
-      clock: () => clock.monotonic(),
       random: () => random.next(),
       warn: (text) => messages.push({ level: "info", text }),
     };
@@ -398,8 +406,7 @@ export class QueryService {
   /** The statement is accepted, since data may come later; where there is some, it is a mistake. */
   #warnOfNames(statement: Defining, run: StatementRun): void {
     const { shard, models } = this.#options;
-    const [snapshot, points] = [shard.snapshot(), models.storage.view()];
-    const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
+    const data = storedData({ shard, models, tags: this.#tags });
     try {
       for (const text of warnOfNames(statement, models, this.#contextOf(run, data))) {
         run.messages.push({ level: "warning", text });
@@ -411,18 +418,18 @@ export class QueryService {
 
   async #plan(select: SelectStatement, run: StatementRun): Promise<readonly string[]> {
     const { shard, models } = this.#options;
-    const snapshot = shard.snapshot();
-    const points = models.storage.view();
+    const views = await models.points.views(this.#paceOf(run));
+    let data: StoredSelectData | undefined;
     try {
-      const data = new StoredSelectData({ models, tags: this.#tags, snapshot, points });
+      data = storedData({ shard, models, tags: this.#tags });
       const policies = models.catalog.databases.flatMap((database) => database.policies);
       const windowHours = (policyId: number): number =>
         must(policies.find(({ id }) => id === policyId)).windowHours;
       const context = this.#contextOf(run, data);
-      return await explainLines(select, { select: context, points, windowHours });
+      return await explainLines(select, { select: context, views, windowHours });
     } finally {
-      points.release();
-      snapshot.release();
+      data?.release();
+      views.release();
     }
   }
 
@@ -498,7 +505,6 @@ function deprecation(statement: Statement): string {
   return `deprecated use of '${text}' ${advice}`;
 }
 
-/** The message of an error for the user; internal errors are shown without their cause. */
 /** The message when a query ended in the middle of a statement. */
 function* droppedEnds(
   { statements }: QueryRequest,
@@ -511,6 +517,7 @@ function* droppedEnds(
   }
 }
 
+/** The message of an error for the user; internal errors are shown without their cause. */
 function toldError(thrown: unknown): { readonly error: string; readonly code: ErrorCode } {
   const { kind, code, message } = toCronosError(thrown);
   return { error: kind === "internal" ? "internal error" : message, code };

@@ -94,7 +94,7 @@ async function removeSeries(
   { measurement, database }: Place,
   { models, shard, signal }: RemoveContext & { readonly models: SeriesModels },
 ): Promise<void> {
-  const { catalog, index, storage } = models;
+  const { catalog, index } = models;
   const what = { seriesIds, policyIds: database.policies.map(({ id }) => id) };
   const { length } = seriesIds;
   for (let start = 0; start < length; start += SERIES_PER_OPERATION) {
@@ -108,7 +108,7 @@ async function removeSeries(
           dropMeasurement(tx, { measurement, database }, models);
           return true;
         }
-        storage.dropSeries(tx, what);
+        models.points.drop(tx, what);
       }
       const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
       index.removeSeries(tx, measurement.id, part);
@@ -120,7 +120,7 @@ async function removeSeries(
   if (length <= SERIES_PER_OPERATION) return;
   await shard.execute((tx) => {
     tx.useReserve();
-    storage.dropSeries(tx, what);
+    models.points.drop(tx, what);
   });
 }
 
@@ -138,10 +138,10 @@ function refuseFields(condition: Expression | undefined, measurement: Measuremen
 function dropMeasurement(
   tx: Transaction,
   { measurement, database }: Place,
-  { catalog, index, storage }: SeriesModels,
+  { catalog, index, points }: SeriesModels,
 ): void {
   const seriesIds = index.seriesOf(tx, measurement.id);
-  storage.dropSeries(tx, { seriesIds, policyIds: database.policies.map(({ id }) => id) });
+  points.drop(tx, { seriesIds, policyIds: database.policies.map(({ id }) => id) });
   index.removeMeasurement(tx, measurement.id);
   catalog.removeMeasurement(tx, measurement);
 }

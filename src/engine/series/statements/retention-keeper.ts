@@ -22,7 +22,7 @@ const NS_PER_MS = 1_000_000n;
 export interface RetentionKeeperOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly models: Pick<SeriesModels, "catalog" | "index" | "storage">;
+  readonly models: SeriesModels;
   readonly warn: (message: string) => void;
 }
 
@@ -67,6 +67,7 @@ export class RetentionKeeper {
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_MS);
       this.check().catch((error: unknown) => {
+        if (this.#isClosed) return;
         const { message } = toCronosError(error);
         this.#options.warn(`Retention policies could not be applied: ${message}`);
       });
@@ -80,10 +81,9 @@ export class RetentionKeeper {
   }
 
   async #check(): Promise<void> {
-    const { storage } = this.#options.models;
-    const expired = this.#expired();
+    const expired = await this.#expired();
     // Only blocks are searched for series.
-    if (expired.length > 0) await storage.seal();
+    if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
       await this.#noteCut(each);
@@ -105,13 +105,13 @@ export class RetentionKeeper {
     });
   }
 
-  #expired(): DoomedWindow[] {
-    const { catalog, storage } = this.#options.models;
+  async #expired(): Promise<DoomedWindow[]> {
+    const { catalog, points } = this.#options.models;
     const expired: DoomedWindow[] = [];
     for (const database of catalog.databases) {
       for (const policy of database.policies) {
         if (policy.duration === 0n) continue;
-        for (const { policyId, startHour } of storage.windows(policy.id)) {
+        for (const { policyId, startHour } of await points.windows(policy.id)) {
           if (this.#isExpired(policy, startHour)) {
             const isDoomed = (now: RetentionPolicy): boolean => {
               return !this.#isClosed && this.#isExpired(now, startHour);

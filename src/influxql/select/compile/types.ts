@@ -1,8 +1,8 @@
 /** Types of expressions, and the errors of 1.x for those that do not fit together. */
 import type { Binary, Call, Expression, Reference } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { factsOf } from "../../functions/function-facts.ts";
 import { isMathFunction, keepsInteger } from "../../functions/math.ts";
-import type { ColumnType } from "../../result.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
 

@@ -5,8 +5,8 @@ import { fieldType, fieldTypeName } from "../../../models/series/columns/field-t
 import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import { MutableColumn } from "../../../models/series/columns/mutable-column.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { truncateToInt } from "../../functions/int64.ts";
-import type { ColumnType } from "../../result.ts";
 
 /** A field that is stored as several, each of another type. */
 export interface MixedColumn {

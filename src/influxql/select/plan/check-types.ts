@@ -2,8 +2,8 @@
  * Rejects strings and booleans for functions of numbers, in 1.x's words, where there are points.
  */
 import type { Call, Reference } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { factsOf, isTop } from "../../functions/function-facts.ts";
-import type { ColumnType } from "../../result.ts";
 import type { SelectPlan } from "./plan.ts";
 import { nativeType } from "./plan.ts";
 import { QueryError } from "../compile/query-error.ts";

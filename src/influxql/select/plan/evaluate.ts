@@ -9,6 +9,7 @@
  */
 import { RE2JS } from "re2js";
 import type { BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 import {
   addInt,
   bitsOfInts,
@@ -18,7 +19,7 @@ import {
 } from "../../functions/int64.ts";
 import { toInt, truncateToInt } from "../../functions/int64.ts";
 import { computeMath, isMathFunction, keepsInteger } from "../../functions/math.ts";
-import type { ColumnType, Value } from "../../result.ts";
+import type { Value } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
 
 /** A compiled expression over rows of type R. */

@@ -3,7 +3,7 @@
  * the sources: fields and tags in the order of their names, without the tags of GROUP BY.
  */
 import type { Call, Expression, Field } from "../../ast.ts";
-import type { ColumnType } from "../../result.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { compilePattern } from "./evaluate.ts";
 import { fieldName } from "../compile/column-names.ts";
 import { QueryError } from "../compile/query-error.ts";

@@ -5,8 +5,9 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Expression, Reference } from "../../ast.ts";
-import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
+import type { PointBatch, SeriesView } from "../../../models/series/columns/series-scan.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import type { SeriesSource } from "../../point-shards.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data.ts";
 import { anyExpression } from "../../walk.ts";
@@ -17,7 +18,7 @@ import { compareText } from "./expand.ts";
 import type { List } from "./list.ts";
 import { MadeList } from "./list.ts";
 import type { PausedWork } from "./pacer.ts";
-import type { Input, MeasurementInput, RowInput, SelectPlan, Slot } from "./plan.ts";
+import type { MeasurementInput, RowInput, SelectPlan, Slot } from "./plan.ts";
 import type { Binding } from "./points.ts";
 import { Points, SelectedBatch, tagValue } from "./points.ts";
 import type { Filter, FilterField } from "./predicate.ts";
@@ -42,7 +43,17 @@ export interface Stream {
   readonly isUnordered: boolean;
   /** If its points are rows of another query: what orders those of equal time, as in RowGroup. */
   readonly rowTies: readonly number[] | "streams" | undefined;
+  /** If its points are those of a stored series. */
+  readonly series?: StoredSeries;
   read(bounds: TimeBounds): Iterable<Points> | AsyncIterable<Points>;
+}
+
+export interface StoredSeries {
+  readonly source: SeriesSource;
+  readonly binding: Binding;
+  readonly id: number;
+  /** "all": the condition holds for each point. */
+  readonly filter: Filter | "all";
 }
 
 export interface Group {
@@ -50,6 +61,8 @@ export interface Group {
   /** Of the tags grouped by, in their order. */
   readonly tags: Tags;
   readonly streams: List<Stream>;
+  /** Among the groups of its SELECT, where shards have the points. */
+  readonly place?: number;
 }
 
 export interface GroupSettings {
@@ -193,12 +206,14 @@ const noMembers: Members = {
 function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): PausedWork<Members> {
   const { context } = settings;
   const { info } = input;
-  const binding = bindMeasurement({ fields: info.fields, columns: input.columns }, settings.slots);
-  if (binding.places.every((place) => place === -1)) return noMembers;
   const { condition } = plan.compiled;
-  const isField = isFieldOf(input);
-  const ids = yield* seekSeries(condition, { data: context.data, info, isField });
-  const filters = new Filters(condition, binding, input);
+  const { policyId, measurementId, fields } = info;
+  const { slots, countPoints } = settings;
+  const source = { policyId, measurementId, fields, columns: input.columns, slots, condition };
+  const streams = new SeriesStreams(source, { view: context.data, countPoints });
+  const { binding, filters } = streams;
+  if (binding.places.every((place) => place === -1)) return noMembers;
+  const ids = yield* seekSeries(condition, { data: context.data, info, isField: filters.isField });
   const needsTags =
     settings.isOrdered ||
     plan.dimensions.length > 0 ||
@@ -212,38 +227,31 @@ function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): PausedWo
     count: ids.length,
     nameOf: () => info.name,
     tagsOf: (member) => (needsTags ? context.data.tagsOf(info, ids[member] ?? 0) : []),
-    streamOf: (member, tags) => {
-      const filter = filters.forTags(tags);
-      if (filter === undefined) return undefined;
-      const seriesId = ids[member] ?? 0;
-      return new SeriesStream({ input, binding, filter, seriesId, tags, settings });
-    },
+    streamOf: (member, tags) => streams.of(ids[member] ?? 0, tags),
   };
 }
 
 type IsField = (name: string) => boolean;
 
-/** Rows have columns that are fields to a condition even if no type is known. */
-function isFieldOf(input: Input): IsField {
-  if (input.kind === "rows") return (name) => input.source.columnNames.includes(name);
-  return (name) => input.columns.fields.has(name);
+interface Names {
+  readonly columns: SourceColumns;
+  readonly isField: IsField;
 }
 
 /** Conditions by what remains of them for a series; most series share one. */
 class Filters {
   readonly needsTags: boolean;
+  readonly isField: IsField;
   readonly #condition: Expression | undefined;
   readonly #binding: Binding;
   readonly #columns: SourceColumns;
-  readonly #isField: IsField;
   #shared: Filter | "all" | undefined;
 
-  constructor(condition: Expression | undefined, binding: Binding, input: Input) {
-    const isField = isFieldOf(input);
+  constructor(condition: Expression | undefined, binding: Binding, { columns, isField }: Names) {
     this.#condition = condition;
     this.#binding = binding;
-    this.#columns = input.columns;
-    this.#isField = isField;
+    this.#columns = columns;
+    this.isField = isField;
     this.needsTags =
       condition !== undefined &&
       anyExpression(condition, (part) => part.kind === "reference" && isTag(part, isField));
@@ -258,7 +266,7 @@ class Filters {
     if (condition === undefined) return "all";
     if (!this.needsTags && this.#shared !== undefined) return this.#shared;
     const reduced = reduceForTags(condition, {
-      isField: this.#isField,
+      isField: this.isField,
       tag: (name) => tagValue(tags, name) ?? "",
     });
     if (reduced === false) return undefined;
@@ -318,36 +326,68 @@ export function bindMeasurement(
   return { slots, places, tagSlots, isRows: false, castSlots, mixedSlots, fieldIds };
 }
 
-interface SeriesStreamOptions {
-  readonly input: MeasurementInput;
-  readonly binding: FieldBinding;
-  readonly filter: Filter | "all";
-  readonly seriesId: number;
-  readonly tags: Tags;
-  readonly settings: GroupSettings;
+export interface SeriesReader extends Pick<GroupSettings, "countPoints"> {
+  readonly view: Pick<SeriesView, "scan">;
 }
 
-class SeriesStream implements Stream {
+/** Makes the streams of a measurement's series. */
+export class SeriesStreams {
+  readonly source: SeriesSource;
+  readonly reader: SeriesReader;
+  readonly binding: FieldBinding;
+  readonly filters: Filters;
+
+  constructor(source: SeriesSource, reader: SeriesReader) {
+    const { columns, slots, condition } = source;
+    const isField = (name: string): boolean => columns.fields.has(name);
+    this.source = source;
+    this.reader = reader;
+    this.binding = bindMeasurement(source, slots);
+    this.filters = new Filters(condition, this.binding, { columns, isField });
+  }
+
+  /** Undefined: the condition never holds for it. Without tags it is taken to hold always. */
+  of(id: number, tags: Tags | undefined): SeriesStream | undefined {
+    const filter = tags === undefined ? "all" : this.filters.forTags(tags);
+    return filter && new SeriesStream(this, id, { filter, tags: tags ?? [] });
+  }
+}
+
+export class SeriesStream implements Stream, StoredSeries {
+  readonly id: number;
   readonly tags: Tags;
+  readonly filter: Filter | "all";
+  readonly binding: FieldBinding;
   readonly isUnordered = false;
   readonly rowTies = undefined;
-  readonly #options: SeriesStreamOptions;
+  readonly #of: SeriesStreams;
 
-  constructor(options: SeriesStreamOptions) {
-    this.tags = options.tags;
-    this.#options = options;
+  constructor(of: SeriesStreams, id: number, { filter, tags }: Omit<Filtered, "binding">) {
+    this.#of = of;
+    this.id = id;
+    this.tags = tags;
+    this.filter = filter;
+    this.binding = of.binding;
+  }
+
+  get series(): StoredSeries {
+    return this;
+  }
+
+  get source(): SeriesSource {
+    return this.#of.source;
   }
 
   *read({ from, to, isAscending, takesFew = false, isAgain }: TimeBounds): Iterable<Points> {
-    const { input, binding, seriesId, settings } = this.#options;
-    const { policyId, measurementId } = input.info;
+    const { source, reader } = this.#of;
+    const { policyId, measurementId } = source;
     const range = { from, to, descending: !isAscending, takesFew };
-    const place = { policyId, measurementId, seriesId };
+    const place = { policyId, measurementId, seriesId: this.id };
     let isCounted = isAgain === true;
-    for (const batch of settings.context.data.scan(place, binding.fieldIds, range)) {
-      if (!isCounted) settings.countPoints(batch.count);
+    for (const batch of reader.view.scan(place, this.binding.fieldIds, range)) {
+      if (!isCounted) reader.countPoints(batch.count);
       isCounted = false;
-      const points = filtered(batch, this.#options);
+      const points = filtered(batch, this);
       if (points !== undefined) yield points;
     }
   }
@@ -375,7 +415,10 @@ function filtered(batch: PointBatch, { binding, filter, tags }: Filtered): Point
 function* rowsOf(input: RowInput, { plan, settings }: Scope): PausedWork<Members> {
   const { source } = input;
   const binding = bindRows(input, settings.slots);
-  const filters = new Filters(plan.compiled.condition, binding, input);
+  // Rows have columns that are fields to a condition even if no type is known.
+  const isField = (name: string): boolean => source.columnNames.includes(name);
+  const { columns } = input;
+  const filters = new Filters(plan.compiled.condition, binding, { columns, isField });
   const groups = yield* source.planGroups();
   const slotOf = (name: string): number => settings.slots.findIndex((slot) => slot.name === name);
   return {

@@ -1,4 +1,5 @@
 /** Lets other work run every few milliseconds, and ends a query that was cancelled. */
+import type { Clock } from "../../../ports/clock.ts";
 import type { SelectContext } from "../../result.ts";
 
 /** How long a query keeps the thread. */
@@ -15,11 +16,19 @@ export function finishWork<T>(work: PausedWork<T>): T {
   }
 }
 
-export class Pacer {
-  readonly context: SelectContext;
+export type Pace = Pick<SelectContext, "clock" | "pause" | "signal">;
+
+/** For work that no client waits for. */
+export function paceOn(clock: Clock, signal: Pace["signal"] = new AbortController().signal): Pace {
+  const pause = (): Promise<void> => new Promise((resolve) => clock.soon(resolve));
+  return { signal, pause, clock: () => clock.monotonic() };
+}
+
+export class Pacer<Context extends Pace = SelectContext> {
+  readonly context: Context;
   #since: number;
 
-  constructor(context: SelectContext) {
+  constructor(context: Context) {
     this.context = context;
     this.#since = context.clock();
   }

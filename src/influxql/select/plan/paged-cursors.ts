@@ -8,12 +8,13 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import type { ColumnType } from "../../column-type.ts";
 import type { HeldMemory } from "../../held-memory.ts";
-import type { ColumnType, Value } from "../../result.ts";
+import type { Value } from "../../result.ts";
 import type { Stream } from "./groups.ts";
 import type { List } from "./list.ts";
 import type { Binding } from "./points.ts";
-import { Points } from "./points.ts";
+import { copyBinding, Points } from "./points.ts";
 import type { CursorOptions, StreamCursors } from "./stream-cursors.ts";
 import { takesPart } from "./stream-cursors.ts";
 import type { StreamHeap } from "./stream-heap.ts";
@@ -112,16 +113,19 @@ export class PagedCursors implements StreamCursors {
       for (const points of source) if (copy.isFullWith(points)) break;
       return this.#put(place, copy);
     }
-    return this.#readRows(place, source, copy);
+    return this.#readLater(place, source, copy);
   }
 
-  async #readRows(
+  async #readLater(
     place: number,
     source: AsyncIterable<Points>,
     copy: PageCopy,
   ): Promise<boolean> {
-    // Several rows may have the same time, so a stream cannot be reopened after some of them.
-    for await (const points of source) copy.addAll(points);
+    for await (const points of source) {
+      // Several rows may have the same time, so a stream cannot be reopened after some of them.
+      if (points.isRows) copy.addAll(points);
+      else if (copy.isFullWith(points)) break;
+    }
     return this.#put(place, copy);
   }
 
@@ -201,19 +205,6 @@ function pointOf(binding: Binding, values: readonly Value[]): Points {
     if (typeof value === "string") tags.push([name, value]);
   }
   return new Points(new PointCopy(binding, values), copyBinding(binding), tags);
-}
-
-const copyBindings = new WeakMap<Binding, Binding>();
-
-/** The same slots, read from a copy: columns are at the places of their slots. */
-function copyBinding(binding: Binding): Binding {
-  const known = copyBindings.get(binding);
-  if (known !== undefined) return known;
-  const { slots, places, tagSlots, isRows } = binding;
-  const own = places.map((place, slot) => (place === -1 ? -1 : slot));
-  const made = { slots, places: own, tagSlots, isRows };
-  copyBindings.set(binding, made);
-  return made;
 }
 
 class PointCopy implements PointBatch {

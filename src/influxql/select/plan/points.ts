@@ -172,7 +172,7 @@ export class SelectedBatch implements PointBatch {
   }
 }
 
-function selectRows(column: Column, rows: Uint32Array): Column {
+export function selectRows(column: Column, rows: Uint32Array): Column {
   const { present } = column;
   const kept =
     present === undefined ? undefined : Uint8Array.from(rows, (row) => present[row] ?? 0);
@@ -206,4 +206,17 @@ function pickFloats(values: Float64Array, rows: Uint32Array): Float64Array {
   const picked = new Float64Array(rows.length);
   for (let i = 0; i < rows.length; i++) picked[i] = values[rows[i] ?? 0] ?? 0;
   return picked;
+}
+
+const copyBindings = new WeakMap<Binding, Binding>();
+
+/** The same slots, read from a copy: columns are at the places of their slots. */
+export function copyBinding(binding: Binding): Binding {
+  const known = copyBindings.get(binding);
+  if (known !== undefined) return known;
+  const { slots, places, tagSlots, isRows } = binding;
+  const own = places.map((place, slot) => (place === -1 ? -1 : slot));
+  const made = { slots, places: own, tagSlots, isRows };
+  copyBindings.set(binding, made);
+  return made;
 }

@@ -7,7 +7,7 @@
  */
 import type { Binary, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
-import type { ColumnType } from "../../result.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { anyExpression } from "../../walk.ts";
 import type { Compiled } from "./evaluate.ts";
 import { castValue, compileExpression, compilePattern, literalValue } from "./evaluate.ts";

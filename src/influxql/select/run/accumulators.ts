@@ -12,6 +12,7 @@ import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { HeldMemory } from "../../held-memory.ts";
 import { unlimitedMemory } from "../../held-memory.ts";
+import type { SavedState } from "../../point-shards.ts";
 import type { PausedWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 import { has, valueAt } from "../plan/points.ts";
@@ -43,6 +44,10 @@ export interface Accumulator {
    * with pauses where they come of all values of it.
    */
   results(slot: number): readonly Cell[] | PausedWork<readonly Cell[]>;
+  /** Appends what it has of a window, for merge() of another accumulator of the same call. */
+  save?(slot: number, state: SavedState): void;
+  /** Adds what was saved from `at` on; returns where that ends. */
+  merge?(slot: number, state: Readonly<SavedState>, at: number): number;
 }
 
 const none: readonly Cell[] = [];
@@ -66,6 +71,15 @@ export class CountAccumulator implements Accumulator {
   results(slot: number): readonly Cell[] {
     const value = this.#counts[slot] ?? 0;
     return value === 0 ? none : [{ value }];
+  }
+
+  save(slot: number, state: SavedState): void {
+    state.push(this.#counts[slot] ?? 0);
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    this.#counts[slot] = (this.#counts[slot] ?? 0) + Number(state[at]);
+    return at + 1;
   }
 }
 
@@ -118,6 +132,16 @@ export class SumAccumulator implements Accumulator {
     const sum = this.#sums[slot];
     if (sum === undefined) return none;
     return [{ value: this.#isMean ? Number(sum) / (this.#counts[slot] ?? 1) : sum }];
+  }
+
+  save(slot: number, state: SavedState): void {
+    state.push(this.#counts[slot] ?? 0, this.#sums[slot] ?? 0);
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    const count = Number(state[at]);
+    if (count > 0) this.#add(slot, count, asInt(state[at + 1] ?? 0));
+    return at + 2;
   }
 }
 
@@ -231,6 +255,20 @@ export class BestAccumulator implements Accumulator {
     const points = this.#points[slot];
     return points === undefined ? [{ value }] : [{ value, points, row: this.#rows[slot] ?? 0 }];
   }
+
+  /** Where only the value matters. */
+  save(slot: number, state: SavedState): void {
+    state.push(this.#values[slot]);
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    const [value, before] = [state[at], this.#values[slot]];
+    if (value === undefined) return at + 1;
+    const isBetter =
+      before === undefined || (this.#kind === "min" ? value < before : value > before);
+    if (isBetter) this.#values[slot] = value;
+    return at + 1;
+  }
 }
 
 /** The greater value of one time is the first and the last one, but of booleans false is first. */
@@ -333,6 +371,15 @@ export class SpreadAccumulator implements Accumulator {
     if (least === undefined || greatest === undefined) return none;
     if (this.#isInteger) return [{ value: subtractInt(asInt(greatest), asInt(least)) }];
     return [{ value: Number(greatest) - Number(least) }];
+  }
+
+  save(slot: number, state: SavedState): void {
+    this.#least.save(slot, state);
+    this.#greatest.save(slot, state);
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    return this.#greatest.merge(slot, state, this.#least.merge(slot, state, at));
   }
 }
 

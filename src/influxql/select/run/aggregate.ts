@@ -8,7 +8,6 @@
 import type { Call, Fill } from "../../ast.ts";
 import { factsOf, isTop } from "../../functions/function-facts.ts";
 import type { HeldMemory } from "../../held-memory.ts";
-import type { Accumulator } from "./accumulators.ts";
 import { Buckets } from "./buckets.ts";
 import type { CallSeries } from "./call-series.ts";
 import { emptySeries, fillValues, transformSeries } from "./call-series.ts";
@@ -16,7 +15,7 @@ import type { Group } from "../plan/groups.ts";
 import { findEdge } from "./edge-point.ts";
 import type { Folding, WindowScan } from "./fold-points.ts";
 import { foldStreams } from "./fold-points.ts";
-import { makeAccumulator } from "./make-accumulator.ts";
+import { makeAccumulator, whatIsSent } from "./make-accumulator.ts";
 import { makePointFunction } from "./make-point-function.ts";
 import { readValues } from "./merge-points.ts";
 import type { Pacer, PausedWork } from "../plan/pacer.ts";
@@ -44,6 +43,10 @@ export interface AggregateSettings {
   readonly isSelector: boolean;
   /** Slots that order points of equal time. */
   readonly tieSlots: readonly number[];
+  /** Has the shards fold their points of a group; undefined: they cannot for this scan. */
+  readonly foldOnShards?:
+    | ((group: Group, scan: WindowScan) => Promise<void> | undefined)
+    | undefined;
 }
 
 interface WindowLeaf extends Folding {
@@ -92,8 +95,9 @@ export class Aggregation {
   /** Results of the plan's calls, in their order. */
   async compute(group: Group, pacer: Pacer): Promise<CallSeries[]> {
     this.reset();
+    const { foldOnShards, tieSlots } = this.#settings;
     for (const scan of this.#scans) {
-      await foldStreams(group.streams, scan, { pacer, tieSlots: this.#settings.tieSlots });
+      await (foldOnShards?.(group, scan) ?? foldStreams(group.streams, scan, { pacer, tieSlots }));
     }
     const results: CallSeries[] = [];
     for (const node of this.#nodes) results.push(await this.#evaluate(node, group, pacer));
@@ -111,16 +115,25 @@ export class Aggregation {
   #makeNode(call: Call, bounds: TimeBounds): CallNode {
     const { plan, random, heldMax, memory, slotOf, tagSlotsOf } = this.#settings;
     if (this.#isEdge(call)) return { kind: "edge", call, slot: slotOf(call) };
+    const isInteger = typeOf(call.args[0] ?? call, plan.typeOfReference) === "integer";
+    const [keepsPoints, tagSlots] = [this.#keepsPoints(call), tagSlotsOf(call)];
+    const isShared = this.#settings.foldOnShards !== undefined;
     const accumulator = makeAccumulator(call, {
-      isInteger: typeOf(call.args[0] ?? call, plan.typeOfReference) === "integer",
+      isInteger,
       isAscending: bounds.isAscending,
-      keepsPoints: this.#keepsPoints(call),
-      tagSlots: tagSlotsOf(call),
+      keepsPoints,
+      tagSlots,
       random,
       heldMax,
       memory,
+      isShared,
     });
-    if (accumulator !== undefined) return this.#makeWindowLeaf(call, accumulator, bounds);
+    if (accumulator !== undefined) {
+      const slot = slotOf(call);
+      const sends = isShared ? whatIsSent(call, keepsPoints) : undefined;
+      const shared = sends && { call, slot, sends, isInteger, tagSlots };
+      return this.#makeWindowLeaf(call, { slot, accumulator, shared }, bounds);
+    }
     const inner = call.args[0];
     if (inner?.kind !== "call") return { kind: "points", call, slot: slotOf(call) };
     const extended = factsOf(call).readsWindowBefore === true ? this.#extend(bounds) : bounds;
@@ -145,8 +158,8 @@ export class Aggregation {
     return call.name === "mode" || (call.name === "percentile" && this.#keepsPoints(call));
   }
 
-  #makeWindowLeaf(call: Call, accumulator: Accumulator, bounds: TimeBounds): WindowLeaf {
-    const { plan, bucketsMax, hasStart, fill, slotOf } = this.#settings;
+  #makeWindowLeaf(call: Call, folding: Folding, bounds: TimeBounds): WindowLeaf {
+    const { plan, bucketsMax, hasStart, fill } = this.#settings;
     const { interval } = plan.compiled;
     const isByTime = this.#needsOrder(call);
     let scan = this.#scans.find((each) => {
@@ -161,7 +174,7 @@ export class Aggregation {
       this.#scans.push(scan);
     }
     const grid = new Grid(interval, bounds, hasStart);
-    const leaf: WindowLeaf = { kind: "windows", call, slot: slotOf(call), accumulator, scan, grid };
+    const leaf: WindowLeaf = { kind: "windows", call, ...folding, scan, grid };
     scan.leaves.push(leaf);
     return leaf;
   }

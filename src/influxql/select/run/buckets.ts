@@ -32,7 +32,7 @@ export interface BucketOptions {
 export class Buckets {
   /** Offset, in the batch given to locate(), at which the window found ends. */
   endOffset = Infinity;
-  readonly #options: BucketOptions;
+  readonly options: BucketOptions;
   readonly #uniform: UniformGrid | undefined;
   readonly #denseCount: number;
   readonly #origin: bigint;
@@ -41,7 +41,7 @@ export class Buckets {
   readonly #starts: bigint[] = [];
 
   constructor(options: BucketOptions) {
-    this.#options = options;
+    this.options = options;
     const { interval, bounds, hasStart } = options;
     if (interval === undefined) {
       this.#denseCount = 1;
@@ -78,8 +78,14 @@ export class Buckets {
     return known ?? this.#add(place, timeAt(startHour, offset));
   }
 
+  /** Number of the window with this start. */
+  slotOf(start: bigint): number {
+    const hour = floorDivide(start, HOUR_NS_BIG);
+    return this.locate(Number(hour), Number(start - hour * HOUR_NS_BIG));
+  }
+
   #locateSlowly(startHour: number, offset: number): number {
-    const { interval } = this.#options;
+    const { interval } = this.options;
     if (interval === undefined) return 0;
     const time = timeAt(startHour, offset);
     const { start, end } = windowOf(interval, time);
@@ -88,7 +94,7 @@ export class Buckets {
   }
 
   #add(key: bigint | number, time: bigint): number {
-    const { interval, bounds, countsEmpty } = this.#options;
+    const { interval, bounds, countsEmpty } = this.options;
     const slot = this.#starts.length;
     this.#checkCount(slot + 1);
     if (interval !== undefined) {
@@ -100,14 +106,14 @@ export class Buckets {
   }
 
   #checkCount(count: number): void {
-    const { bucketsMax } = this.#options;
+    const { bucketsMax } = this.options;
     if (bucketsMax > 0 && count > bucketsMax) {
       throw new QueryError(`max-select-buckets limit exceeded: (${count}/${bucketsMax})`);
     }
   }
 
   startOf(slot: number): bigint {
-    const { interval } = this.#options;
+    const { interval } = this.options;
     if (interval === undefined) return this.#origin;
     if (this.#denseCount > 0) return this.#origin + BigInt(slot) * interval.ns;
     return this.#starts[slot] ?? 0n;

@@ -3,9 +3,10 @@
  * window was empty. For selectors, also the point of each value.
  */
 import type { Fill } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { toInt, truncateToInt } from "../../functions/int64.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
-import type { ColumnType, Value } from "../../result.ts";
+import type { Value } from "../../result.ts";
 import type { PausedWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 

@@ -1,6 +1,6 @@
 /** Timelines (timeline.ts) with values for empty windows: FILL. */
+import type { ColumnType } from "../../column-type.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import type { ColumnType } from "../../result.ts";
 import { windowOf, windowsBetween } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
 import { valueBetween } from "./call-series.ts";

@@ -3,6 +3,7 @@
  * a time, or, where the result depends on which of several equal points comes first, in the order
  * of 1.x.
  */
+import type { SharedCall } from "../../point-shards.ts";
 import type { Accumulator } from "./accumulators.ts";
 import type { Buckets } from "./buckets.ts";
 import type { Stream } from "../plan/groups.ts";
@@ -16,6 +17,8 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 export interface Folding {
   readonly slot: number;
   readonly accumulator: Accumulator;
+  /** How shards compute it; undefined: they cannot, or there are none. */
+  readonly shared?: SharedCall | undefined;
 }
 
 /** Functions given their points by one scan: they are of windows over the same bounds. */
@@ -57,7 +60,10 @@ export async function foldStreams(
   }
 }
 
-function foldPoints(points: Points, { buckets, leaves }: WindowScan): void {
+export function foldPoints(
+  points: Points,
+  { buckets, leaves }: Pick<WindowScan, "buckets" | "leaves">,
+): void {
   const slot = buckets.locate(points.startHour, points.firstOffset);
   if (points.lastOffset < buckets.endOffset) {
     foldWhole(points, slot, leaves);

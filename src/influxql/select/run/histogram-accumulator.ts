@@ -5,6 +5,7 @@
  */
 import type { BinOptions } from "../../functions/histogram.ts";
 import { binStart } from "../../functions/histogram.ts";
+import type { SavedState } from "../../point-shards.ts";
 import type { Accumulator, Cell, PointSpan } from "./accumulators.ts";
 import { has, valueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
@@ -39,7 +40,28 @@ export class HistogramAccumulator implements Accumulator {
       const start = binStart(Number(valueAt(column, i)), this.#options);
       if (start !== undefined) counts.set(start, (counts.get(start) ?? 0) + 1);
     }
-    this.#held += counts.size - before;
+    this.#hold(counts.size - before);
+  }
+
+  save(slot: number, state: SavedState): void {
+    const counts = this.#windows[slot] ?? new Map<number, number>();
+    state.push(counts.size);
+    for (const bin of counts) state.push(...bin);
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    const counts = (this.#windows[slot] ??= new Map<number, number>());
+    const [before, end] = [counts.size, at + 1 + 2 * Number(state[at])];
+    for (let i = at + 1; i < end; i += 2) {
+      const start = Number(state[i]);
+      counts.set(start, (counts.get(start) ?? 0) + Number(state[i + 1]));
+    }
+    this.#hold(counts.size - before);
+    return end;
+  }
+
+  #hold(bins: number): void {
+    this.#held += bins;
     const { binsMax } = this.#options;
     if (binsMax === 0 || this.#held <= binsMax) return;
     throw new QueryError(`max-select-values limit exceeded: (${this.#held}/${binsMax})`);

@@ -1,8 +1,8 @@
 /** Joins and merges as sources: every side is a query of its own, grouped by the tags to match. */
 import type { JoinType } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { HeldMemory } from "../../held-memory.ts";
-import type { ColumnType } from "../../result.ts";
 import type { Tags } from "../../select-data.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import { compareText } from "../plan/expand.ts";

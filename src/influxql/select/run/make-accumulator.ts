@@ -23,8 +23,10 @@ import {
   timeComparison,
 } from "./accumulators.ts";
 import type { HeldMemory } from "../../held-memory.ts";
+import type { SharedCall } from "../../point-shards.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
 import type { PausedWork } from "../plan/pacer.ts";
+import { DeviationAccumulator } from "./deviation-accumulator.ts";
 
 export interface AccumulatorOptions {
   readonly isInteger: boolean;
@@ -37,6 +39,34 @@ export interface AccumulatorOptions {
   /** Values that an accumulator may hold; 0: no limit. */
   readonly heldMax: number;
   readonly memory: HeldMemory;
+  /** Whether shards may compute parts of it. */
+  readonly isShared?: boolean;
+}
+
+/** What a shard sends of its points for a call; undefined: all of them are needed. */
+export function whatIsSent(call: Call, keepsPoints: boolean): SharedCall["sends"] | undefined {
+  switch (call.name) {
+    case "count":
+      return call.args[0]?.kind === "call" ? "points" : "state";
+    case "min":
+    case "max":
+      return keepsPoints ? "points" : "state";
+    case "first":
+    case "last":
+    case "distinct":
+    case "top":
+    case "bottom":
+      return "points";
+    case "sum":
+    case "mean":
+    case "spread":
+    case "stddev":
+    case "histogram":
+    case binColumn:
+      return "state";
+    default:
+      return undefined;
+  }
 }
 
 /** The accumulator of a call; undefined: the function does not work on windows. */
@@ -73,6 +103,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
         return { value: (yield* median(values)) ?? NaN };
       });
     case "stddev":
+      if (options.isShared === true) return new DeviationAccumulator();
       return collect("values", function* ({ values }) {
         return { value: yield* standardDeviation(values) };
       });
@@ -147,7 +178,7 @@ function* distinct(all: Collected, isAscending: boolean): PausedWork<readonly Ce
     ? yield* distinctPlaces(all.values)
     : (yield* distinctPlaces(all.values.toReversed())).map((place) => last - place);
   const inOrder = yield* inTimeOrder(all, places);
-  return Array.from(inOrder, (place) => ({ value: all.values[place] ?? NaN }));
+  return Array.from(inOrder).flatMap((place) => cellAt(all, place) ?? []);
 }
 
 /** Places by time, those of one time by their values. */

@@ -4,7 +4,8 @@
  * decides, as in 1.x: a number, or the value before.
  */
 import type { Call, Expression, Fill, Reference } from "../../ast.ts";
-import type { ColumnType, Value } from "../../result.ts";
+import type { ColumnType } from "../../column-type.ts";
+import type { Value } from "../../result.ts";
 import { compileExpression } from "../plan/evaluate.ts";
 import type { Compiled } from "../plan/evaluate.ts";
 import type { SelectPlan, Slot } from "../plan/plan.ts";

@@ -30,6 +30,7 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 import { typeOf } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
+import { SpreadGroups } from "./spread-groups.ts";
 
 export type Rows = readonly (readonly Value[])[];
 
@@ -52,6 +53,7 @@ export class SelectRun {
   #seamless: SeamlessCalls | undefined;
   #builder: RowBuilder | undefined;
   #rawSlots: RawSlots | undefined;
+  #spread: SpreadGroups | undefined;
 
   constructor(plan: SelectPlan, settings: RunSettings) {
     this.plan = plan;
@@ -63,6 +65,16 @@ export class SelectRun {
 
   /** The groups in the order of the result; none if nothing can come of the query. */
   *planGroups(): PausedWork<List<Group>> {
+    const groups = yield* this.#orderedGroups();
+    const { context, countPoints, pacer } = this.#settings;
+    const { shards } = context;
+    const hasSeries = this.plan.inputs.some(({ kind }) => kind === "measurement");
+    if (shards === undefined || !hasSeries) return groups;
+    this.#spread = yield* SpreadGroups.of(groups, { shards, countPoints, pacer });
+    return this.#spread.groups;
+  }
+
+  *#orderedGroups(): PausedWork<List<Group>> {
     const { plan } = this;
     const { context, countPoints, pacer } = this.#settings;
     const { statement, isRaw, hasPlainColumns, isAscending } = plan.compiled;
@@ -100,7 +112,8 @@ export class SelectRun {
   #aggregateSettings(): AggregateSettings {
     const { plan } = this;
     const { statement, range } = plan.compiled;
-    const { limits, memory, random } = this.#settings.context;
+    const { limits, memory, random, shards } = this.#settings.context;
+    const isShared = shards && plan.inputs.every(({ kind }) => kind === "measurement");
     const [only, ...others] = plan.calls;
     const inner = (call: Call): Call => {
       const first = call.args[0];
@@ -117,6 +130,7 @@ export class SelectRun {
       random,
       isSelector: only !== undefined && others.length === 0 && factsOf(only).kind === "selector",
       tieSlots: tieSlots(plan, this.#slots),
+      foldOnShards: isShared ? (group, scan) => this.#spread?.fold(group, scan) : undefined,
       slotOf: (call) => {
         const arg = inner(call).args[0];
         return arg?.kind === "reference"

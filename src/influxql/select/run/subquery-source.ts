@@ -4,7 +4,7 @@ import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { HOUR_NS_BIG, windowStartOf } from "../../../models/series/catalog/series-time.ts";
 import { factsOf } from "../../functions/function-facts.ts";
-import type { ColumnType, Value } from "../../result.ts";
+import type { Value } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import { strongerType } from "../compile/types.ts";
 import { fieldName } from "../compile/column-names.ts";
@@ -17,6 +17,7 @@ import type { SelectPlan } from "../plan/plan.ts";
 import type { SelectRun } from "./run-select.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import type { Field } from "../../ast.ts";
+import type { ColumnType } from "../../column-type.ts";
 
 export class SubquerySource implements RowSource {
   readonly columns: SourceColumns;

@@ -51,7 +51,7 @@ class Database {
     this.keeper = new DedupKeeper(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.keeper.index, {
       wallNow: () => clock.now(),
-      onPublished: (partition, bytes) => this.keeper.published(partition, bytes),
+      onPublished: (partition, { bytes }) => this.keeper.published(partition, bytes),
       onScheduled: () => {},
       onFired: () => {},
     });

@@ -36,6 +36,11 @@ const SEGMENTS_MAX = 16;
 const FILLED_BYTES_MAX = 16 * 1024 * 1024;
 const FILLED_IDS_MAX = 50_000;
 
+interface BlockPlace {
+  readonly partition: Partition;
+  readonly block: Block;
+}
+
 export class DedupKeeper {
   readonly index: DedupIndex;
   readonly #shard: Shard;
@@ -85,6 +90,22 @@ export class DedupKeeper {
     this.#touched.add(partition);
     this.#unreachedBytes += bytes;
     if (this.#unreachedBytes >= this.#unreachedBytesMax) this.#isFreezeDue = true;
+    this.#schedule();
+  }
+
+  /** A block of a closed topic has come from another shard. `topic` is an open copy of it. */
+  arrived(view: ReadView, topic: Topic, place: BlockPlace): void {
+    this.#addBlock(view, topic, place);
+    this.#schedule();
+  }
+
+  /** The topic was opened. With `hasIds`, arrived() has seen all of its blocks. */
+  opened(view: ReadView, topic: Topic, hasIds: boolean): void {
+    for (const partition of topic.partitions) {
+      if (!hasIds) this.#readBlocks(view, topic, partition);
+      this.#touched.add(partition);
+    }
+    this.#isFreezeDue = true;
     this.#schedule();
   }
 
@@ -172,13 +193,19 @@ export class DedupKeeper {
     const value = view.get(dedupReachKey(topic.id, partition.number));
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
     const { blocksPrefix, blocksEnd } = partition;
+    let isRead = false;
     for (const [key, row] of view.range(blocksPrefix + keyU48(from), blocksEnd)) {
-      this.#touched.add(partition);
       this.#unreachedBytes += row.length;
-      const block = new Block(row, blockKeyOffset(key));
-      for (let k = 0; k < block.count; k++) {
-        if (block.length(k) > 0) this.#addStored(view, topic, { partition, block, position: k });
-      }
+      this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
+      isRead = true;
+    }
+    // Only now: a table that fills up meanwhile must not record the partition's reach.
+    if (isRead) this.#touched.add(partition);
+  }
+
+  #addBlock(view: ReadView, topic: Topic, { partition, block }: BlockPlace): void {
+    for (let k = 0; k < block.count; k++) {
+      if (block.length(k) > 0) this.#addStored(view, topic, { partition, block, position: k });
     }
   }
 
@@ -186,7 +213,7 @@ export class DedupKeeper {
   #addStored(
     view: ReadView,
     topic: Topic,
-    event: { readonly partition: Partition; readonly block: Block; readonly position: number },
+    event: BlockPlace & { readonly position: number },
   ): void {
     const { partition, block, position } = event;
     const { bytes, createdAt } = block;

@@ -16,12 +16,12 @@ import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import { ATTEMPT_MAX } from "../groups/delivery-id.ts";
+import { ATTEMPT_MAX, topicIdOf } from "../groups/delivery-id.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Member } from "../groups/group.ts";
-import type { Delivery, Group, Subscriber } from "../groups/group.ts";
+import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.ts";
 import { checkReached } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
 import { RETURN_MS } from "./leases.ts";
@@ -35,6 +35,8 @@ import type { Topic } from "../topics/topic.ts";
 const PRIVATE_CREDITS = 1000;
 /** Drawn for the name of a subscription, or of a private group. */
 const NAME_BYTES = 15;
+const CLAIM_MS = 100;
+const CLAIM_TRIES = 100;
 
 /** A subscription to open; see engine/events/events-api.ts. */
 export interface SubscribeRequest {
@@ -53,6 +55,8 @@ export interface SubscribeRequest {
   readonly handlers: number | undefined;
   /** Deliveries that its handlers have from before; undefined: it does not come back. */
   readonly heldIds: readonly string[] | undefined;
+  /** It goes on as this member, whose topic has moved. */
+  readonly moved?: MovedMember | undefined;
   /** See MemberOptions. */
   readonly isBrief?: boolean;
 }
@@ -84,6 +88,11 @@ export interface ConsumersOptions {
 export class Consumers {
   /** For the consumers that the database runs itself. */
   onGroupEnded = (): void => {};
+  /** For the same: keeps a topic on this shard, and resolves when it is here. */
+  claim = (topic: Topic): Promise<void> | undefined => {
+    // Bindings start a moment before the shards are joined, which replaces this.
+    return topic.away === undefined ? undefined : this.#claimLater(topic);
+  };
   readonly #options: ConsumersOptions;
   readonly #dispatcher: Dispatcher;
   readonly #settler: Settler;
@@ -105,9 +114,12 @@ export class Consumers {
 
   /** Opens a subscription; resolves when its group and positions are durable. */
   async subscribe(request: SubscribeRequest, subscriber: Subscriber): Promise<Member> {
-    const { shard } = this.#options;
+    const { shard, catalog } = this.#options;
+    const topic = subscriber.moved === undefined ? catalog.find(request.topic) : undefined;
+    const coming = topic && this.claim(topic);
+    if (coming !== undefined) await coming;
     const id = request.subscriptionId ?? this.#newName("subscription");
-    const name = request.group ?? this.#newName("ephemeral");
+    const name = request.group ?? request.moved?.group ?? this.#newName("ephemeral");
     // A client that polls must not wait each time until writes of others are durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
     const group =
@@ -191,13 +203,19 @@ export class Consumers {
     return leaseMs;
   }
 
+  /** After a move: so much time is left for a delivery, if that is still in work. */
+  giveTime(id: string, ms: number): void {
+    const delivery = this.#outOrLeased(id);
+    if (delivery?.startedAt !== undefined) this.#dispatcher.extend(delivery, ms);
+  }
+
   /** The topic that the delivery with this id is of; undefined when the id means nothing. */
   topicOf(id: string): Topic | undefined {
     const { open } = this.#dispatcher;
     const known = open.find(id);
     if (known !== undefined) return known.group.topic;
-    const place = open.placeOf(id);
-    return place && this.#options.catalog.byId(place.topicId);
+    const topicId = topicIdOf(open.key, id);
+    return topicId === undefined ? undefined : this.#options.catalog.byId(topicId);
   }
 
   /** The member can hold so many events, whatever its pace was until now. */
@@ -293,6 +311,14 @@ export class Consumers {
       const all = Array.from(groups.of(topic).values());
       if (all.every(({ members }) => members.size === 0)) catalog.remove(tx, topic.ref);
     }
+  }
+
+  async #claimLater(topic: Topic): Promise<void> {
+    const { claim } = this;
+    for (let left = CLAIM_TRIES; left > 0 && this.claim === claim; left--) {
+      await new Promise<void>((resolve) => this.#options.clock.after(CLAIM_MS, resolve));
+    }
+    if (this.claim !== claim) await this.claim(topic);
   }
 
   #endMembers(group: Group, reason: string): void {
@@ -467,7 +493,10 @@ export class Consumers {
       isBrief: request.isBrief === true,
     });
     member.join();
-    this.#comeBack(member, request.heldIds ?? []);
+    const { heldIds } = request.moved ?? request;
+    member.hasAnswered = request.moved?.hasAnswered ?? false;
+    if (heldIds !== undefined) this.#comeBack(member, heldIds);
+    if (request.moved !== undefined) this.#dispatcher.buffer(member);
     group.lastRebalanceAt = clock.now();
     for (const other of group.members.values()) {
       if (other.isStuck) this.#dispatcher.relieve(other);
@@ -478,7 +507,6 @@ export class Consumers {
 
   /** Gives a member what its handlers have from before; the rest of what it had goes back. */
   #comeBack(member: Member, heldIds: readonly string[]): void {
-    if (!member.isReturning) return;
     for (const id of heldIds) {
       const known = this.#dispatcher.open.find(id);
       const delivery = known?.isOut === true ? known : this.#recall(id)?.delivery;

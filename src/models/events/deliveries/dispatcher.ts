@@ -98,16 +98,21 @@ export class Dispatcher {
 
   /** The delivery must be acknowledged (or extended again) within so many ms from now. */
   extend(delivery: Delivery, ms: number): void {
+    delivery.endsAt = this.#clock.monotonic() + ms;
     if (ms === Number.POSITIVE_INFINITY) this.#timeouts.cancel(delivery);
     else this.#timeouts.setAfter(delivery, ms);
   }
 
   /** So many handlers of the member still work on revoked events. */
   occupy(member: Member, occupied: number): void {
-    const { handlers, buffered } = member;
-    if (handlers === undefined || occupied === member.occupied) return;
+    if (member.handlers === undefined || occupied === member.occupied) return;
     member.occupied = occupied;
-    // These handlers were assumed to have taken the next deliveries.
+    this.buffer(member);
+  }
+
+  /** What was assumed to be in work, but has no handler, waits in the member's buffer. */
+  buffer(member: Member): void {
+    const { handlers = Infinity, occupied, buffered } = member;
     const inWork = Array.from(member.deliveries).filter(({ startedAt }) => startedAt !== undefined);
     const waiting = inWork.slice(Math.max(0, handlers - occupied));
     for (const delivery of waiting) {
@@ -535,5 +540,5 @@ export class Dispatcher {
 }
 
 function isPaused(group: Group): boolean {
-  return group.isPaused || group.topic.isPaused;
+  return group.isPaused || group.topic.isPaused || group.topic.isLeaving;
 }

@@ -88,18 +88,18 @@ export class Leases {
     const inWork = deliveries.filter(({ isOut, isSettling }) => isOut && !isSettling);
     if (inWork.length === 0) return;
     try {
-      this.#shard.run((tx) => inWork.forEach((delivery) => put(tx, delivery)));
+      this.#shard.run((tx) => inWork.forEach((delivery) => putLease(tx, delivery)));
     } catch {
       // A shard that takes no writes now: the events would come again after a restart, no more.
     }
   }
 }
 
-function isSingle({ events, spans, retries }: Delivery): boolean {
+export function isSingle({ events, spans, retries }: Delivery): boolean {
   return events.length === 1 && spans.length + retries.length === 1;
 }
 
-function put(tx: Transaction, delivery: Delivery): void {
+export function putLease(tx: Transaction, delivery: Delivery): void {
   const [event] = delivery.events;
   const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
   if (event === undefined || at === undefined) return;

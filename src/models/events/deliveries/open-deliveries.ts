@@ -5,10 +5,8 @@
 import type { Random } from "../../../ports/random.ts";
 import { NO_SEQUENCE, decodeDeliveryId, encodeDeliveryId } from "../groups/delivery-id.ts";
 import type { DeliveryPlace } from "../groups/delivery-id.ts";
+import { DRAWN_BYTES, encodeBatchId } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
-
-/** Of the id of a delivery of several events. */
-const DRAWN_BYTES = 15;
 
 export class OpenDeliveries {
   /** Key of the ids; set when the model starts. */
@@ -64,7 +62,7 @@ export class OpenDeliveries {
     const at = spans[0]?.at ?? retries[0]?.at;
     const sequences = spans.reduce((count, { span }) => count + span.count, retries.length);
     if (event === undefined || at === undefined || sequences > 1) {
-      return Buffer.from(this.#random.bytes(DRAWN_BYTES)).toString("base64url");
+      return encodeBatchId(this.key, group.topic.id, this.#random.bytes(DRAWN_BYTES));
     }
     this.#serial = (this.#serial + 1) & 0xffff;
     return encodeDeliveryId(this.key, {

@@ -13,13 +13,15 @@
  *   26  2   serial number: two hand-outs of an event have different ids
  *   28  8   SipHash of all that, with the key of the database
  *
- * Little-endian, as base64url. A delivery of several events has no such place: its id is a number
- * that was drawn, and is known only to the process that made it.
+ * Little-endian, as base64url. A delivery of several events has no such place, and is known only
+ * to the process that made it. Its id has the topic id, 12 bytes that were drawn, and the hash.
  */
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
 const PLACE_BYTES = 28;
 const ID_BYTES = PLACE_BYTES + SIP_HASH_BYTES;
+export const DRAWN_BYTES = 12;
+const DRAWN_END = 4 + DRAWN_BYTES;
 export const NO_SEQUENCE = 0xffffffffffff;
 /** Higher attempts are reported as this one. */
 export const ATTEMPT_MAX = 0xffff;
@@ -55,12 +57,8 @@ export function encodeDeliveryId(key: Buffer, place: DeliveryPlace): string {
 
 /** The place that the id was made for; undefined unless it was made with this key. */
 export function decodeDeliveryId(key: Buffer, id: string): DeliveryPlace | undefined {
-  if (id.length !== Math.ceil((ID_BYTES * 4) / 3)) return undefined;
-  const given = Buffer.from(id, "base64url");
-  if (given.length !== ID_BYTES || given.toString("base64url") !== id) return undefined;
-  given.copy(bytes, 0, 0, PLACE_BYTES);
-  writeSipHash(key, bytes, { start: 0, end: PLACE_BYTES, into: PLACE_BYTES });
-  if (!bytes.equals(given)) return undefined;
+  const given = signedBytes(key, id, PLACE_BYTES);
+  if (given === undefined) return undefined;
   return {
     topicId: given.readUInt32LE(0),
     groupId: given.readUInt32LE(4),
@@ -71,4 +69,27 @@ export function decodeDeliveryId(key: Buffer, id: string): DeliveryPlace | undef
     attempt: given.readUInt16LE(24),
     serial: given.readUInt16LE(26),
   };
+}
+
+export function encodeBatchId(key: Buffer, topicId: number, drawn: Uint8Array): string {
+  bytes.writeUInt32LE(topicId, 0);
+  bytes.set(drawn, 4);
+  writeSipHash(key, bytes, { start: 0, end: DRAWN_END, into: DRAWN_END });
+  return bytes.toString("base64url", 0, DRAWN_END + SIP_HASH_BYTES);
+}
+
+/** Of an id of either kind; undefined unless it was made with this key. */
+export function topicIdOf(key: Buffer, id: string): number | undefined {
+  return (signedBytes(key, id, PLACE_BYTES) ?? signedBytes(key, id, DRAWN_END))?.readUInt32LE(0);
+}
+
+/** `end`: where the hash begins. */
+function signedBytes(key: Buffer, id: string, end: number): Buffer | undefined {
+  const length = end + SIP_HASH_BYTES;
+  if (id.length !== Math.ceil((length * 4) / 3)) return undefined;
+  const given = Buffer.from(id, "base64url");
+  if (given.length !== length || given.toString("base64url") !== id) return undefined;
+  given.copy(bytes, 0, 0, end);
+  writeSipHash(key, bytes, { start: 0, end, into: end });
+  return given.compare(bytes, 0, length) === 0 ? given : undefined;
 }

@@ -52,6 +52,14 @@ export interface Origin {
   readonly address: string;
 }
 
+/** What a member was when its topic moved to another shard. */
+export interface MovedMember {
+  readonly group: string;
+  /** All of its deliveries, in order. */
+  readonly heldIds: readonly string[];
+  readonly hasAnswered: boolean;
+}
+
 /** Receives deliveries; see engine/events/encoded-events.ts EncodedSubscriber. */
 export interface Subscriber {
   readonly origin?: Origin | undefined;
@@ -59,6 +67,11 @@ export interface Subscriber {
   ended(reason: string): void;
   /** The delivery is no longer this member's, and the member did not settle it. */
   revoked?(delivery: Delivery, reason: string): void;
+  /**
+   * Its topic is closed here, and it is no member any more: see SubscribeRequest.moved. A topic
+   * with a subscriber that lacks this stays where it is.
+   */
+  moved?(member: MovedMember): void;
   /** The delivery was settled without an answer: in a transaction, or because it only looks. */
   settled?(delivery: Delivery): void;
 }
@@ -372,6 +385,8 @@ export class Delivery implements Sleeper {
   startedAt: number | undefined;
   /** Row that says that a handler has it; see leases.ts. */
   leaseKey: Key | undefined;
+  /** Monotonic ms: when its time to acknowledge is over. */
+  endsAt = 0;
   /** Records in a file that a handler in this process has it; see in-work.ts. */
   mark: PlacedMark | undefined;
   readonly #hooks: DeliveryHooks;

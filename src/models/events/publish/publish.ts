@@ -30,7 +30,7 @@ export interface PublishHooks {
   /** Wall clock, Unix ms. */
   wallNow(): number;
   /** The partition got events, stored in so many bytes; they are the tip now. */
-  onPublished(partition: Partition, bytes: number): void;
+  onPublished(partition: Partition, got: { events: number; bytes: number }): void;
   /** Events were put into the due index, the earliest due at `dueMin`. */
   onScheduled(partition: Partition, dueMin: number): void;
   /** Events that were due when they were published are durable. */
@@ -341,7 +341,7 @@ export class Publisher {
     });
     tx.onApplied(() => {
       partition.appliedOffset = partition.nextOffset;
-      this.#hooks.onPublished(partition, size);
+      this.#hooks.onPublished(partition, { events: count, bytes: size });
     });
     outcome.published += count;
     outcome.pending += count - share.dueNow;

@@ -40,6 +40,10 @@ export interface CatalogHooks {
 export class Catalog {
   /** For the topics that are created from now on. */
   defaults: TopicSettings;
+  /** On a shard other than the meta shard, which makes no topics: its lowest id of a group. */
+  firstGroupId: number | undefined;
+  /** Called before an operation is refused because the topic is closed. */
+  onAway: (topic: Topic) => void = () => {};
   /** Those of "global". */
   readonly #topics = new Map<string, Topic>();
   /** Those of other namespaces, by the namespace's id; no empty maps. */
@@ -98,9 +102,19 @@ export class Catalog {
     throw new CronosError("NOT_FOUND", `Topic ${nameOf(ref)} does not exist`);
   }
 
+  /** As find(), but throws UNAVAILABLE if another shard has the topic, or may have it. */
+  findOpen(ref: TopicRef): Topic | undefined {
+    const topic = this.find(ref);
+    if (topic === undefined ? this.firstGroupId === undefined : topic.away === undefined) {
+      return topic;
+    }
+    if (topic !== undefined) this.onAway(topic);
+    throw movedAway(nameOf(ref));
+  }
+
   /** The topic, created if it is new. */
   ensure(tx: Transaction, ref: TopicRef): Topic {
-    const topic = this.find(ref);
+    const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, this.defaults);
     if (topic.awaited !== undefined) this.#setAwaited(tx, topic, undefined);
     return topic;
@@ -108,7 +122,7 @@ export class Catalog {
 
   /** The topic for a consumer, which may be the first to name it. */
   await(tx: Transaction, ref: TopicRef, awaited: AwaitedTopic): Topic {
-    const topic = this.find(ref);
+    const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, { ...this.defaults, awaited });
     if (topic.awaited === "forget" && awaited === "keep") this.#setAwaited(tx, topic, awaited);
     return topic;
@@ -117,7 +131,7 @@ export class Catalog {
   /** Creates the topic or changes its settings. */
   configure(tx: Transaction, ref: TopicRef, settings: Partial<TopicSettings>): Topic {
     checkTopicSettings(settings);
-    const topic = this.find(ref);
+    const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, { ...this.defaults, ...settings });
     const { partitions } = topic.settings;
     if (settings.partitions !== undefined && settings.partitions !== partitions) {
@@ -165,14 +179,20 @@ export class Catalog {
     const topic = this.find(ref);
     if (topic === undefined) return false;
     tx.delete(topicKey(ref));
-    for (const prefix of perTopicPrefixes) {
-      const start = prefix + keyU32(topic.id);
-      tx.deleteRange(start, prefixEnd(start));
-    }
+    deleteTopicRows(tx, topic.id);
     this.#forget(topic);
     tx.onUndone(() => this.#remember(topic));
     tx.onApplied(() => this.#onRemoved(topic));
     return true;
+  }
+
+  /** Puts a new object in the place of a topic that is closed or opened. It may be new here. */
+  replace(tx: Transaction, ref: TopicRef, row: TopicRow): Topic {
+    const [before, topic] = [this.find(ref), new Topic(ref, row)];
+    this.#remember(topic);
+    tx.onUndone(() => (before === undefined ? this.#forget(topic) : this.#remember(before)));
+    this.#put(tx, topic);
+    return topic;
   }
 
   /** Removes the topics of a namespace with all their rows. */
@@ -183,8 +203,16 @@ export class Catalog {
   /** A new number for a group; never given twice. */
   nextGroupId(tx: Transaction): number {
     const counters = readCounters(tx);
-    tx.put(countersKey, jsonValue({ ...counters, nextGroupId: counters.nextGroupId + 1 }));
-    return counters.nextGroupId;
+    const id = Math.max(counters.nextGroupId, this.firstGroupId ?? 0);
+    tx.put(countersKey, jsonValue({ ...counters, nextGroupId: id + 1 }));
+    return id;
+  }
+
+  /** Groups from now on get no smaller number. */
+  skipGroupIds(tx: Transaction, nextGroupId: number): void {
+    const counters = readCounters(tx);
+    if (counters.nextGroupId >= nextGroupId) return;
+    tx.put(countersKey, jsonValue({ ...counters, nextGroupId }));
   }
 
   /** Brings everything to what the rows say; a topic that is still there stays the same object. */
@@ -197,7 +225,8 @@ export class Catalog {
     for (const prefix of [topicPrefix, scopedTopicPrefix]) {
       for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
         const row = readJson<TopicRow>(value);
-        const before = known.get(row.id);
+        const same = known.get(row.id);
+        const before = same?.away === row.away ? same : undefined;
         if (before !== undefined) {
           before.settings = settingsOf(row);
           before.isPaused = row.paused ?? false;
@@ -260,17 +289,21 @@ export class Catalog {
   }
 
   #put(tx: Transaction, topic: Topic): void {
-    const { id, createdAt, settings, isPaused, priorities, awaited } = topic;
-    const row: TopicRow = {
-      id,
-      createdAt,
-      ...settings,
-      ...(isPaused ? { paused: true } : {}),
-      ...(priorities.length > 0 ? { priorities } : {}),
-      ...(awaited === undefined ? {} : { awaited }),
-    };
-    tx.put(topicKey(topic.ref), jsonValue(row));
+    tx.put(topicKey(topic.ref), jsonValue(topic.row));
   }
+}
+
+/** All but the topic's own row. */
+export function deleteTopicRows(tx: Transaction, topicId: number): void {
+  for (const prefix of perTopicPrefixes) {
+    const start = prefix + keyU32(topicId);
+    tx.deleteRange(start, prefixEnd(start));
+  }
+}
+
+export function movedAway(name: string): CronosError {
+  const text = `Topic ${name} is moving between shards: nothing was done, send it again`;
+  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false, isMoving: true } });
 }
 
 /** Throws INVALID_ARGUMENT unless `name` can be a topic's. */

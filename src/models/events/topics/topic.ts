@@ -66,6 +66,8 @@ export interface TopicRow extends TopicSettings {
   readonly priorities?: readonly number[];
   /** See AwaitedTopic. */
   readonly awaited?: AwaitedTopic;
+  /** See Topic.away. */
+  readonly away?: number | undefined;
 }
 
 /**
@@ -101,6 +103,15 @@ export class Topic {
   /** Its events are not delivered. */
   isPaused: boolean;
   awaited: AwaitedTopic | undefined;
+  /**
+   * With several shards: the topic is closed here, and has no partitions or groups. On the meta
+   * shard this is the shard that has its events. See docs/design/shards.md.
+   */
+  readonly away: number | undefined;
+  /** It was opened after a move: its counters did not begin here. */
+  hasArrived = false;
+  /** Nothing is delivered, since it is about to move. */
+  isLeaving = false;
 
   constructor(ref: TopicRef, row: TopicRow) {
     this.name = nameOf(ref);
@@ -110,6 +121,7 @@ export class Topic {
     this.settings = settingsOf(row);
     this.isPaused = row.paused ?? false;
     this.awaited = row.awaited;
+    this.away = row.away;
     this.#addPartitions(0);
     this.setPriorities(row.priorities ?? []);
   }
@@ -137,14 +149,28 @@ export class Topic {
   setPriorities(priorities: readonly number[]): void {
     const known = Math.min(this.priorities.length, priorities.length);
     this.priorities.length = known;
-    this.#partitions.length = (known + 1) * this.settings.partitions;
+    if (this.away === undefined) this.#partitions.length = (known + 1) * this.settings.partitions;
     for (const priority of priorities.slice(known)) {
       this.priorities.push(priority);
       this.#addPartitions(priority);
     }
   }
 
+  get row(): TopicRow {
+    const { id, createdAt, settings, isPaused, priorities, awaited, away } = this;
+    return {
+      id,
+      createdAt,
+      ...settings,
+      ...(isPaused ? { paused: true } : {}),
+      ...(priorities.length > 0 ? { priorities } : {}),
+      ...(awaited === undefined ? {} : { awaited }),
+      ...(away === undefined ? {} : { away }),
+    };
+  }
+
   #addPartitions(priority: number): void {
+    if (this.away !== undefined) return;
     for (let k = 0; k < this.settings.partitions; k++) {
       this.#partitions.push(new Partition(this, this.#partitions.length, priority));
     }

@@ -10,6 +10,9 @@
  *   seal      "Sp", head u32                                                     sealer.ts
  *   drop      "Sd", number u48                                                   drop.ts
  *   sealed    "Sn"                                                               sealer.ts
+ *   outbox    "So", record u48, place u32                                        outbox-entry.ts
+ *   delivered "Sm"                                                               outbox-entry.ts
+ *   brought   "Sq"                                                               outbox-entry.ts
  *   removal   "Sr"                                                               removal-note.ts
  *
  * A window is the hour it starts at plus 2^31. `first` is the offset of a block's first point, and
@@ -29,6 +32,9 @@ export const sealPrefix: Key = "Sp";
 export const dropPrefix: Key = "Sd";
 export const sealedKey: Key = "Sn";
 export const removalKey: Key = "Sr";
+export const outboxPrefix: Key = "So";
+export const deliveredKey: Key = "Sm";
+export const broughtKey: Key = "Sq";
 
 const HOUR_BIAS = 0x80000000;
 const U32 = 2 ** 32;

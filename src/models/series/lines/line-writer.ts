@@ -36,6 +36,8 @@ import { SeriesLimits } from "../index/series-limits.ts";
 import type { SeriesMaxima } from "../index/series-limits.ts";
 import type { Tag } from "../index/series-tags.ts";
 import { textOf } from "../index/series-tags.ts";
+import { lessonOf } from "./known-lines.ts";
+import type { Lesson } from "./known-lines.ts";
 
 /** Where a slice of a body ends: what comes first. */
 export interface SliceLimits {
@@ -118,9 +120,19 @@ export class LineWriter implements NewKeys {
     return at;
   }
 
-  /** Caches of ids end with the ids: something was removed, or taken back. */
+  /** Caches of ids end when this changes: something was removed, or taken back. */
+  get generation(): string {
+    return `${this.#catalog.generation} ${this.#index.generation}`;
+  }
+
+  /** What it has cached for lines that it has read. */
+  lessonOf(source: LineSource): Lesson {
+    this.#forgetVoid();
+    return lessonOf(source, this.#keys);
+  }
+
   #forgetVoid(): void {
-    const generation = `${this.#catalog.generation} ${this.#index.generation}`;
+    const { generation } = this;
     if (generation === this.#generation) return;
     this.#generation = generation;
     this.#keys.clear();
@@ -303,6 +315,7 @@ export class LineWriter implements NewKeys {
     const found = this.#index.look(tx, measurement.id, tags);
     if (typeof found === "number") return found;
     const place = { view: tx, database: source.database, measurement };
+    source.report.newSeries++;
     return this.limits.refusal(place, found) ?? this.#index.create(tx, found);
   }
 }

@@ -32,6 +32,11 @@ export class GroupShape {
     this.ids = new Set(ids);
   }
 
+  /** By their names as lines have them. */
+  get slots(): ReadonlyMap<string, FieldSlot> {
+    return this.#byRaw;
+  }
+
   /** The field whose name stands in a line as `raw` (binary). */
   find(raw: string): FieldSlot | undefined {
     return this.#byRaw.get(raw);
@@ -62,6 +67,10 @@ export class MeasurementShape {
 
   constructor(measurement: Measurement) {
     this.measurement = measurement;
+  }
+
+  get groups(): readonly GroupShape[] {
+    return this.#groups;
   }
 
   /** Makes the group that a second of a policy is in the current one; false: it is not known. */

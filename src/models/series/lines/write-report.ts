@@ -17,6 +17,8 @@ export class WriteReport {
   stored = 0;
   /** Lines that were not read the fast way: all of them, if some are not UTF-8. */
   linesSeen = 0;
+  /** Series that were not there before, whether they were made or refused. */
+  newSeries = 0;
   /** Points that could be read. */
   read = 0;
   /**
@@ -46,9 +48,9 @@ export class WriteReport {
     this.#dropped++;
   }
 
-  /** A point that is older than the policy keeps. */
-  dropBeyondRetention(): void {
-    this.#beyondRetention++;
+  /** Points that are older than the policy keeps. */
+  dropBeyondRetention(count = 1): void {
+    this.#beyondRetention += count;
   }
 
   /** Points that were read and not stored. */

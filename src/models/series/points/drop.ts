@@ -24,14 +24,18 @@ const SERIES = 2;
 const U32_MAX = 0xffffffff;
 const HOUR_MAX = 2 ** 31;
 
-export interface Drop {
+/** All points of the policies, or those of a window, or those of some series. */
+export interface DroppedPoints {
+  readonly policyIds: readonly number[];
+  readonly startHour?: number | undefined;
+  /** Ascending. */
+  readonly seriesIds?: Uint32Array | undefined;
+}
+
+export interface Drop extends DroppedPoints {
   readonly number: number;
   /** Sequence of the last head it is about. */
   readonly head: number;
-  readonly policyIds: readonly number[];
-  readonly startHour: number | undefined;
-  /** Ascending. */
-  readonly seriesIds: Uint32Array | undefined;
 }
 
 interface KnownDrop extends Drop {
@@ -48,14 +52,14 @@ export class Drops implements Dropped {
     this.#next = 1;
     const { start, end } = rangeOf(dropPrefix);
     for (const [key, bytes] of view.range(start, end)) {
-      this.#add(decode(readKeyU48(key, 2), bytes)).isDurable = true;
+      this.#add(decodeDrop(readKeyU48(key, 2), bytes)).isDurable = true;
     }
   }
 
   /** Drops what is in heads up to `head`. */
   put(tx: Transaction, what: Omit<Drop, "number">): void {
     const drop = { ...what, number: this.#next++ };
-    tx.put(dropKey(drop.number), encode(drop));
+    tx.put(dropKey(drop.number), encodeDrop(drop));
     tx.onApplied(() => this.#add(drop));
     tx.onDurable(() => {
       const known = this.#all.get(drop.number);
@@ -111,7 +115,7 @@ function isOfWindow(drop: Drop, window: HeadWindow): boolean {
   return drop.startHour === undefined || drop.startHour === window.startHour;
 }
 
-function encode(drop: Drop): Uint8Array {
+export function encodeDrop(drop: Omit<Drop, "number">): Uint8Array {
   const writer = new SeriesWriter();
   writer.u8(FORMAT);
   writer.integer(drop.head);
@@ -133,7 +137,7 @@ function encode(drop: Drop): Uint8Array {
   return writer.written();
 }
 
-function decode(number: number, bytes: Uint8Array): Drop {
+export function decodeDrop(number: number, bytes: Uint8Array): Drop {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruption("the format of a drop is not 1");
   const head = reader.count(0, U32_MAX);

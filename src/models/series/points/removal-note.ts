@@ -21,14 +21,23 @@ export interface Removal {
   readonly seriesIds: readonly number[];
 }
 
+export type StoredRemoval = Omit<Removal, "time"> & { readonly time: string };
+
 export function noteRemoval(tx: Transaction, removal: Removal): void {
-  tx.put(removalKey, jsonBytes({ ...removal, time: String(removal.time) }));
+  tx.put(removalKey, jsonBytes(storedRemoval(removal)));
   tx.delete(removalKey);
 }
 
 export function readRemoval(value: Uint8Array): Removal {
-  const note = readJson<Omit<Removal, "time"> & { readonly time: string }>(value);
-  return { ...note, time: BigInt(note.time) };
+  return removalOf(readJson<StoredRemoval>(value));
+}
+
+export function storedRemoval(removal: Removal): StoredRemoval {
+  return { ...removal, time: String(removal.time) };
+}
+
+export function removalOf(stored: StoredRemoval): Removal {
+  return { ...stored, time: BigInt(stored.time) };
 }
 
 /** The removed points as a write without fields: for whoever asks about their series and times. */

@@ -29,6 +29,8 @@ import { hasPointsElsewhere, seriesWithBlocks } from "./window-series.ts";
 import type { Window } from "./window-stats.ts";
 import { noStats, readWindows } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
+import type { DroppedPoints } from "./drop.ts";
+import type { SeriesOutside } from "./window-series.ts";
 
 /** Points of one batch, at most. */
 export const BATCH_ROWS_MAX = 100_000;
@@ -113,6 +115,15 @@ export class SeriesStorage implements DerivedState {
     return new StorageView(this.#shard.snapshot(), this.#heads.all, this.#drops);
   }
 
+  /** One of the next three. */
+  drop(tx: Transaction, { policyIds, startHour, seriesIds }: DroppedPoints): void {
+    if (seriesIds !== undefined) return this.dropSeries(tx, { seriesIds, policyIds });
+    for (const policyId of policyIds) {
+      if (startHour === undefined) this.dropPolicy(tx, policyId);
+      else this.dropWindow(tx, { policyId, startHour });
+    }
+  }
+
   /** Drops all points of a policy, whose id is not used again. */
   dropPolicy(tx: Transaction, policyId: number): void {
     deleteRange(tx, blocksOfPolicy(policyId));
@@ -128,8 +139,8 @@ export class SeriesStorage implements DerivedState {
   }
 
   /**
-   * Drops series, whose ids are not used again, from these policies. Queries for them may still
-   * find their points until those are removed in the background.
+   * Drops series from these policies. Queries for them may still find their points until those are
+   * removed in the background, and they must get no new ones before seal() has done that.
    */
   dropSeries(
     tx: Transaction,
@@ -148,16 +159,9 @@ export class SeriesStorage implements DerivedState {
   }
 
   /** Whether a series has points in another window of these policies than `but`. */
-  hasPointsElsewhere(
-    tx: Transaction,
-    series: {
-      readonly seriesId: number;
-      readonly policyIds: readonly number[];
-      readonly but: WindowPlace;
-    },
-  ): boolean {
+  hasPointsElsewhere(view: ReadView, series: SeriesOutside): boolean {
     const recent = { heads: this.#heads.all, drops: this.#drops };
-    return hasPointsElsewhere(tx, series, recent);
+    return hasPointsElsewhere(view, series, recent);
   }
 
   /**
@@ -249,14 +253,7 @@ export class SeriesStorage implements DerivedState {
     await this.#background.close();
   }
 
-  #drop(
-    tx: Transaction,
-    what: {
-      readonly policyIds: readonly number[];
-      readonly startHour?: number;
-      readonly seriesIds?: Uint32Array;
-    },
-  ): void {
+  #drop(tx: Transaction, what: DroppedPoints): void {
     tx.atCommit((at) => {
       // What is written from now on is not dropped: it goes into the next head.
       this.#heads.freeze();

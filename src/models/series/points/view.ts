@@ -41,7 +41,7 @@ interface WindowParts {
 }
 
 /** What is to be read of a series: these fields, in these windows, from one instant to another. */
-interface ReadPart {
+export interface ReadPart {
   readonly fieldIds: readonly number[];
   readonly startHours: ReadonlySet<number>;
   readonly from: bigint;

@@ -29,19 +29,21 @@ export function seriesWithBlocks(
   return ids;
 }
 
+export interface SeriesOutside {
+  readonly seriesId: number;
+  readonly policyIds: readonly number[];
+  readonly but?: WindowPlace | undefined;
+}
+
 /** Whether a series has points in any window of these policies but `but`. */
 export function hasPointsElsewhere(
   view: ReadView,
-  series: {
-    readonly seriesId: number;
-    readonly policyIds: readonly number[];
-    readonly but: WindowPlace;
-  },
+  series: SeriesOutside,
   recent: { readonly heads: readonly Head[]; readonly drops: Drops },
 ): boolean {
   const { seriesId, policyIds, but } = series;
   const isElsewhere = ({ policyId, startHour }: WindowPlace): boolean => {
-    return policyId !== but.policyId || startHour !== but.startHour;
+    return policyId !== but?.policyId || startHour !== but.startHour;
   };
   for (const head of recent.heads) {
     for (const window of head.windows()) {

@@ -12,7 +12,7 @@ import type {
   SourceItem,
   SourceQuery,
 } from "../../../engine/series/statements/series-api.ts";
-import type { ColumnType } from "../../../influxql/result.ts";
+import type { ColumnType } from "../../../influxql/column-type.ts";
 import { decodeData, encodeData } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
 import type {

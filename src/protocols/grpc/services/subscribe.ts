@@ -192,9 +192,9 @@ class CallSubscriber implements EncodedSubscriber {
     this.#call.write(encodeDelivery({ deliveryId, revoked: reason }));
   }
 
-  ended(reason: string): void {
+  ended(reason: string, { isPassing } = { isPassing: false }): void {
     this.#subscription = undefined;
-    this.#end(this.#live.draining ? status.UNAVAILABLE : status.ABORTED, reason);
+    this.#end(isPassing || this.#live.draining ? status.UNAVAILABLE : status.ABORTED, reason);
   }
 
   #sent(size: number): void {

@@ -45,8 +45,9 @@ export async function changeEvents(
   change: EventsChange,
 ): Promise<void> {
   const { namespace, args } = change;
-  const atCommit = (run: (events: EventsScope) => void, bytes = 0): void => {
-    conversation.atCommit(namespace, run, EVENT_ROWS_BYTES + bytes);
+  const atCommit = (run: (events: EventsScope) => void, bytes = 0): Promise<void> | undefined => {
+    const about = { topic: args.text(0), heldBytes: EVENT_ROWS_BYTES + bytes };
+    return conversation.atCommit(namespace, run, about);
   };
   switch (change.operation) {
     case "events.publish": {
@@ -72,7 +73,8 @@ export async function changeEvents(
     default: {
       const run = settling(change);
       allow(change, "settleEncoded", args.text(0), outcomes[change.operation]);
-      return atCommit(run);
+      const about = { deliveryId: args.text(0), heldBytes: EVENT_ROWS_BYTES };
+      return conversation.atCommit(namespace, run, about);
     }
   }
 }

@@ -176,9 +176,9 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
   ["getStats getCluster getClusterBrokers", figures],
-  ["transferLeadership", admin("failover")],
+  ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
   ["getBackup", admin("bgsave")],
-  ["getServer", ({ allows }) => allows(serverRequest())],
+  ["getServer getShards", ({ allows }) => allows(serverRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],
   ["listLimits", ({ allows }) => allows()],
 ];

@@ -114,7 +114,7 @@ export async function writeLines(
   access.authorizeWrite(caller, { database, lines, client });
   if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
   try {
-    const { message } = await writes.write({ ...target, isStrict: true });
+    const { message } = await writes.write({ ...target, isStrict: true, isUnordered: true });
     return message === undefined ? noContent : influxError(400, message);
   } catch (error) {
     return writeError(error, database);

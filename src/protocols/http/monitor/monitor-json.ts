@@ -1,6 +1,6 @@
 /** What the monitor shows, as JSON. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
-import type { EventLife } from "../../../engine/events/monitor/monitor.ts";
+import type { EventLife } from "../../../engine/events/monitor/topic-reads.ts";
 import type { Listed } from "../../../engine/events/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { storedEventJson } from "../event-json.ts";
@@ -23,6 +23,7 @@ const backlogFields = {
 export const topicStandingFields = {
   ...backlogFields,
   nextDueAt: at("When the next pending event is due"),
+  shard: count("With several shards: the one that has the topic"),
   published: count("Events since the topic was created"),
   fired: count("Of them, those that have become due"),
   groups: optional(

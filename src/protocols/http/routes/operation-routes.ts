@@ -271,6 +271,8 @@ const retention = route({
   },
 });
 
+const shardEnds = /^[1-9]\d?:\d{1,15}:\d{1,10}(?:,[1-9]\d?:\d{1,15}:\d{1,10})*$/;
+
 const backup = route({
   method: "GET",
   path: "/api/v1/backup",
@@ -280,6 +282,9 @@ const backup = route({
   query: object({
     since: optional(integer({ description: "Only the log behind this record", minimum: 0 })),
     checksum: optional(integer({ description: "Of that record; needed with it", minimum: 0 })),
+    shards: optional(
+      string({ description: "The same for each further shard: shard:record:checksum,…" }),
+    ),
   }),
   responses: {
     200: {
@@ -287,14 +292,22 @@ const backup = route({
       content: { "application/octet-stream": { type: "string", format: "binary" } },
     },
   },
-  async handle({ query: { since: index, checksum: chain } }, backend) {
+  async handle({ query: { since: index, checksum: chain, shards } }, backend) {
     if (backend.backup === undefined) {
       throw new CronosError("NOT_FOUND", "The database is not in files");
     }
     if ((index === undefined) !== (chain === undefined)) {
       throw invalid("query.checksum", chain, "a checksum with since, and none without");
     }
-    const since = index === undefined || chain === undefined ? undefined : { index, chain };
+    if (shards !== undefined && (index === undefined || !shardEnds.test(shards))) {
+      throw invalid("query.shards", shards, "shard:record:checksum with commas between, and since");
+    }
+    const further = (shards?.split(",") ?? []).map((each) => {
+      const [shard = 0, last = 0, checksum = 0] = each.split(":").map(Number);
+      return { shard, index: last, chain: checksum };
+    });
+    const isFull = index === undefined || chain === undefined;
+    const since = isFull ? undefined : { index, chain, further };
     const body = new LentBody(await backend.backup(since));
     return { status: 200, body, contentType: "application/octet-stream" };
   },

@@ -17,7 +17,8 @@ import { guardedEvents } from "../../../engine/auth/guarded-events.ts";
 import { eventsDeed } from "../../../engine/auth/noted-events.ts";
 import type { ChangeOfEvents } from "../../../engine/auth/noted-events.ts";
 import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
-import type { Transaction } from "../../../shard/transaction.ts";
+import type { PublishReceipt } from "../../../engine/events/events-api.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { checkExpected, ExpectedIds } from "../expected-ids.ts";
 import type { Expectation } from "../expected-ids.ts";
@@ -33,6 +34,8 @@ const REPLAY_COUNT_MAX = 10_000;
 
 /** Of what is durable. */
 const reading = ["readonly"] as const;
+
+type Done = void | Promise<void>;
 
 export const eventCommands: readonly CommandSpec[] = [
   command("EVENT.PUBLISH", -6, ["write"], "Stores an event with a due time", publish),
@@ -55,7 +58,7 @@ function command(
   return { name, arity, flags, group: "event", since: "0.1.0", summary, handler };
 }
 
-function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
   const words = new Words(args);
   const topic = words.text();
   const id = words.text();
@@ -70,6 +73,10 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   // In a transaction it is published at COMMIT, so errors that can be detected now must be thrown
   // now.
   engine.checkEvent(event);
+  const away = awayEvents(client, topic);
+  if (away !== undefined) {
+    return away.publish(event, { replace }).then((done) => writeReceipt(reply, done, replace));
+  }
   const { id: namespaceId } = client.session.namespace;
   const expected = expectedOf(client, { topic, id, namespaceId });
   const receipt = client.session.blindly((tx) => {
@@ -77,11 +84,20 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
     if (expected !== undefined && !replace) checkExpected(expected, published.duplicate, event);
     return published;
   }, sizeOf(args));
-  if (receipt === undefined) {
-    if (expected === "known" && !replace) reply.simple("DUPLICATE");
-    else reply.queued();
-    return;
-  }
+  if (receipt !== undefined) return writeReceipt(reply, receipt, replace);
+  return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
+}
+
+/** Outside of transactions: the events of the namespace, if another shard has the topic. */
+function awayEvents({ server, session }: RespClient, topic: string): EventsApi | undefined {
+  const { shards } = server.engine;
+  const isInside = session.isAtomic || session.transaction !== undefined;
+  if (shards === undefined || isInside) return undefined;
+  const { id, name } = session.namespace;
+  return shards.topics.isAway(topicRef(id, topic)) ? server.engine.eventsOf(name) : undefined;
+}
+
+function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: boolean): void {
   reply.map(replace ? 5 : 4);
   writeEntry(reply, "partition", receipt.partition);
   writeEntry(reply, "offset", receipt.offset);
@@ -117,47 +133,47 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
   ExpectedIds.of(transaction).changed({ ...selector, topic });
 }
 
-/** Returns what notes a change of many events once it is durable, and returns their number. */
-function noting(client: RespClient): (tx: Transaction, change: ChangeOfEvents) => number {
-  const { account, server, session } = client;
-  const { name: namespace } = session.namespace;
-  return (tx, change) => {
-    const deed = eventsDeed(change, account);
-    const { changes } = server.engine.users;
-    if (deed !== false) tx.onDurable(() => void changes.note(account, { ...deed, namespace }));
-    return change.count;
-  };
-}
-
-function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
   const words = new Words(args);
-  const selector = selectorOf(words.text(), words);
-  const { engine } = client.server;
-  const namespaceId = client.session.namespace.id;
-  expectChange(client, selector);
-  const note = noting(client);
-  const count = client.session.blindly((tx) => {
-    return note(tx, { selector, count: engine.eventsIn(tx, namespaceId).cancel(selector) });
-  });
-  if (count === undefined) reply.queued();
-  else reply.integer(count);
+  return change(client, { selector: selectorOf(words.text(), words) }, reply);
 }
 
-function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
   const words = new Words(args);
   const topic = words.text();
   const at = time(client, words);
-  const selector = selectorOf(topic, words);
-  const { engine } = client.server;
-  const namespaceId = client.session.namespace.id;
+  return change(client, { selector: selectorOf(topic, words), at }, reply);
+}
+
+/** Cancels events, or with a time moves them. A change of many is noted once it is durable. */
+function change(
+  client: RespClient,
+  wanted: Omit<ChangeOfEvents, "count">,
+  reply: ReplyWriter,
+): Done {
+  const { account, server, session } = client;
+  const [{ engine }, { id, name: namespace }] = [server, session.namespace];
+  const { selector, at } = wanted;
+  const note = (count: number): void => {
+    const deed = eventsDeed({ ...wanted, count }, account);
+    if (deed !== false) void engine.users.changes.note(account, { ...deed, namespace });
+  };
+  const away = awayEvents(client, selector.topic);
+  if (away !== undefined) {
+    const changed = at === undefined ? away.cancel(selector) : away.reschedule(selector, at);
+    return changed.then((count) => {
+      note(count);
+      reply.integer(count);
+    });
+  }
   expectChange(client, selector);
-  const note = noting(client);
-  const count = client.session.blindly((tx) => {
-    const moved = engine.eventsIn(tx, namespaceId).reschedule(selector, at);
-    return note(tx, { selector, count: moved, at });
+  const count = session.blindly((tx) => {
+    const events = engine.eventsIn(tx, id);
+    const changed = at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
+    tx.onDurable(() => note(changed));
+    return changed;
   });
-  if (count === undefined) reply.queued();
-  else reply.integer(count);
+  return count === undefined ? reply.queued() : reply.integer(count);
 }
 
 async function pending(

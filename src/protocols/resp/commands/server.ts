@@ -85,7 +85,7 @@ function wait(
   const timeoutMs = timeoutAt(args, 1);
   if (timeoutMs < 0) throw new ReplyError("ERR timeout is negative");
   const { session, server: { clock } } = client;
-  const written = session.readVersion;
+  const written = session.readIndex;
   const count = (): number => {
     return knownNodes(client).filter(({ isSelf, index }) => !isSelf && index >= written).length;
   };

@@ -13,7 +13,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Session, Transactions } from "../../../engine/sessions/session.ts";
 import { checkToken, rememberDone } from "../../../models/commits/commit-tokens.ts";
-import { versionOfStamp } from "../../../shard/group-commit.ts";
+import { versionOfStamp } from "../../../shard/stamps.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";

@@ -22,7 +22,7 @@ import type { ReplySlab } from "../reply-writer.ts";
 import type { ListeningServer } from "../resp-server.ts";
 import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
-import { admitted, enterContext, errorReply, runAtCommit } from "./run-here.ts";
+import { admitted, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
@@ -106,7 +106,7 @@ export class Guest implements ClientConnection, Here {
     });
     this.client.router = {
       run: (command, reply) => {
-        if (branch.isCalm(this.version)) return runCommand(this.client, command, reply);
+        if (isCalm(this, command)) return runCommand(this.client, command, reply);
         const run = () => (this.#isGone ? undefined : runCommand(this.client, command, reply));
         return admitted(this, command, run);
       },
@@ -241,8 +241,8 @@ export class Guest implements ClientConnection, Here {
     };
     try {
       if (this.#kind === "commit") {
-        runAtCommit(this, command);
-        return reply.ok();
+        const coming = runAtCommit(this, command);
+        return coming === undefined ? reply.ok() : coming.then(() => reply.ok());
       }
       const run = () => command.spec.handler(this.client, command.args, reply);
       const done = admitted(this, command, run);

@@ -60,6 +60,11 @@ export class Parts implements Here {
     return owner ?? this.links.own;
   }
 
+  /** The shard that has the ordered map of the client's namespace. */
+  get ownerOfMap(): number {
+    return this.coordinator.ownerOfMap(this.client.session.namespaceName);
+  }
+
   /** The reply of a command's handler on one shard, be it an error. Rejects if it is lost. */
   async part(shard: number, command: SentCommand): Promise<Buffer> {
     if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");

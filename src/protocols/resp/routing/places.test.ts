@@ -13,7 +13,8 @@ test("placeOf() goes by the group, the command and its second word", () => {
   const places = {
     keys: ["GET k", "OBJECT ENCODING k", "MEMORY USAGE k"],
     keyspace: ["SCAN 0", "FLUSHALL"],
-    meta: ["ZGET k", "BUCKET.LIST", "ACL SETUSER u", "NAMESPACE CREATE n", "SERIES.STREAM"],
+    map: ["ZGET k", "ZWATCH k", "GETREADVERSION"],
+    meta: ["BUCKET.LIST", "ACL SETUSER u", "NAMESPACE CREATE n", "SERIES.STREAM"],
     all: ["INFO", "CLIENT list", "CONFIG SET a b"],
     shared: ["SUBSCRIBE c", "CLIENT TRACKING ON"],
     here: ["PING", "ACL WHOAMI", "NAMESPACE USE n", "CONFIG GET a", "WAIT 0 0", "OBJECT HELP"],

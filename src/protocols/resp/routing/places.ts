@@ -3,6 +3,7 @@
  *
  *   keys       on the shards that have its keys
  *   keyspace   on all shards that have keys, as one transaction
+ *   map        on the shard that has the ordered map of the namespace
  *   meta       on the meta shard, which has all other data
  *   all        in all processes, each of which has its own clients and counts
  *   shared     here; it is answered when the other processes have heard of it
@@ -10,18 +11,20 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Entries } from "../../../engine/shards/lock-names.ts";
 import { keysOf } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
 import { mayWrite } from "../client-pause.ts";
+import { isWord, keyAt } from "../commands/arguments.ts";
 import { findSubcommand, withSecondWord } from "../subcommands.ts";
 
-export type Place = "keys" | "keyspace" | "meta" | "all" | "shared" | "here";
+export type Place = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
 
 const ofGroups: Readonly<Record<CommandGroup, Place>> = {
   string: "keys",
   hash: "keys",
   generic: "keys",
-  zmap: "meta",
+  zmap: "map",
   document: "meta",
   event: "meta",
   namespace: "meta",
@@ -37,7 +40,8 @@ const ofGroups: Readonly<Record<CommandGroup, Place>> = {
 const names: Readonly<Record<Place, string>> = {
   keys: "memory|usage",
   keyspace: "dbsize flushall flushdb keys randomkey scan",
-  meta: "acl getreadversion kr.admin tick volume.admin",
+  map: "getreadversion",
+  meta: "acl kr.admin tick volume.admin",
   all: `
     client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
     getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset
@@ -81,6 +85,13 @@ export function keyArguments({ spec, args }: Omit<SentCommand, "name">): readonl
 
 export function keyNames(command: SentCommand): Key[] {
   return keyArguments(command).map(keyFromBytes);
+}
+
+/** Of a command whose place is "map". A stamp must not pass one that is prepared. */
+export function entriesOf({ spec, args }: SentCommand): Entries {
+  if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
+  const isStamped = spec.name === "ZMUTATE" && isWord(args[2], "SET_VERSIONSTAMPED_VALUE");
+  return isStamped ? "all" : [keyAt(args, 0)];
 }
 
 /** Some commands on documents write without saying so. */

@@ -27,8 +27,8 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   if (slot < 0 || routing === undefined) return;
   const { routes, links } = routing.shards;
   const owner = routes.map.ownerOf(slot);
-  const port = routing.portOf(owner);
+  const place = routing.portOf(owner);
   // A shard that has never listened is reached as from any other port.
-  if (owner === links.own || port === undefined) return;
-  throw new ReplyError(`MOVED ${slot} ${address(client).host}:${port}`);
+  if (owner === links.own || place === undefined) return;
+  throw new ReplyError(`MOVED ${slot} ${place.host ?? address(client).host}:${place.port}`);
 }

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { randomRedisCommand, RandomWords } from "../../../../test/support/random-redis-commands.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { randomMapCommand } from "../../../../test/support/random-map-commands.ts";
+import { createMaps, mapNamespaces } from "../../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
@@ -37,16 +39,20 @@ for (const seed of seeds(1, 20)) {
   test(`Router answers as one shard does, seed ${seed}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 3, seed });
     const one = await ofOneShard(all);
+    await createMaps(all);
+    for (const name of mapNamespaces) await one.call(`NAMESPACE CREATE ${name}`);
     const clients = [0, 1, 2].map((shard) => all.connect(shard));
     const words = new RandomWords(new SeededRandom(seed));
     await replayable(seed, async () => {
       for (let round = 0; round < rounds(120, 1_000); round++) {
-        const drawn = Array.from({ length: 60 }, () => randomRedisCommand(words));
+        const draw = () => (words.below(3) === 0 ? randomMapCommand : randomRedisCommand)(words);
+        const drawn = Array.from({ length: 80 }, draw);
         const isMoving = round % 4 === 3;
         // A change of the map counts as one of the keys that are watched.
         const left = isMoving ? /^WATCH$/i : /^$/;
         const steady = drawn.filter(([name = ""]) => !unsteady.test(name) && !left.test(name));
-        const commands = [["HELLO", String(2 + (round % 2))], ...steady, ["DISCARD"], ["UNWATCH"]];
+        const ends = [["DISCARD"], ["UNWATCH"], ["NAMESPACE", "USE", "global"]];
+        const commands = [["HELLO", String(2 + (round % 2))], ...steady, ...ends];
         const spread = isMoving ? all.shards(0).spreadOver(1 + words.below(3)) : undefined;
         const [got, want] = [
           await clients[round % 3]?.raw(...commands),

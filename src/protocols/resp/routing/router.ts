@@ -2,8 +2,8 @@
  * Runs each command of a client where its data is (places.ts).
  *
  * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
- * order, and so do the replies. Commands on other data do the same among themselves. Any other
- * change of places waits until all before it is answered.
+ * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
+ * on other data. Any other change of places waits until all before it is answered.
  */
 import { META } from "../../../cluster/slot-map.ts";
 import { isAnswerLost } from "../../../engine/shards/coordinator.ts";
@@ -21,7 +21,7 @@ import type { PartsHost } from "./parts.ts";
 import { isWrite, nameOf, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { checkSlots, routesItself } from "./redirects.ts";
-import { admitted } from "./run-here.ts";
+import { admitted, isCalm } from "./run-here.ts";
 import { runSplit } from "./split-commands.ts";
 import { SpreadExec } from "./spread-exec.ts";
 import { Watches } from "./watches.ts";
@@ -61,9 +61,11 @@ export class Router implements CommandRouter {
     const { behind, routes } = this.#host.shards;
     if (behind !== undefined) throw behind;
     const place = placeOf(command);
-    const ready = this.#ready(place) ?? (place === "keys" ? routes.held : undefined);
+    const isOfData = place === "keys" || place === "map" || place === "meta";
+    const ready = this.#ready(place) ?? (isOfData ? routes.held : undefined);
     if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
     if (place === "keys") return this.#onKeys(command, reply);
+    if (place === "map") return this.#onShard(this.#state.parts.ownerOfMap, command, reply);
     if (place === "meta") return this.#onShard(META, command, reply);
     if (this.#made !== undefined) this.#made.parts.forwarder.context++;
     if (place === "keyspace") return this.#onKeyspace(command, reply);
@@ -99,7 +101,7 @@ export class Router implements CommandRouter {
     if (place === this.#lastData) return forwarder?.isFull === true ? forwarder.idle() : undefined;
     const idle = forwarder?.idle();
     if (idle !== undefined || place === "here") return idle;
-    if (place === "keys" || place === "meta") this.#lastData = place;
+    if (place === "keys" || place === "map" || place === "meta") this.#lastData = place;
     const { session } = this.#client;
     // The replies before it report a loss.
     return session.pending ? session.settled()?.catch(() => {}) : undefined;
@@ -150,7 +152,7 @@ export class Router implements CommandRouter {
   #local(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#state;
-    if (parts.branch.isCalm(parts.version)) return runCommand(client, command, reply);
+    if (isCalm(parts, command)) return runCommand(client, command, reply);
     const made = this.#made;
     const done = admitted(parts, command, () => {
       if (this.#made !== made) throw clientGone();

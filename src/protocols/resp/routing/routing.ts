@@ -16,6 +16,8 @@ import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
+import { byProcess } from "../../../cluster/links.ts";
+import type { ShardPort } from "../command.ts";
 import { isReply } from "../reply-error.ts";
 
 /** `client` is the number of its coordinator. */
@@ -44,13 +46,12 @@ export class Routing implements RespRouting, RouterHost {
   /** Before the shards are started. */
   constructor(shards: Shards, options: RespServerOptions) {
     const { links } = shards;
-    const each = <T>(make: () => T): T[] => Array.from({ length: links.count }, make);
     this.shards = shards;
     this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
     this.shared = new SharedClients(links, this.#server);
-    this.#guests = each(() => new Map());
-    this.#remotes = each(() => new Map());
-    this.#slabs = each(() => new ReplySlab());
+    this.#guests = byProcess(() => new Map());
+    this.#remotes = byProcess(() => new Map());
+    this.#slabs = byProcess(() => new ReplySlab());
     this.#service = links.offer<Calls>("resp", {
       take: (from, client, batch) => this.#guest(from, client, batch).take(batch),
       read: (from, client, bytes) => this.#guests[from]?.get(client)?.read(bytes),
@@ -74,7 +75,7 @@ export class Routing implements RespRouting, RouterHost {
     return new Router(client, this);
   }
 
-  portOf(shard: number): number | undefined {
+  portOf(shard: number): ShardPort | undefined {
     return this.shared.ports[shard];
   }
 

@@ -7,7 +7,8 @@ import { errorText } from "../reply-error.ts";
 import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
-import { isWrite, keyNames, placeOf } from "./places.ts";
+import { claimTopics } from "./claim-topics.ts";
+import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
 
 const slab = new ReplySlab();
 const noReply = Buffer.alloc(0);
@@ -46,23 +47,38 @@ export interface Here {
   readonly version: number;
 }
 
-/** Runs a command when its keys are free: see Branch.admit(). */
+/** Whether a command needs no admitted(). */
+export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
+  return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
+}
+
+/** Runs a command when its topics are here and its keys are free: see Branch.admit(). */
 export function admitted(
   { client, branch, version }: Here,
   command: SentCommand,
   run: () => void | Promise<void>,
 ): void | Promise<void> {
-  if (branch.isCalm(version)) return run();
-  const commands = command.spec.name === "exec" ? (client.queue?.commands ?? []) : [command];
-  const need = needOf(commands, version);
-  return need.keys?.length === 0 ? run() : branch.admit(need, run);
+  const isExec = command.spec.name === "exec";
+  const commands = isExec ? (client.queue?.commands ?? []) : [command];
+  const admit = (): void | Promise<void> => {
+    if (branch.isCalm(version)) return run();
+    const need = needOf(commands, version);
+    const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
+    return isOfOtherData ? run() : branch.admit(need, run);
+  };
+  const isInside = isExec || client.session.transaction !== undefined;
+  const coming = isInside ? claimTopics(client, commands) : undefined;
+  return coming === undefined ? admit() : coming.then(admit);
 }
 
 function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
   const onKeys = commands.filter((each) => placeOf(each) === "keys" || each.spec.name === "watch");
   const onAll = commands.filter((each) => placeOf(each) === "keyspace");
   const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);
-  return { keys, isWrite: [...onKeys, ...onAll].some(isWrite), version };
+  const onMap = commands.filter((each) => each.spec.group === "zmap");
+  const used = onMap.map(entriesOf);
+  const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
+  return { keys, entries, isWrite: [...onKeys, ...onAll, ...onMap].some(isWrite), version };
 }
 
 /** The reply that `run` writes, for a reply that is made of several. What it throws is thrown. */
@@ -83,9 +99,13 @@ export function errorReply(error: unknown): Buffer {
 
 /**
  * Lets a command of a MULTI run in the operation that commits the branch's transaction, as it would
- * in that of EXEC. Its reply is one of the branch's results then.
+ * in that of EXEC. Its reply is one of the branch's results then. The commit must wait for
+ * what is returned.
  */
-export function runAtCommit({ client, branch }: Here, command: CountedCommand): void {
+export function runAtCommit(
+  { client, branch }: Here,
+  command: CountedCommand,
+): Promise<unknown> | undefined {
   const { session } = client;
   const context = contextOf(client);
   must(session.transaction).atCommit((tx) => {
@@ -98,4 +118,5 @@ export function runAtCommit({ client, branch }: Here, command: CountedCommand): 
       enterContext(client, last);
     }
   });
+  return claimTopics(client, [command]);
 }

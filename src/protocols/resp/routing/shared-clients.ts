@@ -8,13 +8,13 @@ import type { Links, Service } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ScanCursors } from "../../../engine/keys/scan-cursors.ts";
 import { invalidateFor } from "../client-tracking.ts";
-import type { RespServer } from "../command.ts";
+import type { RespServer, ShardPort } from "../command.ts";
 import { applySettings } from "../commands/config.ts";
 
 type Settings = readonly (readonly [name: string, value: string])[];
 
 interface Calls {
-  joined(port: number | undefined, settings: Settings): void;
+  joined(port: ShardPort | undefined, settings: Settings): void;
   configure(settings: Settings): void;
   monitored(isOn: boolean): void;
   show(line: Buffer): void;
@@ -24,7 +24,7 @@ interface Calls {
 
 export class SharedClients {
   /** By shard: where clients of Redis Cluster reach it. */
-  readonly ports: (number | undefined)[] = [];
+  readonly ports: (ShardPort | undefined)[] = [];
   readonly cursors: ScanCursors;
   readonly #links: Links;
   readonly #service: Service<Calls>;
@@ -71,7 +71,7 @@ export class SharedClients {
   }
 
   /** Resolves when the other processes know the port of this shard. */
-  listensAt(port: number): Promise<void> {
+  listensAt(port: ShardPort): Promise<void> {
     this.ports[this.#links.own] = port;
     for (const other of this.#links.others) this.#join(other);
     return this.#links.heard();

@@ -42,3 +42,14 @@ test("a namespace cannot be made and used in one MULTI", async (t) => {
   assert.match(String(answers.at(-2)), /^-EXECABORT .*with several shards/);
   assert.equal(answers.at(-1), "0");
 });
+
+test("an EXEC that fails leaves its client in the namespace where it began", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [[, b, c], client] = [all.keys(), all.connect(0)];
+  await client.call("NAMESPACE CREATE other");
+  await all.engine(0).limits.set({ kind: "namespaces", name: "other" }, { storageBytes: 100 });
+  const queue = ["NAMESPACE USE other", `SET ${b} 1`, `SET ${c} ${"x".repeat(200)}`];
+  assert.match(String((await client.pipeline("MULTI", ...queue, "EXEC")).at(-1)), /^-OOM /);
+  await client.call(`SET ${b} 2`);
+  assert.equal(await all.connect(1).call(`GET ${b}`), "2");
+});

@@ -1,7 +1,7 @@
 /**
  * EXEC on several shards. All keys of the queue are locked first, so it meets no conflicts.
  *
- *   commands on keys              run in order, in the transaction
+ *   commands on keys and maps     run in order, in the transaction
  *   those on other data           run in order on the meta shard, in the operation that commits
  *   those on the connection       run in order, at once
  *   PUBLISH, and those on all     run when the transaction is committed
@@ -17,7 +17,7 @@ import { runCommand } from "../run-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { SEVERAL } from "./parts.ts";
 import type { Parts } from "./parts.ts";
-import { isWrite, keyNames, nameOf, placeOf } from "./places.ts";
+import { entriesOf, isWrite, keyNames, nameOf, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { firstError } from "./read-reply.ts";
 import { routesItself } from "./redirects.ts";
@@ -46,15 +46,16 @@ export class SpreadExec {
     for (const command of commands) {
       const place = this.#placeOf(command);
       const isUse = nameOf(command) === "namespace|use";
-      if (isUse && this.#idOf(String(command.args[1])) !== undefined) {
+      if (isUse && coordinator.idOf(String(command.args[1])) !== undefined) {
         namespace = String(command.args[1]);
       }
       // In a namespace that does not exist the command fails.
-      if (place === "keys") this.plan.addKeys(this.#idOf(namespace) ?? 0, keyNames(command));
+      if (place === "keys") this.plan.addKeys(coordinator.idOf(namespace) ?? 0, keyNames(command));
+      if (place === "map") this.#addEntries(namespace, command);
       if (place === "keyspace")
         this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
       if (place === "meta") this.plan.addShard(META);
-      const isData = place === "keys" || place === "keyspace" || place === "meta";
+      const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
       this.isOfData &&= isData;
       this.needsSteps ||= isUse || place === "all" || place === "shared";
@@ -63,6 +64,20 @@ export class SpreadExec {
 
   /** Writes the reply. Rejects if nothing was done, or as Coordinator.end() does. */
   async run(reply: ReplyWriter): Promise<void> {
+    const { client, forwarder } = this.#parts;
+    const { namespaceName, resets } = client.session;
+    try {
+      await this.#run(reply);
+    } catch (error) {
+      // Otherwise the client would send it again, and go on, in one that it has only passed.
+      const hasLeft = client.session.namespaceName !== namespaceName;
+      if (hasLeft && client.session.resets === resets) client.session.enterNamespace(namespaceName);
+      forwarder.context++;
+      throw error;
+    }
+  }
+
+  async #run(reply: ReplyWriter): Promise<void> {
     const { coordinator, client, links } = this.#parts;
     const isOwn = !coordinator.isOpen;
     this.#checkNamespaces();
@@ -128,7 +143,7 @@ export class SpreadExec {
     // What it reads at commit must fit the keys, which stay locked only if it counts as a write.
     parts.coordinator.use(META, true);
     if (parts.links.own === META) {
-      runAtCommit(parts, command);
+      await runAtCommit(parts, command);
       return Buffer.alloc(0);
     }
     const answer = await parts.forwarder.ask(META, command, "commit");
@@ -141,6 +156,7 @@ export class SpreadExec {
     const { client, links } = this.#parts;
     const place = this.#placeOf(command);
     if (place === "keys") return this.#parts.ownerOf(command);
+    if (place === "map") return this.#parts.ownerOfMap;
     if (place === "keyspace") return routesItself(client) ? links.own : SEVERAL;
     return place === "meta" ? META : undefined;
   }
@@ -161,12 +177,11 @@ export class SpreadExec {
     return command.spec.name === "COMMIT" ? "meta" : placeOf(command);
   }
 
-  #idOf(namespace: string): number | undefined {
-    try {
-      return this.#parts.client.session.findNamespace(namespace).id;
-    } catch {
-      return undefined;
-    }
+  /** In a namespace that does not exist the command fails, on the shard of this process. */
+  #addEntries(namespace: string, command: CountedCommand): void {
+    const id = this.#parts.coordinator.idOf(namespace);
+    if (id === undefined) this.plan.addShard(this.#parts.links.own);
+    else this.plan.addEntries(id, entriesOf(command));
   }
 
   /** Other shards hear of a new namespace only when it is committed. */
@@ -174,12 +189,12 @@ export class SpreadExec {
     const names = this.#commands.map(nameOf);
     const at = names.findIndex((name) => changeNamespaces.test(name));
     const isAffected = (command: CountedCommand): boolean => {
-      return nameOf(command) === "namespace|use" || placeOf(command).startsWith("key");
+      return nameOf(command) === "namespace|use" || /^(?:key|map)/.test(placeOf(command));
     };
     if (at < 0 || !this.#commands.slice(at).some(isAffected)) return;
     throw new ReplyError(
       "EXECABORT Transaction discarded because of: with several shards, namespaces must be " +
-        "changed before MULTI, or behind its commands on keys and NAMESPACE USE",
+        "changed before MULTI, or behind its commands on keys or ordered maps and NAMESPACE USE",
     );
   }
 }

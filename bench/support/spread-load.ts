@@ -1,0 +1,95 @@
+/** Loads for a server of several processes: events over gRPC, and TSBS cpu-only over HTTP. */
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { must } from "../../src/base/assert.ts";
+import { benchOptions } from "../../src/cli/bench/bench-options.ts";
+import { runBench } from "../../src/cli/bench/run-bench.ts";
+import type { ServerProcess } from "../../test/support/server-process.ts";
+import type { Figures } from "./figures.ts";
+import { cpuMs } from "./process-usage.ts";
+import { cpuFields, lineBodies } from "./tsbs-data.ts";
+import { queryTypes } from "./tsbs-queries.ts";
+
+const HOSTS = 100;
+const HOURS = 12;
+const BODY_LINES = 5_000;
+const CONNECTIONS = 8;
+/** So many of the bodies for each process have its code compiled, in another database. */
+const WARMING = 0.25;
+/** Of the bodies: they make the series, and are not measured. */
+const FIRST = 0.1;
+const QUERIES = 12;
+const PUBLISH_S = { warming: 15, measured: 20 } as const;
+
+export interface SpreadLoad {
+  readonly pids: readonly number[];
+  readonly scale: number;
+  /** Called before anything is measured. */
+  readonly limit: () => boolean;
+}
+
+/** Events a second; with "Busiest", in a second of the process that has worked most. */
+export async function publishLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+  const cpu = (): number[] => load.pids.map(cpuMs);
+  // Meanwhile code is compiled, and the topics find their shards.
+  const warmingS = Math.ceil(PUBLISH_S.warming * load.scale);
+  const measuredS = Math.ceil(PUBLISH_S.measured * load.scale);
+  const marks: { stored: number; elapsedMs: number; used: number[] }[] = [];
+  let [seconds, isLimited] = [0, false];
+  const options = { address: must(server.ready.grpc), topics: 12, publishers: 48, subscribers: 0 };
+  const times = { delayMs: 3_600_000, durationMs: (warmingS + measuredS + 1.5) * 1_000 };
+  await runBench(benchOptions("harness", { ...options, ...times }), {
+    progress: (progress) => {
+      if (++seconds === warmingS) isLimited = load.limit();
+      if (seconds > warmingS) marks.push({ ...progress, used: cpu() });
+    },
+  });
+  const [first, last] = [marks[0], marks[measuredS] ?? marks.at(-1)];
+  if (!isLimited || first === undefined || last === undefined) return {};
+  const busiest = Math.max(1, ...last.used.map((ms, at) => ms - (first.used[at] ?? 0)));
+  const events = (last.stored - first.stored) * 1_000;
+  const ms = Math.max(1, last.elapsedMs - first.elapsedMs);
+  return { events: events / ms, eventsBusiest: events / busiest };
+}
+
+/** Values and queries a second; with "Busiest", in a second of the process that has worked most. */
+export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+  const shape = { hosts: Math.ceil(HOSTS * load.scale), hours: HOURS, seed: 1 };
+  const post = async (path: string, body: Buffer | string = ""): Promise<void> => {
+    const answer = await fetch(server.url(path), { method: "POST", body });
+    const text = await answer.text();
+    if (!answer.ok || text.includes('"error"')) throw new Error(`${path}: ${text.slice(0, 300)}`);
+  };
+  const write = async (some: readonly Buffer[], database = "benchmark"): Promise<void> => {
+    const left = some.values();
+    const connection = async (): Promise<void> => {
+      for (const body of left) await post(`/write?db=${database}`, body);
+    };
+    await Promise.all(Array.from({ length: CONNECTIONS }, connection));
+    // It deletes nothing, but seals. Several shards would leave more of that work for later.
+    await post(`/query?db=${database}&q=DELETE FROM cpu WHERE time < 0`);
+  };
+  const text = must(queryTypes["double-groupby-all"])(shape, new SeededRandom(1));
+  const ask = async (count: number, database = "benchmark"): Promise<void> => {
+    const path = `/query?db=${database}&q=${encodeURIComponent(text)}`;
+    for (let asked = 0; asked < count; asked++) await post(path);
+  };
+  const rates = async (name: string, amount: number, work: () => Promise<void>) => {
+    const [before, began] = [load.pids.map(cpuMs), performance.now()];
+    await work();
+    const ms = performance.now() - began;
+    const busiest = Math.max(1, ...load.pids.map((pid, at) => cpuMs(pid) - (before[at] ?? 0)));
+    return { [name]: (amount * 1_000) / ms, [`${name}Busiest`]: (amount * 1_000) / busiest };
+  };
+  const bodies = [...lineBodies(shape, BODY_LINES)];
+  await post("/query?q=CREATE DATABASE warming; CREATE DATABASE benchmark");
+  await write(bodies.slice(0, Math.ceil(bodies.length * WARMING * load.pids.length)), "warming");
+  await ask(QUERIES, "warming");
+  await post("/query?q=DROP DATABASE warming");
+  await write(bodies.splice(0, Math.ceil(bodies.length * FIRST)));
+  if (!load.limit()) return {};
+  const values = bodies.length * BODY_LINES * cpuFields.length;
+  const written = await rates("values", values, () => write(bodies));
+  // Background work ends meanwhile.
+  await ask(QUERIES / 2);
+  return { ...written, ...(await rates("queries", QUERIES, () => ask(QUERIES))) };
+}

@@ -1,0 +1,55 @@
+/** The shards of the database, if it has several. */
+import { call } from "../../api/call.ts";
+import type { Shards } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { Dialog, open } from "../../parts/dialog.tsx";
+import { Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { useAnswer } from "../../state/poll.ts";
+import { may } from "../../state/session.ts";
+import { count, size } from "../../text/figures.ts";
+
+type Shard = Shards["shards"][number];
+
+export function ShardTable() {
+  const { shards = [], isMoving, problem } = useAnswer("getShards", {}, 5_000).value ?? {};
+  if (shards.length === 0) return null;
+  const columns: readonly (Column<Shard> | false)[] = [
+    { title: "Shard", cell: ({ shard }) => <b>{shard}</b> },
+    { title: "State", cell: ({ isUp }) => (isUp ? "up" : <span class="bad">down</span>) },
+    shards.some(({ leader }) => leader) && { title: "Leader", cell: ({ leader }) => leader },
+    {
+      title: "Slots",
+      kind: "number",
+      cell: ({ slots, plannedSlots }) =>
+        slots === plannedSlots ? count(slots) : `${count(slots)} → ${count(plannedSlots)}`,
+    },
+    { title: "Keys", kind: "number", cell: ({ keys }) => keys !== undefined && count(keys) },
+    { title: "Topics", kind: "number", cell: ({ topics }) => count(topics) },
+    {
+      title: "On disk",
+      kind: "number",
+      cell: ({ diskBytes }) => diskBytes !== undefined && size(diskBytes),
+    },
+  ];
+  return (
+    <Section title={isMoving ? "Shards, moving" : "Shards"}>
+      {problem !== undefined && <p class="problem">{problem}</p>}
+      <Table label="Shards" columns={columns} rows={shards} />
+      {may("addShards") && <Button onClick={() => open(<Add />)}>Add a shard…</Button>}
+    </Section>
+  );
+}
+
+function Add() {
+  const add = async (): Promise<string> => {
+    await call("addShards", { body: { count: 1 } });
+    return "Data is moving to the new shard";
+  };
+  return (
+    <Dialog title="Add a shard" action="Add" onSubmit={add}>
+      <p>Each machine starts another process, which gets its share of the keys and points.</p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ShardsStatus } from "../../engine/shards/shard-control.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { shownShards, whenMoved, whenTopicMoved } from "./remote-shards.ts";
+
+const shard = { shard: 0, isUp: true, slots: 8192, plannedSlots: 8192, topics: 0, followers: [] };
+const done: ShardsStatus = { isMoving: false, drainedNodes: [], shards: [shard] };
+
+test("shownShards() has a line for each shard, with nodes if there are any", () => {
+  assert.equal(
+    shownShards(done),
+    "SHARD  STATE  SLOTS  KEYS  TOPICS  DISK\n0      up     8192   -     0       -",
+  );
+  const shards = [
+    { ...shard, keys: 7, diskBytes: 3e6, leader: "n1", pinnedTo: "n1", followers: ["n2", "n3"] },
+    { ...shard, shard: 1, isUp: false, plannedSlots: 0 },
+  ];
+  assert.deepEqual(
+    shownShards({ isMoving: true, problem: "No way", drainedNodes: ["n2"], shards }).split("\n"),
+    [
+      "SHARD  STATE  SLOTS      KEYS  TOPICS  DISK  LEADER             FOLLOWERS",
+      "0      up     8192       7     0       3MB   n1 (pinned to n1)  n2 n3",
+      "1      down   8192 -> 0  -     0       -     -                  -",
+      "Drained: n2",
+      "Moving, held up: No way",
+    ],
+  );
+});
+
+test("whenMoved() bears a silent server for a time, and tells a lasting problem once", async () => {
+  const clock = new SimulatedClock();
+  const told: string[] = [];
+  const read = async (): Promise<ShardsStatus> => {
+    const seconds = clock.monotonic() / 1000;
+    if (seconds < 20 || seconds > 60) throw new Error("No answer");
+    return seconds < 50 ? { ...done, isMoving: true, problem: "Disk full" } : done;
+  };
+  const waiting = { read, clock, tell: (problem: string) => void told.push(problem) };
+  const moved = whenMoved(waiting);
+  await clock.advance(61_000);
+  assert.deepEqual([await moved, told], [done, ["Disk full"]]);
+  const refused = assert.rejects(whenMoved(waiting), /The change is stored, and goes on/);
+  await clock.advance(61_000);
+  await refused;
+});
+
+test("whenTopicMoved() asks again until the topic is there, but not after a failure", async () => {
+  let asked = 0;
+  const again = async () => ({ ...done, isMoving: ++asked < 3 });
+  const waiting = { clock: new SimulatedClock(), tell: () => {}, again };
+  await whenTopicMoved({ ...waiting, read: async () => done });
+  const failed = await whenTopicMoved({
+    ...waiting,
+    read: async () => ({ ...done, problem: "No" }),
+  });
+  assert.deepEqual([asked, failed.problem], [3, "No"]);
+});

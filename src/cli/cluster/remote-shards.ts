@@ -1,0 +1,94 @@
+/** The shards of a running database, as seen and changed through its HTTP interface. */
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import type { ShardsStatus, ShardStatus } from "../../engine/shards/shard-control.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { formatSize } from "../../server/config/units.ts";
+import { ask, tableOf } from "./remote-cluster.ts";
+
+const LOOK_MS = 300;
+/** The server does not answer while another node takes the meta shard over. */
+const SILENT_MS_MAX = 60_000;
+/** A problem is told when it has lasted so long: a new process needs a moment to start. */
+const PROBLEM_MS = 10_000;
+
+export type ShardAction = "add" | "drain" | "move" | "rebalance";
+
+export async function readShards(url: string): Promise<ShardsStatus> {
+  return (await ask(url, "/api/v1/shards", { method: "GET" })) as ShardsStatus;
+}
+
+export async function changeShards(url: string, action: ShardAction, wanted: object) {
+  const body = { body: JSON.stringify(wanted), headers: { "content-type": "application/json" } };
+  const request = { method: "POST", ...(action === "rebalance" ? {} : body) };
+  return (await ask(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
+}
+
+export interface Waiting {
+  readonly read: () => Promise<ShardsStatus>;
+  readonly clock: Clock;
+  /** Is given what holds the work up. */
+  readonly tell: (problem: string) => void;
+}
+
+/** Resolves when nothing moves, and all shards are up. */
+export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsStatus> {
+  const alive = clock.keepAlive();
+  let [heardAt, fineAt, told] = [clock.monotonic(), clock.monotonic(), ""];
+  try {
+    for (; ; await sleep(clock, LOOK_MS)) {
+      const status = await read().catch((error: unknown) => {
+        if (clock.monotonic() - heardAt < SILENT_MS_MAX) return undefined;
+        const { message } = toCronosError(error);
+        throw new CronosError("UNAVAILABLE", `The change is stored, and goes on. ${message}`);
+      });
+      if (status === undefined) continue;
+      heardAt = clock.monotonic();
+      const down = status.shards.find(({ isUp }) => !isUp);
+      if (!status.isMoving && down === undefined) return status;
+      const problem = status.problem ?? (down && `Shard ${down.shard} is not running`);
+      if (problem === undefined) fineAt = heardAt;
+      else if (problem !== told && heardAt - fineAt >= PROBLEM_MS) tell((told = problem));
+    }
+  } finally {
+    alive.cancel();
+  }
+}
+
+/** The move of a topic is not stored, so a server that has started again is asked again. */
+export async function whenTopicMoved(
+  waiting: Waiting & { readonly again: () => Promise<ShardsStatus> },
+): Promise<ShardsStatus> {
+  for (;;) {
+    const status = await whenMoved(waiting);
+    if (status.problem !== undefined) return status;
+    const asked = await waiting.again();
+    if (!asked.isMoving) return asked;
+  }
+}
+
+/** A table, one line per shard. */
+export function shownShards({ shards, isMoving, problem, drainedNodes }: ShardsStatus): string {
+  const hasNodes = shards.some(({ leader }) => leader !== undefined);
+  const titles = ["SHARD", "STATE", "SLOTS", "KEYS", "TOPICS", "DISK", "LEADER", "FOLLOWERS"];
+  const rows = [titles, ...shards.map(rowOf)].map((row) => (hasNodes ? row : row.slice(0, -2)));
+  const notes = [
+    ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
+    ...(isMoving ? [problem === undefined ? "Moving" : `Moving, held up: ${problem}`] : []),
+  ];
+  return [tableOf(rows), ...notes].join("\n");
+}
+
+function rowOf(status: ShardStatus): string[] {
+  const { shard, isUp, slots, plannedSlots, keys, diskBytes, leader = "-", pinnedTo } = status;
+  return [
+    String(shard),
+    !isUp ? "down" : status.notWritable === undefined ? "up" : "read-only",
+    slots === plannedSlots ? String(slots) : `${slots} -> ${plannedSlots}`,
+    String(keys ?? "-"),
+    String(status.topics),
+    diskBytes === undefined ? "-" : formatSize(Math.ceil(diskBytes / 2 ** 20) * 2 ** 20),
+    pinnedTo === undefined ? leader : `${leader} (pinned to ${pinnedTo})`,
+    status.followers.join(" ") || "-",
+  ];
+}

@@ -1,0 +1,49 @@
+/** Decides which shard another node is to lead next, so that all nodes lead about as many. */
+import { leaderAmong } from "./roster.ts";
+import type { ShardReplica } from "./roster.ts";
+import { META } from "./slot-map.ts";
+
+export interface LeaderWishes {
+  /** Those that have work: the meta shard, and the owners of slots. */
+  readonly busy: readonly number[];
+  /** Nodes that are to lead no shard. */
+  readonly drained: readonly string[];
+  /** Shards that a certain node is to lead, while it runs. */
+  readonly pinned: readonly (readonly [shard: number, node: string])[];
+}
+
+export interface HandOver {
+  readonly leader: ShardReplica;
+  readonly to: string;
+}
+
+/** What can be done now, the most urgent first. Only one is to be done before asking again. */
+export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishes): HandOver[] {
+  const { busy, drained } = wishes;
+  const pinned = new Map(wishes.pinned);
+  // The meta shard comes last: most clients lose their connections with it.
+  const shards = [...new Set(replicas.map(({ shard }) => shard))].sort((a, b) => b - a);
+  const leaders = shards.flatMap((shard) => leaderAmong(replicas, shard) ?? []);
+  const loadOf = (node: string): number => {
+    return leaders.filter((each) => each.node === node && busy.includes(each.shard)).length;
+  };
+  const [needed, evening]: [HandOver[], HandOver[]] = [[], []];
+  for (const leader of leaders) {
+    const { shard, node } = leader;
+    const able = replicas
+      .filter((each) => each.shard === shard && each.role === "following")
+      .map((each) => each.node)
+      .filter((each) => !drained.includes(each))
+      .sort((a, b) => loadOf(a) - loadOf(b) || (a < b ? -1 : 1));
+    const [least, pin] = [able[0], pinned.get(shard)];
+    if (least === undefined || pin === node) continue;
+    if (pin !== undefined && able.includes(pin)) needed.push({ leader, to: pin });
+    else if (drained.includes(node)) needed.push({ leader, to: least });
+    else if (shard !== META && busy.includes(shard) && loadOf(node) - loadOf(least) > 1) {
+      evening.push({ leader, to: least });
+    }
+  }
+  // Loads are not known while a shard has no leader.
+  if (!busy.every((shard) => leaders.some((leader) => leader.shard === shard))) return needed;
+  return [...needed, ...evening.sort((a, b) => loadOf(b.leader.node) - loadOf(a.leader.node))];
+}

@@ -1,0 +1,113 @@
+/**
+ * Channels between the leaders of shards, on whichever nodes those are. An address is the number of
+ * a shard. The bytes go over NATS, as streams (node-streams.ts): no further port, the same TLS.
+ *
+ * A channel belongs to two epochs, and ends when a shard has a newer one. A leader takes nothing
+ * from its channels while its lease does not hold: it could tell of a transaction that it was never
+ * committed, after the next leader has done just that.
+ */
+import { CronosError } from "../base/errors.ts";
+import { within } from "../log/jetstream/sleep.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Channel, ChannelReader, Listening, Network } from "../ports/network.ts";
+import type { Random } from "../ports/random.ts";
+import { LINK_VERSION } from "./link.ts";
+import type { NodeStream } from "./node-stream.ts";
+import { NodeStreams } from "./node-streams.ts";
+import type { Peers } from "./peers.ts";
+import { leaderAmong, peerName } from "./roster.ts";
+import type { Roster, ShardReplica } from "./roster.ts";
+
+const TAKEN_MS_MAX = 1_000;
+const LEASE_LOOK_MS = 20;
+
+type Leadership = Pick<ShardReplica, "shard" | "epoch">;
+
+export interface LeaderNetworkParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly peers: Peers;
+  readonly roster: Roster;
+  readonly own: () => ShardReplica;
+  /** Whether this process leads its shard, and its lease holds. */
+  readonly holdsLease: () => boolean;
+}
+
+export class LeaderNetwork implements Network {
+  readonly #parts: LeaderNetworkParts;
+  readonly #streams: NodeStreams;
+  /** With who is at the other end. */
+  readonly #open = new Map<NodeStream, Leadership>();
+  #accept: ((channel: Channel) => void) | undefined;
+
+  constructor(parts: LeaderNetworkParts) {
+    this.#parts = parts;
+    const onStream = (port: string, stream: NodeStream): boolean => this.#take(port, stream);
+    this.#streams = new NodeStreams({ ...parts, node: peerName(parts.own()), onStream });
+    parts.roster.onNews = () => {
+      for (const [stream, other] of this.#open) if (this.#isReplaced(other)) stream.destroy();
+    };
+  }
+
+  async listen(_address: string, accept: (channel: Channel) => void): Promise<Listening> {
+    this.#accept = accept;
+    return { close: () => void (this.#accept === accept && (this.#accept = undefined)) };
+  }
+
+  async connect(address: string): Promise<Channel> {
+    const { roster, own, holdsLease, clock } = this.#parts;
+    const leader = leaderAmong(roster.replicas, Number(address));
+    if (leader === undefined || !holdsLease()) throw noLeader(address);
+    const port = ["link", LINK_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
+    const stream = this.#streams.open(peerName(leader), { port, ends: {} });
+    const isTaken = await within(clock, TAKEN_MS_MAX, stream.isTaken);
+    if (isTaken === true && !stream.destroyed) return this.#channelOf(stream, leader);
+    stream.destroy();
+    throw noLeader(address);
+  }
+
+  close(): void {
+    this.#streams.close();
+  }
+
+  #take(port: string, stream: NodeStream): boolean {
+    const [, version, shard = 0, epoch = 0, asked] = port.split(" ").map(Number);
+    const { own, holdsLease } = this.#parts;
+    const isForUs = version === LINK_VERSION && asked === own().epoch && holdsLease();
+    if (this.#accept === undefined || !isForUs || this.#isReplaced({ shard, epoch })) return false;
+    stream.taken();
+    this.#accept(this.#channelOf(stream, { shard, epoch }));
+    return true;
+  }
+
+  #isReplaced({ shard, epoch }: Leadership): boolean {
+    return this.#parts.roster.epochOf(shard) > epoch;
+  }
+
+  #channelOf(stream: NodeStream, other: Leadership): Channel {
+    this.#open.set(stream, other);
+    stream.once("close", () => this.#open.delete(stream));
+    return {
+      get waitingBytes() {
+        return stream.writableLength;
+      },
+      read: (reader) => this.#read(stream, reader),
+      write: (bytes) => void stream.write(bytes),
+      close: () => void stream.destroy(),
+    };
+  }
+
+  #read(stream: NodeStream, reader: ChannelReader): void {
+    const { clock, holdsLease } = this.#parts;
+    stream.on("data", (bytes: Buffer) => {
+      if (holdsLease()) return reader.data(bytes);
+      stream.pause().unshift(bytes);
+      clock.after(LEASE_LOOK_MS, () => stream.resume());
+    });
+    stream.once("close", () => reader.closed());
+  }
+}
+
+function noLeader(shard: string): CronosError {
+  return new CronosError("UNAVAILABLE", `No node leads shard ${shard} now`);
+}

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
+import { SeededRandom } from "../ports/seeded-random.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { leaderAmong, missingShard, Roster } from "./roster.ts";
+
+test("Roster knows who runs, takes the newest leader, and passes over old news", async () => {
+  const [clock, network] = [new SimulatedClock(), new SimulatedNetwork(new SeededRandom(1))];
+  const join = (node: string, epoch: number): Roster => {
+    const own = { shard: 1, node, role: "leading", epoch, index: 0 } as const;
+    return new Roster(network.connect(node, clock), clock, () => own);
+  };
+  const [old, next] = [join("a", 1), join("b", 2)];
+  for (const news of ["{", "null", '{"shard":1}'])
+    network.connect("c", clock).tell(Buffer.from(news));
+  await clock.advance(500);
+  assert.deepEqual([old.replicas.length, leaderAmong(old.replicas, 1)?.node], [2, "b"]);
+  next.close();
+  await clock.advance(4_000);
+  assert.deepEqual([old.replicas.length, old.epochOf(1), old.epochOf(0)], [1, 2, 0]);
+  old.close();
+});
+
+test("missingShard() is one that has a leader, and that the node does not follow yet", () => {
+  const replica = (node: string, shard: number, role: "leading" | "following" | "joining") => {
+    return { node, shard, role, epoch: 1, index: 1 };
+  };
+  const first = [
+    replica("a", 0, "leading"),
+    replica("a", 1, "leading"),
+    replica("a", 2, "joining"),
+  ];
+  const all = [...first, replica("b", 0, "following")];
+  assert.equal(missingShard(all, "b"), 1);
+  assert.equal(missingShard([...all, replica("b", 1, "joining")], "b"), 1);
+  assert.equal(missingShard([...all, replica("b", 1, "following")], "b"), undefined);
+  assert.equal(missingShard(all, "without processes"), undefined);
+});

@@ -1,0 +1,103 @@
+/** The log of a shard of a cluster as blocks of a backup, from the stream that all nodes share. */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
+import type { HeldLog } from "../../cluster/log-holds.ts";
+import { runsOfTail } from "../../log/jetstream/fenced-runs.ts";
+import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
+import { readRecords } from "../../log/jetstream/read-records.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
+import { recordBytes } from "../../log/record.ts";
+import type { DecodedRecord } from "../../log/record.ts";
+import type { LogPosition } from "../../log/segments/segment-format.ts";
+import { positionAfter } from "../../log/segments/segment-scanner.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { BackupBlock } from "./backup-blocks.ts";
+import { packed } from "./encode-backup.ts";
+
+/** How long the NATS servers may tell no end of the log, or an old one: an election takes 10 s. */
+const LOOKS_MAX = 150;
+const LOOK_MS = 200;
+
+const nothingYet: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoch(0) };
+
+/** The part of the log that is there now. */
+export interface LogExtent {
+  /** Undefined in a new stream. */
+  readonly runs: FencedRuns | undefined;
+  /** Its newest record. Time and epoch are 0 if that is from before the stream. */
+  readonly head: LogPosition;
+  /** All is in it that was written until then. */
+  readonly time: number;
+}
+
+/** Waits until the servers tell a log that reaches `known`. */
+export async function extentOf(
+  { stream }: HeldLog,
+  clock: Clock,
+  known: number,
+): Promise<LogExtent> {
+  let problem = "";
+  for (let looks = 0; looks < LOOKS_MAX && !stream.isClosed(); looks++) {
+    const time = clock.now();
+    try {
+      const tail = await readTail(stream, clock);
+      const { index, crc: chain } = endOfLog(tail);
+      const head = tail.head ? positionAfter(tail.head) : { ...nothingYet, index, chain };
+      if (index >= known) return { runs: await runsOfTail(stream, clock, tail), head, time };
+      problem = `it ends with record ${index}, before ${known}`;
+    } catch (error) {
+      // Out of range: it was trimmed while it was read.
+      const mayPass = isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
+      if (!mayPass) throw error;
+      problem = error.message;
+    }
+    await sleep(clock, LOOK_MS);
+  }
+  throw new CronosError("UNAVAILABLE", `Cannot read the log of the cluster: ${problem}`);
+}
+
+/** The records behind `after` up to `to`, and the end. `needed`: see the block "log". */
+export async function* nodeLogBlocks(
+  { log, clock, extent }: { log: HeldLog; clock: Clock; extent: LogExtent },
+  { after, needed, to }: { readonly after: number; readonly needed: number; readonly to: number },
+): AsyncGenerator<BackupBlock, void> {
+  const { runs, head, time } = extent;
+  // The stream of a database that was brought into a cluster may have no record yet.
+  let before = head.index === to ? head : nothingYet;
+  let last = before;
+  async function* bytes(): AsyncGenerator<Uint8Array, void> {
+    if (runs === undefined) return;
+    // The record at `after` tells where the log goes on, unless it was the last to be trimmed.
+    const from = logIndex(after + 1 === runs.first ? runs.first : after);
+    const range = { runs, from, to: logIndex(Math.min(head.index, Math.max(from, to))) };
+    for await (const placed of readRecords(log.stream, clock, range)) {
+      const { index } = placed.record;
+      if (index === from) before = index === after ? positionAfter(placed) : positionBefore(placed);
+      last = index > to ? before : positionAfter(placed);
+      if (index > after && index <= to) yield recordBytes(placed);
+    }
+  }
+  let isBegun = false;
+  for await (const piece of packed(bytes())) {
+    if (!isBegun) yield { kind: "log", before, needed };
+    isBegun = true;
+    yield { kind: "bytes", bytes: piece };
+  }
+  if (!isBegun) yield { kind: "log", before, needed };
+  yield { kind: "end", last, time };
+}
+
+/** Time and epoch of the record before are not known: they are at most those of this one. */
+function positionBefore({ record, chain }: DecodedRecord): LogPosition {
+  if (record.index === 1) return nothingYet;
+  return { index: record.index - 1, chain, time: record.time, epoch: record.epoch };
+}
+
+/** What to tell of an error during a backup of everything. */
+export function overtaken(cause: unknown): unknown {
+  if (!isCronosError(cause, "OUT_OF_RANGE")) return cause;
+  const state = "The cluster wrote more during the backup than it keeps of its log";
+  const way = "let all nodes keep more with --log-keep";
+  return new CronosError("OUT_OF_RANGE", `${state}: ${way}. ${cause.message}`, { cause });
+}

@@ -1,0 +1,239 @@
+/**
+ * What lasts longer than a call, on the shard that has its topic: subscriptions, takes, replays and
+ * watches. Each has a number from the meta shard, and ends with the link to that.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Service } from "../../../cluster/links.ts";
+import { META } from "../../../cluster/slot-map.ts";
+import type { MovedMember } from "../../../models/events/groups/group.ts";
+import type { Notice } from "../../../models/events/history/topic-watchers.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
+import type {
+  EncodedDelivery,
+  EncodedEvent,
+  EncodedSubscribeOptions,
+  EncodedSubscriber,
+  EncodedSubscription,
+} from "../encoded-events.ts";
+import type { TakeOptions } from "../event-take.ts";
+import type { ReplayOptions } from "../events-api.ts";
+import type { EventsService } from "../events-service.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+/** Of a subscription: bytes of events on their way to its subscriber. */
+const WINDOW_BYTES = 1024 * 1024;
+const REPLAY_PAGE = { events: 1_000, bytes: 512 * 1024 } as const;
+
+export interface StreamPlace {
+  readonly id: number;
+  readonly namespaceId: number;
+}
+
+/** What a subscriber says to its subscription. */
+export type Order =
+  | readonly ["allow" | "occupied" | "read", count: number]
+  | readonly ["close", error: string | undefined]
+  | readonly ["brokeOn", deliveryId: string, error: string]
+  | readonly ["release"];
+
+/** What the meta shard hears of a stream. */
+export type News =
+  | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
+  | readonly ["revoked", deliveryId: string, reason: string]
+  | readonly ["moved", member: MovedMember]
+  | readonly ["notice", notice: Notice]
+  | readonly ["ended", reason: string];
+
+export interface StreamCalls {
+  subscribe(
+    place: StreamPlace & Pick<EncodedSubscriber, "origin">,
+    options: EncodedSubscribeOptions,
+  ): { readonly subscriptionId: string; readonly resumeId: string | undefined };
+  order(id: number, order: Order): void;
+  /** Undefined: the topic was closed before anything came. */
+  take(place: StreamPlace, options: TakeOptions): readonly EncodedDelivery[] | undefined;
+  /** The next events; none at the end. The first call has the options. */
+  replay(place: StreamPlace, options?: ReplayOptions): readonly EncodedEvent[];
+  watch(id: number, topicId: number): void;
+  end(id: number): void;
+  /** On the meta shard. */
+  news(id: number, news: News): void;
+}
+
+interface Hosted {
+  end(): void;
+  order?(order: Order): Promise<void> | void;
+  page?(): Promise<readonly EncodedEvent[]>;
+}
+
+export class HostedStreams {
+  readonly service: Service<StreamCalls>;
+  /** On the meta shard: who listens to each stream, and where that is. */
+  readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
+  readonly #hosted = new Map<number, Hosted>();
+  readonly #parts: TopicParts;
+  #lastId = 0;
+
+  constructor(parts: TopicParts) {
+    const { links } = parts;
+    this.#parts = parts;
+    this.service = links.offer<StreamCalls>("topic streams", {
+      subscribe: (_from, place, options) => this.#subscribe(place, options),
+      order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
+      take: (_from, place, options) => this.#take(place, options),
+      replay: (_from, place, options) => this.#replay(place, options),
+      watch: (_from, id, topicId) => this.#watch(id, topicId),
+      end: (_from, id) => this.#end(id),
+      news: (_from, id, news) => this.#listeners.get(id)?.hear(news),
+    });
+    links.onDown((shard) => {
+      if (shard === META) for (const id of this.#hosted.keys()) this.#end(id);
+      for (const listener of Array.from(this.#listeners.values())) {
+        if (listener.shard === shard) listener.hear();
+      }
+    });
+  }
+
+  newId(): number {
+    return ++this.#lastId;
+  }
+
+  /** `hear` is called without news when the link has ended. The result ends it. */
+  listen(id: number, shard: number, hear: (news?: News) => void): () => void {
+    this.#listeners.set(id, { shard, hear });
+    return () => void this.#listeners.delete(id);
+  }
+
+  #end(id: number): void {
+    this.#hosted.get(id)?.end();
+    this.#hosted.delete(id);
+  }
+
+  #tell(id: number, ...news: News): void {
+    this.service.tell(META, "news", id, news);
+  }
+
+  #eventsOf({ namespaceId }: StreamPlace, topic: string): EventsService {
+    this.#parts.model.catalog.findOpen(topicRef(namespaceId, topic));
+    return this.#parts.events.inNamespace(() => namespaceId);
+  }
+
+  async #subscribe(...[place, options]: Parameters<StreamCalls["subscribe"]>) {
+    const { id, origin } = place;
+    let subscription: EncodedSubscription | undefined;
+    let unreadBytes = 0;
+    const over = (...news: News): void => {
+      if (this.#hosted.delete(id)) this.#tell(id, ...news);
+    };
+    const hosted: Hosted = {
+      end: () => void subscription?.release().catch(() => {}),
+      order: (order) => {
+        if (order[0] === "read") unreadBytes -= order[1];
+        const done = subscription && obey(subscription, order);
+        if (done !== undefined) this.#hosted.delete(id);
+        return done;
+      },
+    };
+    this.#hosted.set(id, hosted);
+    const subscriber: EncodedSubscriber = {
+      origin,
+      deliver: (delivery) => {
+        this.#tell(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
+        return (unreadBytes += bytesOf(delivery)) < WINDOW_BYTES;
+      },
+      revoked: ({ deliveryId }, reason) => this.#tell(id, "revoked", deliveryId, reason),
+      moved: (member) => over("moved", member),
+      ended: (reason) => over("ended", reason),
+    };
+    try {
+      subscription = await this.#eventsOf(place, options.topic).subscribeEncoded(
+        options,
+        subscriber,
+      );
+    } finally {
+      if (this.#hosted.get(id) !== hosted) hosted.end();
+      else if (subscription === undefined) this.#hosted.delete(id);
+    }
+    return { subscriptionId: subscription.subscriptionId, resumeId: subscription.resumeId() };
+  }
+
+  async #take(place: StreamPlace, options: TakeOptions) {
+    const { catalog } = this.#parts.model;
+    const ref = topicRef(place.namespaceId, options.topic);
+    const take = this.#eventsOf(place, options.topic).takeEncoded(options);
+    const isClosed = (): boolean => catalog.find(ref)?.away !== undefined;
+    const hosted = { end: () => take.cancel() };
+    this.#hosted.set(place.id, hosted);
+    try {
+      const taken = await take.taken;
+      return taken.length === 0 && isClosed() ? undefined : taken.map(plain);
+    } catch (error) {
+      if (isClosed()) return undefined;
+      throw error;
+    } finally {
+      if (this.#hosted.get(place.id) === hosted) this.#hosted.delete(place.id);
+    }
+  }
+
+  #replay(place: StreamPlace, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
+    if (options !== undefined) {
+      const events = this.#eventsOf(place, options.topic).replayEncoded(options);
+      const iterator = events[Symbol.asyncIterator]();
+      // At a speed each event has its time.
+      const countMax = (options.speed ?? 0) > 0 ? 1 : REPLAY_PAGE.events;
+      const end = (): void => void iterator.return?.().catch(() => {});
+      this.#hosted.set(place.id, { end, page: () => replayPage(iterator, countMax) });
+    }
+    const page = this.#hosted.get(place.id)?.page?.();
+    if (page !== undefined) return page;
+    throw new CronosError("UNAVAILABLE", "Replay ended: the process of its shard has ended");
+  }
+
+  #watch(id: number, topicId: number): void {
+    const { catalog, history } = this.#parts.model;
+    const topic = catalog.byId(topicId);
+    const ended = (): void => this.#tell(id, "ended", "");
+    if (topic === undefined || topic.away !== undefined) return ended();
+    const notice = (each: Notice): void => this.#tell(id, "notice", each);
+    this.#hosted.set(id, { end: history.watchers.add(topic, { notice, ended }) });
+  }
+}
+
+/** Returns what to wait for if the order ends the subscription. */
+function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
+  switch (order[0]) {
+    case "close":
+      return subscription.close(order[1]);
+    case "brokeOn":
+      return subscription.brokeOn(order[1], order[2]);
+    case "release":
+      return subscription.release();
+    case "read":
+      return void subscription.resume();
+    default:
+      return void subscription[order[0]](order[1]);
+  }
+}
+
+async function replayPage(events: AsyncIterator<EncodedEvent>, countMax: number) {
+  const page: EncodedEvent[] = [];
+  for (let bytes = 0; page.length < countMax && bytes < REPLAY_PAGE.bytes;) {
+    const step = await events.next();
+    if (step.done === true) break;
+    page.push(plainEvent(step.value));
+    bytes += step.value.bytes.length;
+  }
+  return page;
+}
+
+export function bytesOf({ events }: EncodedDelivery): number {
+  return events.reduce((sum, { bytes }) => sum + bytes.length, 0);
+}
+
+function plain({ deliveryId, attempt, ackTimeoutMs, events }: EncodedDelivery): EncodedDelivery {
+  return { deliveryId, attempt, ackTimeoutMs, events: events.map(plainEvent) };
+}
+
+function plainEvent({ bytes, partition, offset, createdAt }: EncodedEvent): EncodedEvent {
+  return { bytes, partition, offset, createdAt };
+}

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { KeptMetrics } from "./topic-loads.ts";
+
+test("KeptMetrics keeps those of events until they are taken, and lags in few classes", () => {
+  const metrics = new KeptMetrics();
+  metrics.count("eventsPublished", 2);
+  metrics.count("eventsPublished");
+  metrics.count("memtableFlushes");
+  metrics.observe("commit", 1);
+  for (const lagMs of [0, 1_201, 1_249]) metrics.observe("fireLag", lagMs, 2);
+  const { counts, lags } = metrics.take();
+  assert.deepEqual([...counts], [["eventsPublished", 3]]);
+  assert.deepEqual(
+    [...lags],
+    [
+      [0, 2],
+      [1_200, 4],
+    ],
+  );
+  assert.equal(metrics.take().counts.size, 0);
+});

@@ -1,0 +1,24 @@
+/** What the parts of this folder know of the open database, and of the other shards. */
+import type { Links } from "../../../cluster/links.ts";
+import type { EventsModel } from "../../../models/events/events-model.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { EngineMetrics } from "../../metrics.ts";
+import type { EventsService } from "../events-service.ts";
+import type { Monitors } from "../monitor/monitors.ts";
+
+export interface EventParts {
+  readonly model: EventsModel;
+  /** Those of this shard alone. */
+  readonly events: EventsService;
+  readonly monitors: Pick<Monitors, "own" | "spreadOver">;
+  readonly metrics: EngineMetrics;
+  readonly hasQuota: (namespaceId: number) => boolean;
+}
+
+export interface TopicParts extends EventParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly links: Links;
+  readonly warn: (message: string) => void;
+}

@@ -1,0 +1,45 @@
+/** The bytes of the points that other shards have, asked for once a second. */
+import { META } from "../../cluster/slot-map.ts";
+import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { SpreadPoints } from "../series/points/spread-points.ts";
+
+const REST_MS = 1_000;
+
+export class SpreadPointBytes {
+  readonly #points: SpreadPoints;
+  readonly #clock: Pick<Clock, "monotonic">;
+  /** Of each shard, by the id of the policy. */
+  #bytes: readonly ReadonlyMap<number, number>[] = [];
+  /** Infinity while they are asked. */
+  #dueAt = -Infinity;
+
+  constructor(points: SpreadPoints, clock: Pick<Clock, "monotonic">) {
+    this.#points = points;
+    this.#clock = clock;
+  }
+
+  get isDue(): boolean {
+    return this.#points.isInUse && this.#clock.monotonic() >= this.#dueAt;
+  }
+
+  of({ policies }: SeriesDatabase): number {
+    const all = this.#points.isInUse ? this.#bytes : [];
+    const each = all.flatMap((own) => policies.map(({ id }) => own.get(id) ?? 0));
+    return each.reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  step(): void {
+    this.#dueAt = Infinity;
+    // While a shard is down, the figures of before hold.
+    void this.#ask()
+      .catch(() => {})
+      .then(() => (this.#dueAt = this.#clock.monotonic() + REST_MS));
+  }
+
+  async #ask(): Promise<void> {
+    const others = this.#points.map.shards.filter((shard) => shard !== META);
+    const service = await this.#points.reach(others);
+    this.#bytes = await Promise.all(others.map((shard) => service.call(shard, "bytes")));
+  }
+}

@@ -1,0 +1,85 @@
+/** Divides changes of points among the shards that must have them. */
+import type { SlotMap } from "../../../cluster/slot-map.ts";
+import { splitBatch } from "../../../models/series/lines/split-batch.ts";
+import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { PointsDelete } from "./point-store.ts";
+import type { SinglePoints } from "./point-views.ts";
+import { seriesSlot } from "./point-calls.ts";
+import type { Delivery } from "./point-calls.ts";
+
+/** Points that one entry of the outbox removes. */
+const REMOVED_POINTS_MAX = 20_000;
+
+/** By shard, in their order. */
+export function deliveriesOf(entries: readonly Delivery[], map: SlotMap): Map<number, Delivery[]> {
+  const byShard = new Map<number, Delivery[]>();
+  for (const [key, entry] of entries) {
+    for (const [shard, part] of partsOf(entry, map)) {
+      if (!byShard.has(shard)) byShard.set(shard, []);
+      byShard.get(shard)?.push([key, part]);
+    }
+  }
+  return byShard;
+}
+
+/** At most one for a shard: it notes each entry as applied with its part. */
+function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEntry])[] {
+  if (entry.kind === "points") {
+    const { batch } = entry;
+    const parts = map.isMoving
+      ? map.shards.flatMap((shard) => {
+          return [...splitBatch(batch, (id) => (has(map, shard, id) ? shard : undefined))];
+        })
+      : [...splitBatch(batch, (id) => map.ownerOf(seriesSlot(id)))];
+    return parts.map(([shard, part]) => [shard, { kind: "points", batch: part }]);
+  }
+  return map.shards.flatMap((shard): (readonly [number, OutboxEntry])[] => {
+    const isOwn = (id: number): boolean => has(map, shard, id);
+    if (entry.kind === "drop") {
+      const seriesIds = entry.dropped.seriesIds?.filter(isOwn);
+      const dropped = { ...entry.dropped, seriesIds };
+      return seriesIds?.length === 0 ? [] : [[shard, { kind: "drop", dropped }]];
+    }
+    const removals = entry.removals
+      .map((removal) => ({ ...removal, seriesIds: removal.seriesIds.filter(isOwn) }))
+      .filter(({ seriesIds }) => seriesIds.length > 0);
+    return removals.length === 0 ? [] : [[shard, { kind: "removals", removals }]];
+  });
+}
+
+/** As plain data. */
+export function deleteParts(what: PointsDelete, map: SlotMap): (readonly [number, PointsDelete])[] {
+  return map.shards.flatMap((shard) => {
+    const seriesIds = what.seriesIds.filter((id) => has(map, shard, id));
+    const where = what.where && {
+      ...what.where,
+      tags: new Map(Array.from(seriesIds, (id) => [id, what.where?.tags.get(id) ?? []])),
+    };
+    return seriesIds.length === 0 ? [] : [[shard, { ...what, seriesIds, where }] as const];
+  });
+}
+
+/** The points by time, in lists that each fit into an entry. */
+export function* removalLists({ times, ...place }: SinglePoints): Generator<Removal[]> {
+  let byTime = new Map<bigint, number[]>();
+  let count = 0;
+  const take = (): Removal[] => {
+    const list = Array.from(byTime, ([time, seriesIds]) => ({ ...place, time, seriesIds }));
+    [byTime, count] = [new Map(), 0];
+    return list;
+  };
+  for (const [seriesId, own] of times) {
+    for (const time of own) {
+      if (!byTime.has(time)) byTime.set(time, []);
+      byTime.get(time)?.push(seriesId);
+      if (++count === REMOVED_POINTS_MAX) yield take();
+    }
+  }
+  if (count > 0) yield take();
+}
+
+function has(map: SlotMap, shard: number, seriesId: number): boolean {
+  const slot = seriesSlot(seriesId);
+  return map.ownerOf(slot) === shard || map.sourceOf(slot) === shard;
+}

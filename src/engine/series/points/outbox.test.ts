@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ofHosts, SpreadSeries } from "../../../../test/support/spread-series.ts";
+
+const count = "SELECT count(v) FROM m";
+
+test("Outbox has the points of a transaction only if it commits", async (t) => {
+  const series = await SpreadSeries.start(t);
+  const write = (second: number, end: () => void): Promise<void> => {
+    const done = series.engine.transact((tx) => {
+      tx.series("db").write(ofHosts("v=1", second), { precision: "s" });
+      end();
+    });
+    return series.all.until(done);
+  };
+  await assert.rejects(
+    write(10, () => assert.fail("no")),
+    /no/,
+  );
+  await write(20, () => {});
+  assert.deepEqual(await series.ask(count), ["0 12"]);
+  assert.ok(series.engine.seriesModels.spread.outbox.isEmpty);
+});
+
+test("Outbox keeps points for a shard that is down, through a power loss", async (t) => {
+  const series = await SpreadSeries.start(t);
+  const { all } = series;
+  all.kill(1);
+  await series.write(ofHosts("v=1", 10));
+  await series.write(ofHosts("v=2", 10));
+  assert.match(String(await all.until(series.query(count), 1_000)), /Shard 1 is not running/);
+  all.kill(0, "power loss");
+  await all.until(Promise.all([all.open(0), all.open(1)]));
+  assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), ["0 12 2"]);
+});

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { asWithOne, hosts, ofHosts, START, sum } from "../../../../test/support/spread-series.ts";
+import { RETENTION_SOON_MS } from "../statements/retention-keeper.ts";
+
+const WEEK = 7 * 86_400;
+
+/** Of 12 hosts, m has points in two windows, n in the first. Points and series that are left. */
+const removals = [
+  ["DELETE FROM m WHERE time < 1d", 24, 24],
+  ["DELETE WHERE time < 1d", 12, 12],
+  ["DELETE FROM m WHERE v = 2 AND host =~ /h0/", 26, 24],
+  ["DELETE FROM n WHERE v = 3", 24, 12],
+  ["DROP SERIES WHERE host =~ /h1/", 30, 20],
+  ["DROP MEASUREMENT m", 12, 12],
+  ["DROP SHARD 1", 12, 12],
+  ["DROP RETENTION POLICY autogen ON db", 0, undefined],
+  ["DROP DATABASE db", 0, undefined],
+] as const;
+
+for (const [statement, points, seriesLeft] of removals) {
+  test(`each shard removes its own points for ${statement}`, async (t) => {
+    const left = await asWithOne(t, async (series) => {
+      await series.write([ofHosts("v=1", 10), ofHosts("v=3", 10, "n")].join("\n"));
+      await series.all.until(series.engine.seriesModels.points.seal());
+      await series.write(ofHosts("v=2", 2 * WEEK));
+      const [shard = ""] = await series.ask("SHOW SHARDS");
+      assert.deepEqual(
+        await series.ask(statement.replace("SHARD 1", `SHARD ${Number.parseInt(shard)}`)),
+        [],
+      );
+      const rows = await series.ask("SELECT * FROM m, n; SHOW MEASUREMENTS; SHOW SHARDS");
+      return { rows, series: await series.ask("SHOW SERIES"), points: sum(await series.stored()) };
+    });
+    assert.equal(left.points, points);
+    if (seriesLeft !== undefined) assert.equal(left.series.length, seriesLeft);
+  });
+}
+
+test("each shard removes its own points when they expire", async (t) => {
+  const left = await asWithOne(t, async (series) => {
+    await series.ask("CREATE RETENTION POLICY short ON db DURATION 3602s REPLICATION 1 DEFAULT");
+    // Their window of an hour expires in two seconds.
+    await series.write(`${ofHosts("v=1", START - 3_601)}\nm,host=h00 v=2 ${START}`);
+    assert.equal(sum(await series.stored()), hosts.length + 1);
+    await series.all.time.advance(2_000);
+    await series.ask("ALTER RETENTION POLICY short ON db DEFAULT");
+    await series.all.time.advance(RETENTION_SOON_MS);
+    for (let steps = 0; steps < 10; steps++) await series.all.settle();
+    return [...(await series.ask("SELECT v FROM m; SHOW SERIES")), sum(await series.stored())];
+  });
+  assert.deepEqual(left, [`${START} 2`, "m,host=h00", 1]);
+});

@@ -1,0 +1,151 @@
+/** One state of the points of each shard, and what can be asked of it, as plain data. */
+import { must } from "../../../base/assert.ts";
+import type { FoldRequest, PointShards, ScanRequest } from "../../../influxql/point-shards.ts";
+import { foldGroups, scanSeries } from "../../../influxql/select/run/read-for-query.ts";
+import type { ShardReading } from "../../../influxql/select/run/read-for-query.ts";
+import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
+import type { ReadPart, StorageView } from "../../../models/series/points/view.ts";
+
+export interface ViewReading extends ShardReading {
+  readonly view: StorageView;
+}
+
+interface SomeSeries {
+  readonly measurementId: number;
+  readonly seriesIds: Uint32Array;
+}
+
+/** By series. */
+export type SeriesTimeSets = ReadonlyMap<number, ReadonlySet<bigint>>;
+
+export interface SinglePoints {
+  readonly policyId: number;
+  readonly measurementId: number;
+  readonly times: SeriesTimeSets;
+}
+
+export const viewQuestions = {
+  scan: (request: ScanRequest, reading: ViewReading) => scanSeries(request, reading),
+  fold: (request: FoldRequest, reading: ViewReading) => foldGroups(request, reading),
+
+  windowStarts: async (policyId: number, { view }: ViewReading) => view.windowStarts(policyId),
+
+  /** Those of the series that have a point in one of the spans. */
+  async withPoints(
+    asked: SomeSeries & { readonly spans: readonly (ScanRange & { readonly policyId: number })[] },
+    { view, pacer }: ViewReading,
+  ): Promise<number[]> {
+    const { measurementId, seriesIds, spans } = asked;
+    const found: number[] = [];
+    for (const seriesId of seriesIds) {
+      const has = spans.some(({ policyId, ...span }) => {
+        const scan = view.scan({ policyId, measurementId, seriesId }, [], span);
+        for (const { count } of scan) if (count > 0) return true;
+        return false;
+      });
+      if (has) found.push(seriesId);
+      if (pacer.isDue()) await pacer.pause();
+    }
+    return found;
+  },
+
+  /** For EXPLAIN. `files` is of the series that has most. */
+  async cost(
+    asked: SomeSeries & ReadPart & { readonly policyId: number },
+    { view, pacer }: ViewReading,
+  ) {
+    const { policyId, measurementId } = asked;
+    const cost = { series: 0, cachedValues: 0, blocks: 0, bytes: 0, files: 0 };
+    for (const seriesId of asked.seriesIds) {
+      if (pacer.isDue()) await pacer.pause();
+      const found = view.costOf({ policyId, measurementId, seriesId }, asked);
+      cost.series += found.windows;
+      cost.cachedValues += found.cachedValues;
+      cost.blocks += found.blocks;
+      cost.bytes += found.blockBytes;
+      cost.files = Math.max(cost.files, found.sealedWindows);
+    }
+    return cost;
+  },
+
+  /** Those of the points that are stored. */
+  async stored({ times, ...place }: SinglePoints, { view, pacer }: ViewReading) {
+    const found = new Map<number, Set<bigint>>();
+    for (const [seriesId, wanted] of times) {
+      const stored = new Set<bigint>();
+      for (const batch of view.scan({ ...place, seriesId }, [], rangeOfTimes(wanted))) {
+        for (const offset of batch.offsets()) {
+          const time = timeAt(batch.startHour, offset);
+          if (wanted.has(time)) stored.add(time);
+        }
+      }
+      if (stored.size > 0) found.set(seriesId, stored);
+      if (pacer.isDue()) await pacer.pause();
+    }
+    return found;
+  },
+};
+
+export type ViewQuestion = keyof typeof viewQuestions;
+export type Asked<Name extends ViewQuestion> = Parameters<(typeof viewQuestions)[Name]>[0];
+export type Answer<Name extends ViewQuestion> = Awaited<ReturnType<(typeof viewQuestions)[Name]>>;
+
+export interface PointViews {
+  readonly shards: readonly number[];
+  readonly shardOf: (seriesId: number) => number;
+  ask<Name extends ViewQuestion>(
+    shard: number,
+    name: Name,
+    asked: Asked<Name>,
+  ): Promise<Answer<Name>>;
+  readonly release: () => void;
+}
+
+export function answerOf<Name extends ViewQuestion>(
+  name: Name,
+  asked: unknown,
+  reading: ViewReading,
+): Promise<Answer<Name>> {
+  return viewQuestions[name](asked as never, reading) as Promise<Answer<Name>>;
+}
+
+/** Asks each shard that has some of the series, all at once. */
+export function askOwners<T>(
+  { shardOf }: Pick<PointViews, "shardOf">,
+  seriesIds: Iterable<number>,
+  ask: (shard: number, own: Uint32Array) => Promise<T>,
+): Promise<T[]> {
+  const byShard: number[][] = [];
+  for (const id of seriesIds) (byShard[shardOf(id)] ??= []).push(id);
+  return Promise.all(byShard.flatMap((own, shard) => [ask(shard, Uint32Array.from(own))]));
+}
+
+/** Those of the points that are stored. Releases the views. */
+export async function storedOf(views: PointViews, points: SinglePoints): Promise<SeriesTimeSets> {
+  const asking = askOwners(views, points.times.keys(), (shard, ids) => {
+    const times = new Map(Array.from(ids, (id) => [id, must(points.times.get(id))]));
+    return views.ask(shard, "stored", { ...points, times });
+  });
+  const found = await asking.finally(views.release);
+  return new Map(found.flatMap((own) => Array.from(own)));
+}
+
+export function pointShardsOf(views: PointViews): PointShards {
+  return {
+    shardOf: views.shardOf,
+    scan: (shard, request) => views.ask(shard, "scan", request),
+    fold: (shard, request) => views.ask(shard, "fold", request),
+  };
+}
+
+/** From the first to the last. */
+export function rangeOfTimes(times: Iterable<bigint>): ScanRange {
+  const [first = 0n] = times;
+  let [from, to] = [first, first];
+  for (const time of times) {
+    if (time < from) from = time;
+    if (time > to) to = time;
+  }
+  return { from, to };
+}

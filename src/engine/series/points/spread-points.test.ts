@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { asWithOne, ofHosts, SpreadSeries, START } from "../../../../test/support/spread-series.ts";
+
+test("SpreadPoints gives a continuous query late points, and takes its results back", async (t) => {
+  const results = await asWithOne(t, async (series) => {
+    const select = "SELECT sum(v) INTO sums FROM m WHERE v > 0 GROUP BY time(2s), host";
+    await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
+    const seen: string[] = [];
+    for (const lines of [
+      ofHosts("v=1", START + 2),
+      ofHosts("v=2", START + 3),
+      `${ofHosts("v=0", START + 2)}\n${ofHosts("v=0", START + 3)}`,
+    ]) {
+      await series.write(lines);
+      await series.all.time.advance(15_000);
+      seen.push(String(await series.ask("SELECT count(sum), sum(sum) FROM sums")));
+    }
+    return seen;
+  });
+  assert.deepEqual(results, ["0 12 12", "0 12 36", ""]);
+});
+
+test("SpreadPoints counts the points of all shards for a quota", async (t) => {
+  const series = await SpreadSeries.start(t);
+  const { all, engine } = series;
+  await all.until(engine.limits.set({ kind: "databases", name: "db" }, { storageBytes: 9_000 }));
+  // No shard has that much.
+  await series.write(ofHosts(`s="${"x".repeat(1_000)}"`, 10));
+  const admit = (): void => engine.limits.admitPoints({}, "db", Buffer.from("m v=1"));
+  await all.time.advance(4_000);
+  assert.throws(admit, /Limit of database db exceeded/);
+  await series.ask("DELETE FROM m");
+  await all.time.advance(4_000);
+  admit();
+});
+
+test("SpreadPoints ends a query that waits for a shard when it is killed", async (t) => {
+  for (const waitsFor of ["its view", "the outbox"]) {
+    const series = await SpreadSeries.start(t);
+    await series.write(ofHosts("v=1", 10));
+    await series.all.settle();
+    series.all.lives[1]?.clock.pause();
+    if (waitsFor === "the outbox") await series.write(ofHosts("v=1", 20));
+    const query = series.query("SELECT count(v) FROM m");
+    assert.ok(await series.all.waits(query));
+    const [id] = (await series.ask("SHOW QUERIES")).filter((row) => row.includes("count(v)"));
+    await series.ask(`KILL QUERY ${Number.parseInt(id ?? "")}`);
+    assert.deepEqual(await series.all.until(query, 1_000), ["error: query interrupted"], waitsFor);
+  }
+});
+
+test("SpreadPoints refuses points while one disk is full, and loses none", async (t) => {
+  const series = await SpreadSeries.start(t, { count: 3, settings: { diskReserveBytes: 65_536 } });
+  const disk = series.all.storages[2]?.disk ?? assert.fail();
+  disk.setCapacity(disk.usedBytes + 4_000);
+  await series.all.time.advance(3_000);
+  // The shard looks at its disk after a write, and says what it has seen with the next.
+  for (const value of [1, 2]) {
+    await series.write(ofHosts(`v=${value}`, 10));
+    assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), [`0 12 ${value}`]);
+  }
+  await assert.rejects(series.write(ofHosts("v=1", 20)), {
+    code: "DISK_FULL",
+    message: /^Shard 2/,
+  });
+  assert.deepEqual(await series.ask("DROP SERIES WHERE host = 'h00'"), []);
+  disk.setCapacity(2 ** 30);
+  await series.all.time.advance(3_000);
+  await series.write(ofHosts("v=1", 30));
+  assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 23"]);
+});

@@ -1,0 +1,291 @@
+/**
+ * On the meta shard: the points when several shards have them, each series on the owner of its
+ * slot. They have a map of their own, which follows that of the keys (point-mover.ts). While a slot
+ * moves, its points are written to the source and the owner, and read from the source.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Key } from "../../../base/key.ts";
+import { shardDown } from "../../../cluster/links.ts";
+import type { Service } from "../../../cluster/links.ts";
+import type { SlotMap } from "../../../cluster/slot-map.ts";
+import { paceOn } from "../../../influxql/select/plan/pacer.ts";
+import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import { jsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
+import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import { windowStart } from "../../../models/series/catalog/series-time.ts";
+import { uniteIds } from "../../../models/series/index/series-ids.ts";
+import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import type { DroppedPoints } from "../../../models/series/points/drop.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { mapIn, pointsMapKey } from "../../shards/rows.ts";
+import type { EmptySeries, PointsDelete, PointStore } from "./point-store.ts";
+import { askOwners, storedOf } from "./point-views.ts";
+import type { PointViews, SinglePoints } from "./point-views.ts";
+import { deleteParts, deliveriesOf, removalLists } from "./divide-changes.ts";
+import { InOrder } from "./in-order.ts";
+import { Outbox } from "./outbox.ts";
+import { allEnded, readerOf } from "./point-calls.ts";
+import type { Delivery, PointCalls, PointLinks } from "./point-calls.ts";
+import { openViews, unlessAborted } from "./shard-views.ts";
+
+/** How often a shard that takes no points is asked again. */
+const ASK_AGAIN_MS = 1_000;
+
+/** What was written since somebody has asked the shards. */
+interface Written {
+  readonly series: Set<number>;
+  readonly windows: Map<string, WindowPlace>;
+}
+
+export class SpreadPoints implements PointStore {
+  readonly isSpread = true;
+  readonly outbox: Outbox;
+  /** Deletes, and pieces of a move: a copy must not bring back what was deleted since its read. */
+  readonly alone = new InOrder();
+  /** Copies series that move before their turn. Set by the PointMover; called in `alone`. */
+  copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
+  readonly #shard: Shard;
+  readonly #own: PointStore;
+  readonly #clock: Clock;
+  readonly #linked: Promise<PointLinks>;
+  #link: (links: PointLinks | Promise<never>) => void = () => {};
+  #map: SlotMap;
+  /** Writes that bypass the outbox, until they have ended. */
+  readonly #direct = new Set<Promise<unknown>>();
+  readonly #watchers = new Set<Written>();
+  /** By shard: why it takes no new points. */
+  readonly #refusals = new Map<number, string>();
+  #askedAt = -Infinity;
+  #lastView = 0;
+
+  constructor(shard: Shard, own: PointStore, clock: Clock) {
+    this.#shard = shard;
+    this.#own = own;
+    this.#clock = clock;
+    this.#map = mapIn(shard.tip.get(pointsMapKey));
+    this.outbox = new Outbox(shard, clock);
+    this.#linked = new Promise((resolve) => (this.#link = resolve));
+    shard.attach({ rebuild: (view: ReadView) => (this.#map = mapIn(view.get(pointsMapKey))) });
+  }
+
+  get map(): SlotMap {
+    return this.#map;
+  }
+
+  get isInUse(): boolean {
+    return this.#map.shards.length > 1 || !this.outbox.isEmpty;
+  }
+
+  /** Until then, what needs the shards waits. */
+  link(links: PointLinks): void {
+    this.#link(links);
+    this.outbox.start((entries, end) => this.#deliver(entries, end));
+  }
+
+  close(): void {
+    const closed = Promise.reject(new CronosError("CLOSED", "Database is closed"));
+    this.#link(closed);
+    for (const each of [closed, this.#linked]) each.catch(() => {});
+    this.outbox.close();
+  }
+
+  setMap(tx: Transaction, map: SlotMap): void {
+    tx.useReserve();
+    tx.put(pointsMapKey, jsonBytes(map));
+    tx.onApplied(() => (this.#map = map));
+  }
+
+  /** Whether points may bypass the outbox now. */
+  get takesDirect(): boolean {
+    const { shards, isMoving } = this.#map;
+    return shards.length > 1 && !isMoving && this.#watchers.size + this.#refusals.size === 0;
+  }
+
+  /** Notes a write that does. */
+  direct<T>(write: Promise<T>): Promise<T> {
+    this.#direct.add(write);
+    return write.finally(() => this.#direct.delete(write));
+  }
+
+  /** Of those that have begun until now. */
+  directWritesDone(): Promise<unknown> | undefined {
+    return this.#direct.size === 0 ? undefined : Promise.allSettled(this.#direct);
+  }
+
+  /** Resolves with the calls once all shards run, or have had their time to start. */
+  async reach(shards = this.#map.shards): Promise<Service<PointCalls>> {
+    const { links, service } = await this.#linked;
+    for (const shard of shards) {
+      await links.whenUp(shard);
+      if (links.to(shard) === undefined) throw shardDown(shard);
+    }
+    return service;
+  }
+
+  room(): Promise<void> | undefined {
+    // With one shard left the outbox must become empty.
+    if (this.#map.shards.length === 1) return this.outbox.drained();
+    return this.#askRefusers() ?? this.outbox.room();
+  }
+
+  write(tx: Transaction, batch: WriteBatch): void {
+    for (const [shard, reason] of this.#refusals) {
+      this.#askRefusers()?.catch(() => {});
+      throw new CronosError("DISK_FULL", `Shard ${shard} takes no points: ${reason}`);
+    }
+    if (batch.rows === 0) return;
+    for (const written of this.#watchers) note(written, batch);
+    this.outbox.add(tx, { kind: "points", batch });
+  }
+
+  drop(tx: Transaction, dropped: DroppedPoints): void {
+    if (dropped.seriesIds?.length !== 0) this.outbox.add(tx, { kind: "drop", dropped });
+  }
+
+  async seal(): Promise<void> {
+    await this.#askAll((service, shard) => service.call(shard, "seal"));
+  }
+
+  delete(what: PointsDelete): Promise<void> {
+    const { where, seriesIds } = what;
+    return this.alone.run(async () => {
+      let calls: Promise<void>[] | undefined;
+      while (calls === undefined) {
+        const [service, map] = [await this.reach(), this.#map];
+        // The new owner can judge a point only if it has all of its fields.
+        if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
+        // Begun in turn, so that both copies of a series that moves lose the same points.
+        calls = await this.outbox.inTurn(() => {
+          if (map !== this.#map) return undefined;
+          return deleteParts(what, map).map(([shard, part]) => service.call(shard, "delete", part));
+        });
+      }
+      await allEnded(calls);
+    });
+  }
+
+  async windows(policyId?: number): Promise<readonly WindowPlace[]> {
+    const all = await this.#askAll((service, shard) => service.call(shard, "windows", policyId));
+    const windows = new Map(all.flat().map((window) => [nameOf(window), window]));
+    return [...windows.values()].sort(
+      (a, b) => a.policyId - b.policyId || a.startHour - b.startHour,
+    );
+  }
+
+  async seriesIn(at: WindowPlace): Promise<Uint32Array> {
+    return uniteIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
+  }
+
+  async takeBack(points: SinglePoints): Promise<void> {
+    const times = await storedOf(await this.views(paceOn(this.#clock)), points);
+    for (const removals of removalLists({ ...points, times })) {
+      // One shard is left meanwhile: its outbox must stay empty.
+      if (!this.isInUse) return this.#own.takeBack(points);
+      await this.#shard.execute((tx) => {
+        tx.useReserve();
+        this.outbox.add(tx, { kind: "removals", removals });
+      });
+    }
+  }
+
+  withEmpty<T>(what: EmptySeries, operation: (tx: Transaction, ids: Uint32Array) => T): Promise<T> {
+    return this.#watching(async ({ series }) => {
+      const service = await this.#drainedAndReached();
+      const owners = { shardOf: (id: number) => readerOf(this.#map, id) };
+      const found = await askOwners(owners, what.seriesIds, (shard, seriesIds) => {
+        return service.call(shard, "empty", { ...what, seriesIds });
+      });
+      const empty = uniteIds(found);
+      return this.#shard.execute((tx) =>
+        operation(
+          tx,
+          empty.filter((id) => !series.has(id)),
+        ),
+      );
+    });
+  }
+
+  withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {
+    return this.#watching(async ({ windows }) => {
+      const found = await this.windows(policyId);
+      await this.#shard.execute((tx) => {
+        const newer = [...windows.values()].filter((window) => window.policyId === policyId);
+        operation(tx, [...found, ...newer]);
+      });
+    });
+  }
+
+  async views({ signal }: Pace): Promise<PointViews> {
+    const service = await unlessAborted(this.#drainedAndReached(), signal);
+    return openViews(service, { map: this.#map, view: ++this.#lastView, signal });
+  }
+
+  /**
+   * Calls that are made at once go by a map that the shards have reached: what a change of it drops
+   * is delivered later, over the same links.
+   */
+  async #drainedAndReached(): Promise<Service<PointCalls>> {
+    await this.outbox.drained();
+    return this.reach();
+  }
+
+  async #askAll<T>(ask: (service: Service<PointCalls>, shard: number) => Promise<T>): Promise<T[]> {
+    const service = await this.#drainedAndReached();
+    return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
+  }
+
+  /** All points that come while it works go through the outbox, and are noted. */
+  async #watching<T>(work: (written: Written) => Promise<T>): Promise<T> {
+    const written = { series: new Set<number>(), windows: new Map<string, WindowPlace>() };
+    this.#watchers.add(written);
+    try {
+      await this.directWritesDone();
+      return await work(written);
+    } finally {
+      this.#watchers.delete(written);
+    }
+  }
+
+  async #deliver(entries: readonly Delivery[], end: Key): Promise<void> {
+    // Points that came after a drop would never be removed.
+    if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
+    const parts = deliveriesOf(entries, this.#map);
+    const service = await this.reach([...parts.keys()]);
+    const calls = Array.from(parts, async ([shard, own]) => {
+      this.#heard(shard, await service.call(shard, "apply", own, end));
+    });
+    await allEnded(calls);
+  }
+
+  #askRefusers(): Promise<void> | undefined {
+    const now = this.#clock.monotonic();
+    if (this.#refusals.size === 0 || now - this.#askedAt < ASK_AGAIN_MS) return undefined;
+    this.#askedAt = now;
+    const asking = Array.from(this.#refusals.keys(), async (shard) => {
+      if (!this.#map.shards.includes(shard)) return this.#heard(shard, undefined);
+      this.#heard(shard, await (await this.reach([shard])).call(shard, "apply", [], ""));
+    });
+    return Promise.all(asking).then(() => {});
+  }
+
+  #heard(shard: number, refusal: string | undefined): void {
+    if (refusal === undefined) this.#refusals.delete(shard);
+    else this.#refusals.set(shard, refusal);
+  }
+}
+
+function note({ series, windows }: Written, batch: WriteBatch): void {
+  const { policyId, windowHours } = batch;
+  for (let row = 0; row < batch.rows; row++) {
+    series.add(batch.seriesIds[row] as number);
+    const window = { policyId, startHour: windowStart(batch.seconds[row] as number, windowHours) };
+    windows.set(nameOf(window), window);
+  }
+}
+
+function nameOf({ policyId, startHour }: WindowPlace): string {
+  return `${policyId} ${startHour}`;
+}

@@ -1,0 +1,22 @@
+/** Makes the time series of a process part of those of all shards. */
+import { META } from "../../../cluster/slot-map.ts";
+import type { SeriesWriteService } from "../results/write-service.ts";
+import type { FeedBypass } from "../standing/feed-bypass.ts";
+import { DirectWrites } from "./direct-writes.ts";
+import { servePoints } from "./serve-points.ts";
+import type { PointParts } from "./serve-points.ts";
+
+export interface SeriesParts extends Pick<PointParts, "models" | "memory"> {
+  readonly writes: SeriesWriteService;
+  readonly bypass: FeedBypass;
+}
+
+export function shareSeries(parts: PointParts & SeriesParts): void {
+  const { links, writes, models } = parts;
+  const { spread } = models;
+  const service = servePoints(parts);
+  const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
+  if (links.own !== META) return;
+  spread.link({ links, service });
+  writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
+}

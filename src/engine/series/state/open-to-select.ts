@@ -1,0 +1,47 @@
+/** Opens what a SELECT reads: one state of the index, and one of the points of each shard. */
+import type { PointShards } from "../../../influxql/point-shards.ts";
+import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import { pointShardsOf } from "../points/point-views.ts";
+import type { SeriesModels } from "./series-models.ts";
+import { StoredSelectData } from "./stored-select-data.ts";
+import type { TagCache } from "./stored-select-data.ts";
+
+interface StoredParts {
+  readonly shard: Shard;
+  readonly models: SeriesModels;
+  readonly tags: TagCache;
+}
+
+export interface OpenToSelect {
+  readonly data: StoredSelectData;
+  /** Undefined: `data` has all points. */
+  readonly shards: PointShards | undefined;
+  readonly release: () => void;
+}
+
+/** With the points of this shard alone: enough to plan. To be released. */
+export function storedData({ shard, models, tags }: StoredParts): StoredSelectData {
+  const [snapshot, points] = [shard.snapshot(), models.storage.view()];
+  return new StoredSelectData({ models, tags, snapshot, points });
+}
+
+/** With one shard at once. */
+export function openToSelect(parts: StoredParts, pace: Pace): OpenToSelect | Promise<OpenToSelect> {
+  const { points } = parts.models;
+  const data = storedData(parts);
+  if (!points.isSpread) return { data, shards: undefined, release: () => data.release() };
+  return points.views(pace).then(
+    (views) => {
+      const release = (): void => {
+        views.release();
+        data.release();
+      };
+      return { data, shards: pointShardsOf(views), release };
+    },
+    (error: unknown) => {
+      data.release();
+      throw error;
+    },
+  );
+}

@@ -1,0 +1,49 @@
+/** Takes series without points out of the index, and removes a measurement that has none left. */
+import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import type { SeriesModels } from "../state/series-models.ts";
+
+/** Series that one operation looks at. */
+const SERIES_PER_OPERATION = 256;
+
+export interface DoubtedSeries {
+  readonly measurement: Measurement;
+  readonly seriesIds: Uint32Array;
+  /** Points in this window do not count, for as long as it is still to be dropped. */
+  readonly doomed?: { readonly at: WindowPlace; isStill(): boolean };
+}
+
+/** Resolves with those that it has removed, when that is durable. */
+export async function removeEmptySeries(
+  { measurement, seriesIds, doomed }: DoubtedSeries,
+  models: SeriesModels,
+): Promise<number[]> {
+  const { catalog, index } = models;
+  const isWanted = (): boolean => {
+    return catalog.measurementById(measurement.id) === measurement && doomed?.isStill() !== false;
+  };
+  const policiesNow = (): number[] => {
+    return catalog.databaseById(measurement.databaseId)?.policies.map(({ id }) => id) ?? [];
+  };
+  const removed: number[] = [];
+  for (let at = 0; at < seriesIds.length && isWanted();) {
+    const [{ points }, policyIds] = [models, policiesNow()];
+    const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
+    const asked = { seriesIds: part, policyIds, but: doomed?.at };
+    const gone = await points.withEmpty(asked, (tx, empty) => {
+      // The answer may be about other places than those that have the points by now.
+      if (models.points !== points || String(policiesNow()) !== String(policyIds)) return undefined;
+      if (empty.length === 0 || !isWanted()) return [];
+      tx.useReserve();
+      index.removeSeries(tx, measurement.id, empty);
+      if (index.seriesCount(measurement.id) > 0) return empty;
+      index.removeMeasurement(tx, measurement.id);
+      catalog.removeMeasurement(tx, measurement);
+      return empty;
+    });
+    if (gone === undefined) continue;
+    removed.push(...gone);
+    at += SERIES_PER_OPERATION;
+  }
+  return removed;
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SlotMap } from "../../cluster/slot-map.ts";
+import { addShards, drainShard, moveSlots, rebalance, spreadOver } from "./plan.ts";
+import type { Plan } from "./plan.ts";
+
+const one: Plan = { map: new SlotMap(), kept: 1, drained: [], pinned: [] };
+
+test("spreadOver() keeps uneven shares of as many shards, and rebalance() does not", () => {
+  const split = moveSlots(one, [0, 99], 1);
+  assert.equal(spreadOver(split, 2), split);
+  assert.equal(rebalance(split).map.slotCountOf(1), 8192);
+  assert.deepEqual(spreadOver(split, 1).map.owners, [0]);
+});
+
+test("addShards() first uses the numbers of drained shards", () => {
+  const drained = drainShard(addShards(one, 3), 1);
+  assert.deepEqual(drained.map.owners, [0, 2, 3]);
+  assert.deepEqual(addShards(drained, 2).map.owners, [0, 1, 2, 3, 4]);
+});
+
+test("a change that cannot be is refused with what would do", () => {
+  assert.throws(() => addShards(one, 64), /Cannot add 64 shards to 1: there can be 64/);
+  assert.throws(() => drainShard(one, 0), /no other one has slots/);
+  assert.throws(() => drainShard(one, 2), /those with slots are 0/);
+  assert.throws(() => moveSlots(one, [9, 8], 0), /from 0 to 16383: got 9-8/);
+  assert.throws(() => moveSlots(one, [0, 16_384], 0), /got 0-16384/);
+  assert.throws(() => moveSlots(one, [0, 1], 2), /from 0 to 1: got 2/);
+});

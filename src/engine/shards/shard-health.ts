@@ -1,0 +1,59 @@
+/** Lets the meta shard know at any moment whether the other shards can take writes. */
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { OwnShard } from "./own-shard.ts";
+
+const LOOK_MS = 1_000;
+const SILENT_MS_MAX = 5_000;
+
+interface Calls {
+  notWritable(): string | undefined;
+}
+
+export class ShardHealth {
+  readonly #own: OwnShard;
+  readonly #service: Service<Calls>;
+  /** By shard: its last answer, and since when the next one is waited for. */
+  readonly #answers = new Map<number, string | undefined>();
+  readonly #askedAt = new Map<number, number>();
+  #timer: Timer | undefined;
+
+  constructor(own: OwnShard) {
+    this.#own = own;
+    this.#service = own.links.offer<Calls>("health", {
+      notWritable: () => own.shard.cause?.message,
+    });
+    if (own.links.own === META) this.#look();
+  }
+
+  /** What is wrong with the first shard that is not well. */
+  get problem(): string | undefined {
+    const { routes, links, clock } = this.#own;
+    for (const shard of routes.map.shards.filter((each) => each !== META)) {
+      if (links.to(shard) === undefined) return `Shard ${shard} is not running`;
+      const silentMs = clock.monotonic() - (this.#askedAt.get(shard) ?? Infinity);
+      if (silentMs > SILENT_MS_MAX) return `Shard ${shard} does not answer`;
+      const answer = this.#answers.get(shard);
+      if (answer !== undefined) return `Shard ${shard}: ${answer}`;
+    }
+    return undefined;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #look(): void {
+    const { links, clock } = this.#own;
+    this.#timer = clock.after(LOOK_MS, () => this.#look());
+    for (const shard of links.others.filter((each) => !this.#askedAt.has(each))) {
+      this.#askedAt.set(shard, clock.monotonic());
+      const asked = this.#service.call(shard, "notWritable").catch(() => undefined);
+      void asked.then((answer) => {
+        this.#answers.set(shard, answer);
+        this.#askedAt.delete(shard);
+      });
+    }
+  }
+}

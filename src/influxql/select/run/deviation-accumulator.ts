@@ -1,0 +1,59 @@
+/**
+ * stddev() from three numbers for each window, which shards can add up: count, mean, and the sum of
+ * squared distances from it (Chan, Golub and LeVeque, 1979). 1.x goes over all values twice, so the
+ * last digits may differ.
+ */
+import type { SavedState } from "../../point-shards.ts";
+import { has, valueAt } from "../plan/points.ts";
+import type { Accumulator, Cell, PointSpan } from "./accumulators.ts";
+
+type Moments = readonly [count: number, mean: number, squares: number];
+
+const nothing: Moments = [0, 0, 0];
+
+export class DeviationAccumulator implements Accumulator {
+  readonly #windows: Moments[] = [];
+
+  reset(): void {
+    this.#windows.length = 0;
+  }
+
+  fold({ column, from, to, slot }: PointSpan): void {
+    let [count, mean, squares] = nothing;
+    for (let i = from; i < to; i++) {
+      if (has(column, i)) mean += (Number(valueAt(column, i)) - mean) / ++count;
+    }
+    for (let i = from; i < to; i++) {
+      if (has(column, i)) squares += (Number(valueAt(column, i)) - mean) ** 2;
+    }
+    this.#add(slot, [count, mean, squares]);
+  }
+
+  foldSummary(): boolean {
+    return false;
+  }
+
+  results(slot: number): readonly Cell[] {
+    const [count, , squares] = this.#windows[slot] ?? nothing;
+    return count === 0 ? [] : [{ value: count < 2 ? NaN : Math.sqrt(squares / (count - 1)) }];
+  }
+
+  save(slot: number, state: SavedState): void {
+    state.push(...(this.#windows[slot] ?? nothing));
+  }
+
+  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+    this.#add(slot, [Number(state[at]), Number(state[at + 1]), Number(state[at + 2])]);
+    return at + 3;
+  }
+
+  #add(slot: number, more: Moments): void {
+    const [count, mean, squares] = more;
+    if (count === 0) return;
+    const before = this.#windows[slot];
+    if (before === undefined) return void (this.#windows[slot] = more);
+    const [all, apart] = [before[0] + count, mean - before[1]];
+    const between = (apart ** 2 * before[0] * count) / all;
+    this.#windows[slot] = [all, before[1] + (apart * count) / all, before[2] + squares + between];
+  }
+}

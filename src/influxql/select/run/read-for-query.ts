@@ -1,0 +1,154 @@
+/** What a shard does for a query that runs elsewhere: see point-shards.ts. */
+import { must } from "../../../base/assert.ts";
+import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
+import type { HeldMemory } from "../../held-memory.ts";
+import type { AskedSeries, FoldRequest, PartialResult, SavedState } from "../../point-shards.ts";
+import type { ScanRequest, SentPoints, SeriesPage, SeriesSource } from "../../point-shards.ts";
+import type { SharedCall } from "../../point-shards.ts";
+import { SeriesStreams } from "../plan/groups.ts";
+import type { Pace, Pacer } from "../plan/pacer.ts";
+import type { Points } from "../plan/points.ts";
+import { Buckets } from "./buckets.ts";
+import { foldPoints } from "./fold-points.ts";
+import type { Folding } from "./fold-points.ts";
+import { makeAccumulator } from "./make-accumulator.ts";
+import type { TimeBounds } from "../compile/time-bounds.ts";
+import { sentPoints } from "./sent-points.ts";
+
+export interface ShardReading {
+  readonly view: SeriesView;
+  readonly pacer: Pacer<Pace>;
+  readonly memory: HeldMemory;
+}
+
+export async function scanSeries(
+  { sources, series, bounds, pointsMax }: ScanRequest,
+  { view, pacer }: ShardReading,
+): Promise<SeriesPage[]> {
+  const reader = new CountingReader(sources, view);
+  const pages: SeriesPage[] = [];
+  for (const asked of series) {
+    const sent: SentPoints[] = [];
+    let [room, left] = [pointsMax, 0];
+    let next: bigint | undefined;
+    for (const points of reader.read(asked, bounds)) {
+      const count = Math.min(points.count, room);
+      const first = bounds.isAscending ? 0 : points.count - count;
+      left = points.count - count;
+      const rows = left > 0 ? Uint32Array.from({ length: count }, (_, i) => first + i) : undefined;
+      sent.push(sentPoints(points, rows));
+      room -= count;
+      if (room === 0 || bounds.takesFew === true) {
+        next = bounds.isAscending ? points.time(count - 1) + 1n : points.time(first) - 1n;
+        break;
+      }
+      if (pacer.isDue()) await pacer.pause();
+    }
+    const { batches, points } = reader.takeCount();
+    pages.push({ sent, next, batches, points: points - left });
+    if (pacer.isDue()) await pacer.pause();
+  }
+  return pages;
+}
+
+export async function foldGroups(
+  request: FoldRequest,
+  { view, pacer, memory }: ShardReading,
+): Promise<PartialResult[]> {
+  const reader = new CountingReader(request.sources, view);
+  const buckets = new Buckets(request.buckets);
+  const leaves = request.calls.map((shared) => leafOf(shared, request, memory));
+  const choosing = leaves.filter(({ shared }) => shared?.sends === "points");
+  const saving = leaves.filter((leaf) => !choosing.includes(leaf));
+  const results: PartialResult[] = [];
+  for (const group of request.groups) {
+    const origins = new WeakMap<Points, Origin>();
+    let order = 0;
+    for (const [place, asked] of group.entries()) {
+      for (const points of reader.read(asked, request.buckets.bounds)) {
+        if (choosing.length > 0) origins.set(points, { place, order: order++, rows: new Set() });
+        foldPoints(points, { buckets, leaves });
+        if (pacer.isDue()) await pacer.pause();
+      }
+      if (pacer.isDue()) await pacer.pause();
+    }
+    const slots = buckets.order();
+    const state: SavedState = [];
+    for (const { accumulator } of saving) for (const slot of slots) accumulator.save?.(slot, state);
+    const starts = buckets.isDense ? undefined : slots.map((slot) => buckets.startOf(slot));
+    const chosen = choosing.length > 0 ? await chosenOf(choosing, { slots, origins }, pacer) : [];
+    results.push({ starts, state, chosen, ...reader.takeCount() });
+    buckets.reset();
+    for (const { accumulator } of leaves) accumulator.reset();
+  }
+  return results;
+}
+
+function leafOf(shared: SharedCall, request: FoldRequest, memory: HeldMemory): Folding {
+  const [inner] = shared.call.args;
+  // count(distinct(v)) needs the points that distinct(v) does.
+  const accumulator = makeAccumulator(inner?.kind === "call" ? inner : shared.call, {
+    ...shared,
+    isAscending: request.buckets.bounds.isAscending,
+    keepsPoints: shared.sends === "points",
+    isShared: true,
+    random: () => 0,
+    heldMax: request.heldMax,
+    memory,
+  });
+  return { slot: shared.slot, accumulator: must(accumulator), shared };
+}
+
+/** Of a batch: the place of its series, when it was read, and its rows that are chosen. */
+interface Origin {
+  readonly place: number;
+  readonly order: number;
+  readonly rows: Set<number>;
+}
+
+/** The best of all points is among the best of each shard, so the query needs only these. */
+async function chosenOf(
+  leaves: readonly Folding[],
+  { slots, origins }: { slots: readonly number[]; origins: WeakMap<Points, Origin> },
+  pacer: Pacer<Pace>,
+): Promise<PartialResult["chosen"]> {
+  const chosen = new Map<Points, Origin>();
+  for (const { accumulator } of leaves) {
+    for (const slot of slots) {
+      const results = accumulator.results(slot);
+      for (const { points, row = 0 } of "next" in results ? await pacer.run(results) : results) {
+        const origin = must(origins.get(must(points)));
+        origin.rows.add(row);
+        chosen.set(must(points), origin);
+      }
+    }
+  }
+  return [...chosen]
+    .sort(([, a], [, b]) => a.order - b.order)
+    .map(([points, { place, rows }]) => [place, sentPoints(points, Uint32Array.from(rows).sort())]);
+}
+
+class CountingReader {
+  readonly #streams: readonly SeriesStreams[];
+  #batches = 0;
+  #points = 0;
+
+  constructor(sources: readonly SeriesSource[], view: SeriesView) {
+    const countPoints = (count: number): void => {
+      this.#batches++;
+      this.#points += count;
+    };
+    this.#streams = sources.map((source) => new SeriesStreams(source, { view, countPoints }));
+  }
+
+  read([source, id, tags]: AskedSeries, bounds: TimeBounds): Iterable<Points> {
+    return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
+  }
+
+  /** Since the last call. */
+  takeCount(): { readonly batches: number; readonly points: number } {
+    const count = { batches: this.#batches, points: this.#points };
+    this.#batches = this.#points = 0;
+    return count;
+  }
+}

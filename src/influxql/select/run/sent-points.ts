@@ -1,0 +1,51 @@
+/** Points on their way from a shard to the query. */
+import type { Column } from "../../../models/series/columns/column.ts";
+import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
+import type { SentPoints } from "../../point-shards.ts";
+import type { Tags } from "../../select-data.ts";
+import { copyBinding, Points, selectRows } from "../plan/points.ts";
+import type { Binding } from "../plan/points.ts";
+
+/** All of the points, or those at some rows, ascending. */
+export function sentPoints(points: Points, rows?: Uint32Array): SentPoints {
+  const { startHour, offsets, binding } = points;
+  const columns = binding.slots.map((_, slot) => {
+    const column = points.column(slot);
+    return column && rows ? selectRows(column, rows) : column;
+  });
+  const picked = rows && Float64Array.from(rows, (row) => offsets[row] ?? 0);
+  return { startHour, offsets: picked ?? offsets, columns };
+}
+
+export function receivedPoints(sent: SentPoints, binding: Binding, tags: Tags): Points {
+  return new Points(new ReceivedBatch(sent), copyBinding(binding), tags);
+}
+
+class ReceivedBatch implements PointBatch {
+  readonly startHour: number;
+  readonly count: number;
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  readonly #sent: SentPoints;
+
+  constructor(sent: SentPoints) {
+    const { startHour, offsets } = sent;
+    this.#sent = sent;
+    this.startHour = startHour;
+    this.count = offsets.length;
+    this.firstOffset = offsets[0] ?? 0;
+    this.lastOffset = offsets.at(-1) ?? 0;
+  }
+
+  offsets(): Float64Array {
+    return this.#sent.offsets;
+  }
+
+  column(slot: number): Column | undefined {
+    return this.#sent.columns[slot];
+  }
+
+  summary(): undefined {
+    return undefined;
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Reads line protocol without catalog and index, in a process that has neither. It is taught what a
+ * LineWriter has cached, and gives up at any line for which that is not enough.
+ */
+import { Measurement } from "../catalog/measurement.ts";
+import type { ShardGroup } from "../catalog/shard-groups.ts";
+import type { FieldType } from "../columns/field-type.ts";
+import type { BatchBuilder } from "./batch-builder.ts";
+import { FastLines } from "./fast-lines.ts";
+import { hashKey, KeyCache } from "./key-cache.ts";
+import { byte } from "./line-scan.ts";
+import type { LineSource } from "./line-source.ts";
+import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
+
+/** Of a measurement, those next to the one that it was written to last. */
+const GROUPS_TAUGHT_MAX = 32;
+
+/** Plain data. */
+export interface Lesson {
+  readonly databaseId: number;
+  readonly series: readonly (readonly [key: string, seriesId: number, measurementId: number])[];
+  readonly groups: readonly TaughtGroup[];
+}
+
+interface TaughtGroup {
+  readonly measurementId: number;
+  readonly group: ShardGroup;
+  readonly fields: readonly (readonly [raw: string, id: number, type: FieldType])[];
+}
+
+/** What a cache has of the series of these lines. */
+export function lessonOf(source: LineSource, keys: KeyCache<MeasurementShape>): Lesson {
+  const { bytes, database, policy } = source;
+  const series = new Map<number, Lesson["series"][number]>();
+  const shapes = new Set<MeasurementShape>();
+  for (let start = 0; start < bytes.length;) {
+    const end = endOfKey(bytes, start);
+    const hash = hashKey(bytes, start, { end, seed: database.id });
+    const shape = keys.find({ bytes, start, end, hash });
+    if (shape !== undefined) {
+      const key = bytes.toString("latin1", start, end);
+      series.set(keys.seriesId, [key, keys.seriesId, shape.measurement.id]);
+      shapes.add(shape);
+    }
+    // After a newline in quotes comes no key that the cache has.
+    start = bytes.indexOf(byte.newline, end) + 1 || bytes.length;
+  }
+  const groups = [...shapes].flatMap((shape) => groupsOf(shape, policy.id));
+  return { databaseId: database.id, series: [...series.values()], groups };
+}
+
+function groupsNear({ groups, current }: MeasurementShape): GroupShape[] {
+  const first = Math.max(0, groups.indexOf(current as GroupShape) - GROUPS_TAUGHT_MAX / 2);
+  return groups.slice(first, first + GROUPS_TAUGHT_MAX);
+}
+
+function groupsOf(shape: MeasurementShape, policyId: number) {
+  const { measurement } = shape;
+  return groupsNear(shape).flatMap(({ group, slots }): TaughtGroup[] => {
+    const fields = Array.from(slots, ([raw, { id, type }]) => [raw, id, type] as const);
+    return group.policyId === policyId ? [{ measurementId: measurement.id, group, fields }] : [];
+  });
+}
+
+function endOfKey(bytes: Buffer, start: number): number {
+  let end = bytes.indexOf(byte.space, start);
+  while (end > 0 && bytes[end - 1] === byte.backslash) end = bytes.indexOf(byte.space, end + 1);
+  return end < 0 ? bytes.length : end;
+}
+
+export class KnownLines {
+  readonly #keys = new KeyCache<MeasurementShape>();
+  readonly #shapes = new Map<number, MeasurementShape>();
+  readonly #fast = new FastLines(this.#keys, { shapeOf: () => undefined, seriesOf: () => -1 });
+  /** How many shard groups of measurements it has. */
+  groupCount = 0;
+
+  learn({ databaseId, series, groups }: Lesson): void {
+    for (const { measurementId, group, fields } of groups) {
+      const shape = this.#shapeOf(measurementId, databaseId);
+      if (!shape.enter(group.policyId, group.from)) {
+        shape.add(new GroupShape(group, []));
+        this.groupCount++;
+      }
+      for (const [raw, id, type] of fields) {
+        shape.current?.ids.add(id);
+        if (shape.current?.find(raw) === undefined) shape.current?.remember(raw, { id, type });
+      }
+    }
+    for (const [text, seriesId, measurementId] of series) {
+      const bytes = Buffer.from(text, "latin1");
+      const end = bytes.length;
+      const key = { bytes, start: 0, end, hash: hashKey(bytes, 0, { end, seed: databaseId }) };
+      if (this.#keys.find(key) !== undefined) continue;
+      this.#keys.add(key, { measurement: this.#shapeOf(measurementId, databaseId), seriesId });
+    }
+  }
+
+  /** Reads so many lines at most. Returns where the next one starts, or -1: one is not known. */
+  read(source: LineSource, batch: BatchBuilder, part: { from: number; lines: number }): number {
+    batch.begin(source.policy);
+    this.#fast.begin(source, batch);
+    let at = part.from;
+    for (let lines = 0; at >= 0 && at < source.bytes.length && lines < part.lines; lines++) {
+      const next = this.#fast.read(at);
+      at = next >= 0 ? next : this.#readByOtherGroups(source, at);
+    }
+    source.report.read += this.#fast.takeRead();
+    source.report.stored += batch.rows;
+    return at;
+  }
+
+  /** Fields come before the time, so they are read as those of the last line's shard group. */
+  #readByOtherGroups({ bytes, database }: LineSource, start: number): number {
+    const end = endOfKey(bytes, start);
+    const hash = hashKey(bytes, start, { end, seed: database.id });
+    const shape = this.#keys.find({ bytes, start, end, hash });
+    if (shape === undefined) return -1;
+    for (const group of groupsNear(shape)) {
+      shape.current = group;
+      const next = this.#fast.read(start);
+      if (next >= 0) return next;
+    }
+    return -1;
+  }
+
+  #shapeOf(id: number, databaseId: number): MeasurementShape {
+    let shape = this.#shapes.get(id);
+    if (shape === undefined) {
+      shape = new MeasurementShape(new Measurement({ id, databaseId, name: "" }, {}));
+      this.#shapes.set(id, shape);
+    }
+    return shape;
+  }
+}

@@ -1,0 +1,60 @@
+/** Divides the rows of a batch among shards. */
+import { fieldType } from "../columns/field-type.ts";
+import type { WriteBatch } from "./write-batch.ts";
+
+/**
+ * By shard, in their order, with arrays of their own. `shardOf` may answer undefined: the row is
+ * left out.
+ */
+export function splitBatch(
+  batch: WriteBatch,
+  shardOf: (seriesId: number) => number | undefined,
+): Map<number, WriteBatch> {
+  const rows: number[][] = [];
+  for (let row = 0; row < batch.rows; row++) {
+    const shard = shardOf(batch.seriesIds[row] as number);
+    if (shard !== undefined) (rows[shard] ??= []).push(row);
+  }
+  return new Map(rows.flatMap((own, shard) => [[shard, partOf(batch, own)] as const]));
+}
+
+function partOf(batch: WriteBatch, rows: readonly number[]): WriteBatch {
+  const { policyId, windowHours, fieldStart: starts } = batch;
+  const count = rows.length;
+  const fieldStart = new Uint32Array(count + 1);
+  const [measurementIds, seriesIds] = [new Uint32Array(count), new Uint32Array(count)];
+  const [seconds, nanos] = [new Float64Array(count), new Float64Array(count)];
+  for (let at = 0; at < count; at++) {
+    const row = rows[at] as number;
+    const size = (starts[row + 1] as number) - (starts[row] as number);
+    fieldStart[at + 1] = (fieldStart[at] as number) + size;
+    measurementIds[at] = batch.measurementIds[row] as number;
+    seriesIds[at] = batch.seriesIds[row] as number;
+    seconds[at] = batch.seconds[row] as number;
+    nanos[at] = batch.nanos[row] as number;
+  }
+  const ofRows = { measurementIds, seriesIds, seconds, nanos, fieldStart };
+  const fields = fieldsOf(batch, rows, fieldStart[count] as number);
+  return { policyId, windowHours, rows: count, ...ofRows, ...fields };
+}
+
+function fieldsOf(batch: WriteBatch, rows: readonly number[], count: number) {
+  const { fieldStart, fieldIds: ids, fieldTypes: types, values: all } = batch;
+  const [fieldIds, fieldTypes] = [new Uint16Array(count), new Uint8Array(count)];
+  const values = new Float64Array(count);
+  const texts: string[] = [];
+  const bigs = new Map<number, bigint>();
+  let to = 0;
+  for (const row of rows) {
+    const end = fieldStart[row + 1] as number;
+    for (let from = fieldStart[row] as number; from < end; from++, to++) {
+      const value = all[from] as number;
+      const type = types[from] as number;
+      fieldIds[to] = ids[from] as number;
+      fieldTypes[to] = type;
+      values[to] = type === fieldType.string ? texts.push(batch.texts[value] as string) - 1 : value;
+      if (value !== value) bigs.set(to, batch.bigs.get(from) as bigint);
+    }
+  }
+  return { fieldIds, fieldTypes, values, texts, bigs };
+}

@@ -1,0 +1,76 @@
+/** Reads stored points as a write, for another shard that is to have them. */
+import { TIME_MAX, TIME_MIN, timeAt } from "../catalog/series-time.ts";
+import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
+import { BatchBuilder } from "../lines/batch-builder.ts";
+import type { WriteBatch } from "../lines/write-batch.ts";
+
+/** A piece ends with the point that brings it to one of these. */
+const PIECE_ROWS = 10_000;
+const PIECE_BYTES = 1024 * 1024;
+const VALUE_BYTES = 16;
+const SECOND_NS = 1e9;
+const HOUR_S = 3_600;
+
+export interface ExportRequest {
+  readonly policy: { readonly id: number; readonly windowHours: number };
+  readonly measurementId: number;
+  /** How many the measurement has. */
+  readonly fields: number;
+  readonly seriesIds: Uint32Array;
+  /** Of the first series. */
+  readonly from: bigint;
+}
+
+export interface ExportedPiece {
+  readonly batch: WriteBatch;
+  /** How many of the series are read to their ends, and where the next one goes on. */
+  readonly done: number;
+  readonly from: bigint;
+}
+
+export function exportPoints(view: SeriesView, request: ExportRequest): ExportedPiece {
+  const { policy, measurementId, seriesIds } = request;
+  const fieldIds = Array.from({ length: request.fields }, (_, id) => id);
+  const batch = new BatchBuilder();
+  batch.begin(policy);
+  let textBytes = 0;
+  for (const [done, seriesId] of seriesIds.entries()) {
+    const range = { from: done === 0 ? request.from : TIME_MIN, to: TIME_MAX };
+    const place = { policyId: policy.id, measurementId, seriesId };
+    for (const points of view.scan(place, fieldIds, range)) {
+      const add = rowAdder(batch, points, fieldIds);
+      for (const [row, offset] of points.offsets().entries()) {
+        textBytes += add(row);
+        const nanos = offset % SECOND_NS;
+        const seconds = points.startHour * HOUR_S + (offset - nanos) / SECOND_NS;
+        batch.endRow({ measurementId, seriesId, seconds, nanos });
+        const bytes = batch.fields * VALUE_BYTES + textBytes;
+        if (batch.rows < PIECE_ROWS && bytes < PIECE_BYTES) continue;
+        return { batch, done, from: timeAt(points.startHour, offset) + 1n };
+      }
+    }
+  }
+  return { batch, done: seriesIds.length, from: TIME_MIN };
+}
+
+/** What adds the values of a row, and returns the length of its texts. */
+function rowAdder(batch: BatchBuilder, points: PointBatch, fieldIds: readonly number[]) {
+  const columns = fieldIds.flatMap((id) => {
+    const column = points.column(id);
+    return column === undefined ? [] : [{ id, ...column }];
+  });
+  return (row: number): number => {
+    let length = 0;
+    for (const { id, type, values, present } of columns) {
+      if (present !== undefined && present[row] !== 1) continue;
+      const value = values[row] ?? 0;
+      if (typeof value === "number") batch.addNumber(id, type, value);
+      else if (typeof value === "bigint") batch.addInteger(id, value);
+      else {
+        batch.addText(id, value);
+        length += value.length;
+      }
+    }
+    return length;
+  };
+}

@@ -1,0 +1,57 @@
+/**
+ * With several shards: a change of points that the meta shard has committed, and is still to bring
+ * to the shards that have them.
+ *
+ *   outbox     kind u8; 0: a chunk (chunk.ts), 1: a drop (drop.ts) with head 0, 2: JSON, a list of
+ *              removals (removal-note.ts)
+ *   delivered  on each shard: the key of the last entry that it has applied
+ *   brought    empty, put and deleted at once: the next chunk in the log is nothing new, but this
+ *              shard's part of one
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
+import { broughtKey } from "../catalog/rows.ts";
+import { corruption, SeriesWriter } from "../columns/series-bytes.ts";
+import { ShapeTable } from "../lines/shape.ts";
+import type { WriteBatch } from "../lines/write-batch.ts";
+import { decodeChunk, encodeChunk } from "./chunk.ts";
+import { decodeDrop, encodeDrop } from "./drop.ts";
+import type { DroppedPoints } from "./drop.ts";
+import { removalOf, storedRemoval } from "./removal-note.ts";
+import type { Removal, StoredRemoval } from "./removal-note.ts";
+
+const [POINTS, DROP, REMOVALS] = [0, 1, 2];
+
+export type OutboxEntry =
+  | { readonly kind: "points"; readonly batch: WriteBatch }
+  | { readonly kind: "drop"; readonly dropped: DroppedPoints }
+  /** All of one measurement in one policy. */
+  | { readonly kind: "removals"; readonly removals: readonly Removal[] };
+
+const writer = new SeriesWriter();
+
+export function encodeEntry(entry: OutboxEntry): Buffer {
+  const after = (kind: number, bytes: Uint8Array) => Buffer.concat([Buffer.of(kind), bytes]);
+  if (entry.kind === "drop") return after(DROP, encodeDrop({ ...entry.dropped, head: 0 }));
+  if (entry.kind === "removals") {
+    return after(REMOVALS, jsonBytes(entry.removals.map(storedRemoval)));
+  }
+  const { batch } = entry;
+  const table = new ShapeTable();
+  const shapes = Array.from({ length: batch.rows }, (_, row) => table.of(batch, row));
+  return after(POINTS, encodeChunk(writer, batch, shapes));
+}
+
+/** Throws CORRUPTION. */
+export function decodeEntry(value: Uint8Array): OutboxEntry {
+  const [kind, rest] = [value[0], value.subarray(1)];
+  if (kind === POINTS) return { kind: "points", batch: decodeChunk(rest) };
+  if (kind === DROP) return { kind: "drop", dropped: decodeDrop(0, rest) };
+  if (kind !== REMOVALS) throw corruption(`there is no kind ${kind} of entries of the outbox`);
+  return { kind: "removals", removals: readJson<StoredRemoval[]>(rest).map(removalOf) };
+}
+
+export function noteBrought(tx: Transaction): void {
+  tx.put(broughtKey, new Uint8Array());
+  tx.delete(broughtKey);
+}

@@ -1,0 +1,152 @@
+/** For operators: the shards, and changing them while the database runs. */
+import { CronosError } from "../../../base/errors.ts";
+import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
+import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { serverRequest } from "../../../engine/auth/figures-request.ts";
+import { requireAccess } from "../../../engine/auth/gate.ts";
+import type { ShardChange, TopicMove } from "../../../engine/shards/shard-control.ts";
+import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
+import { json, ok, route } from "../route.ts";
+import { array, boolean, integer, object, optional, string } from "../schema.ts";
+
+const tag = "Operation";
+const shard = integer({ minimum: 0, maximum: SHARDS_MAX - 1 });
+const node = string({ description: "The --node-id of a node of the cluster", maxLength: 256 });
+
+const Shards = object(
+  {
+    isMoving: boolean({ description: "Slots, topics or leaders are not yet where they are to be" }),
+    problem: optional(string({ description: "What holds that up, or why a topic was not moved" })),
+    drainedNodes: array(string()),
+    shards: array(
+      object({
+        shard: integer(),
+        isUp: boolean(),
+        slots: integer(),
+        plannedSlots: integer({ description: "When all has moved" }),
+        topics: integer(),
+        keys: optional(integer()),
+        diskBytes: optional(integer()),
+        notWritable: optional(string({ description: "Why it takes no writes" })),
+        leader: optional(string({ description: "In a cluster: the node that leads it" })),
+        pinnedTo: optional(string({ description: "The node that it was moved to" })),
+        followers: array(string()),
+      }),
+    ),
+  },
+  { title: "Shards" },
+);
+const responses = { 200: json("The change is stored, and goes on in the background", Shards) };
+
+const list = route({
+  method: "GET",
+  path: "/api/v1/shards",
+  name: "getShards",
+  tag,
+  summary: "The shards: their slots and sizes, and which nodes lead them",
+  responses: { 200: json("`shards` is empty if the server runs as one process", Shards) },
+  async handle(_request, { caller, shards }) {
+    if (caller?.account !== undefined) requireAccess(caller.account, serverRequest());
+    return ok((await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] });
+  },
+});
+
+const add = route({
+  method: "POST",
+  path: "/api/v1/shards/add",
+  name: "addShards",
+  tag,
+  summary: "Add shards, or let a drained node lead again",
+  body: object({
+    count: optional(integer({ minimum: 1, maximum: SHARDS_MAX, description: "Default: 1" })),
+    node: optional(node),
+  }),
+  isBodyOptional: true,
+  responses,
+  handle({ body: { count, node: name } }, backend) {
+    return change(backend, () => {
+      if (name === undefined) return { kind: "add shards", count: count ?? 1 };
+      return count === undefined ? { kind: "add node", node: name } : oneOf("count", "node");
+    });
+  },
+});
+
+const drain = route({
+  method: "POST",
+  path: "/api/v1/shards/drain",
+  name: "drainShards",
+  tag,
+  summary: "Give the slots of a shard, or the shards of a node, to the others",
+  body: object({ shard: optional(shard), node: optional(node) }),
+  responses,
+  handle({ body }, backend) {
+    return change(backend, () => {
+      if ((body.shard === undefined) === (body.node === undefined)) return oneOf("shard", "node");
+      if (body.shard !== undefined) return { kind: "drain shard", shard: body.shard };
+      return { kind: "drain node", node: body.node ?? "" };
+    });
+  },
+});
+
+const move = route({
+  method: "POST",
+  path: "/api/v1/shards/move",
+  name: "moveShards",
+  tag,
+  summary: "Give slots or a topic to a shard, or a shard to a node",
+  body: object({
+    shard,
+    slots: optional(string({ description: "One, or first-last: 0-4095", maxLength: 32 })),
+    node: optional(node),
+    topic: optional(string({ maxLength: 1024 })),
+    namespace: optional(string({ description: "Of the topic. Default: global", maxLength: 1024 })),
+  }),
+  responses,
+  handle({ body }, backend) {
+    return change(backend, () => {
+      const { topic, namespace = "global" } = body;
+      const given = [body.slots, topic, body.node].filter((each) => each !== undefined);
+      if (given.length !== 1) return oneOf("slots, topic", "node");
+      if (topic !== undefined) return { kind: "move topic", shard: body.shard, namespace, topic };
+      if (body.node !== undefined)
+        return { kind: "move shard", shard: body.shard, node: body.node };
+      return { kind: "move slots", shard: body.shard, slots: slotsOf(body.slots ?? "") };
+    });
+  },
+});
+
+const rebalance = route({
+  method: "POST",
+  path: "/api/v1/shards/rebalance",
+  name: "rebalanceShards",
+  tag,
+  summary: "Give the shards equal shares of the slots, and the nodes of the shards",
+  responses,
+  handle: (_request, backend) => change(backend, () => ({ kind: "rebalance" })),
+});
+
+export const shardRoutes: readonly Route[] = [list, add, drain, move, rebalance];
+
+async function change(
+  { caller, shards }: HttpBackend,
+  wanted: () => ShardChange | TopicMove,
+): Promise<RouteAnswer> {
+  if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
+  if (shards === undefined) {
+    const way = "start it, and each node of a cluster, with --processes 2 or more";
+    throw new CronosError("NOT_FOUND", `The server runs as one process with one shard: ${way}`);
+  }
+  await shards.change(wanted());
+  return ok(await shards.status());
+}
+
+function oneOf(one: string, other: string): never {
+  throw new CronosError("INVALID_ARGUMENT", `Exactly one of ${one} and ${other} must be given`);
+}
+
+function slotsOf(text: string): [number, number] {
+  const [, first, last = first] = /^\s*(\d+)(?:\s*-\s*(\d+))?\s*$/.exec(text) ?? [];
+  if (first !== undefined) return [Number(first), Number(last)];
+  const got = JSON.stringify(text);
+  throw new CronosError("INVALID_ARGUMENT", `Slots must be a number, or first-last: got ${got}`);
+}

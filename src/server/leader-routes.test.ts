@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { OpenNode } from "../engine/open-node.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { alone } from "../protocols/http/route.ts";
+import { LeaderRoutes } from "./leader-routes.ts";
+
+test("LeaderRoutes waits for a leader, but not for ever", async () => {
+  const clock = new SimulatedClock();
+  const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
+  const node = { leader: undefined as string | undefined, streams };
+  const routes = new LeaderRoutes(clock, Promise.resolve(node as unknown as OpenNode), () => alone);
+  const route = routes.to("http", { refresh: () => {}, hasRows: true }, () => false);
+  const refused = assert.rejects(route.connect({}), /No node leads/);
+  await clock.advance(16_000);
+  await refused;
+  const connecting = route.connect({});
+  await clock.advance(1_000);
+  node.leader = "n2";
+  await clock.advance(100);
+  assert.deepEqual(await connecting, { to: "n2", isTaken: true });
+});

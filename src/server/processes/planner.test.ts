@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { addShards } from "../../engine/shards/plan.ts";
+import type { Planned } from "./messages.ts";
+import { Planner } from "./planner.ts";
+import type { PlannerParts } from "./planner.ts";
+
+async function planned(t: TestContext) {
+  const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
+  const told: Planned[] = [];
+  const lead = async (given: Pick<PlannerParts, "processes" | "isNode">): Promise<Planner> => {
+    all.shards(0).balancer.onChange = () => {};
+    const log = { info: () => {}, warn: assert.fail, error: assert.fail };
+    const planner = new Planner({
+      ...given,
+      clock: all.time,
+      log,
+      tell: (each) => told.push(each),
+    });
+    await all.until(planner.lead(all.engine(0), all.shards(0)));
+    await all.until(all.shards(0).balancer.reached());
+    return planner;
+  };
+  const take = () => told.splice(0).map(({ count, isReached }) => [count, isReached]);
+  return { all, lead, take };
+}
+
+test("Planner gives a drained shard no slots before the supervisor has removed it", async (t) => {
+  const { all, lead, take } = await planned(t);
+  await lead({ processes: 3, isNode: false });
+  assert.deepEqual(take(), [
+    [3, false],
+    [3, true],
+  ]);
+  const planner = await lead({ processes: 2, isNode: false });
+  assert.deepEqual(take(), [
+    [3, false],
+    [2, true],
+  ]);
+  const adding = planner.change(all.shards(0), (plan) => addShards(plan, 1));
+  planner.followed();
+  assert.equal(await all.waits(adding), true);
+  planner.followed();
+  await all.until(adding);
+  assert.deepEqual(take()[0], [3, false]);
+});
+
+test("Planner goes by the settings of a node only while the cluster has no plan", async (t) => {
+  const { all, lead } = await planned(t);
+  for (const processes of ["last", 2, 3] as const) await lead({ processes, isNode: true });
+  assert.deepEqual(all.shards(0).routes.map.owners, [0, 1]);
+});

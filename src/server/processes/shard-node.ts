@@ -1,0 +1,81 @@
+/** On a node of a cluster: the process of a shard other than the meta shard. */
+import { toCronosError } from "../../base/errors.ts";
+import type { Role } from "../../cluster/cluster-view.ts";
+import type { Leader } from "../../cluster/node-options.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { KeptMetrics } from "../../engine/events/spread/topic-loads.ts";
+import { openNode } from "../../engine/open-node.ts";
+import type { OpenNode } from "../../engine/open-node.ts";
+import { shardDirectory } from "../../engine/shards/directories.ts";
+import { clusterPlace } from "../cluster-place.ts";
+import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
+import type { ServerParts } from "../server.ts";
+
+export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log"> {
+  readonly shard: number;
+  readonly config: ServerConfig;
+  readonly cluster: ClusterConfig;
+  /** Resolves with what ends that, and not before the meta shard has a leader. */
+  readonly serve: (engine: Engine, node: OpenNode) => Promise<() => Promise<void>>;
+}
+
+export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode> {
+  const { shard, config, cluster, clock, log } = options;
+  const warn = (message: string): void => log.warn({}, message);
+  let opened: OpenNode | undefined;
+  let isStopped = false;
+  const onRole = (role: Role): void => {
+    log.info({}, `Shard ${shard} is ${role} here`);
+    isStopped = role === "stopped";
+    opened?.process?.roster.tell();
+  };
+  const node: Promise<OpenNode> = openNode(shardDirectory(config.dataDir, shard), {
+    clock,
+    warn,
+    settings: config.engine,
+    place: clusterPlace(config, cluster, shard),
+    isShard: true,
+    info: (message) => log.info({}, message),
+    lead: async (open) => {
+      const engine = await open({ metrics: new KeptMetrics(), warn });
+      const failed = (error: unknown): void => fail(toCronosError(error).message, options);
+      return leadShard(engine, options.serve(engine, await node), failed);
+    },
+    onStream: () => false,
+    onRole,
+    onError: ({ code, message }) => {
+      log.warn({ code }, message);
+      // Its rows are in an unknown state: only another process can go on with them.
+      if (isStopped) fail(message, options);
+    },
+  });
+  return (opened = await node);
+}
+
+/** It leads at once, so that it can also stop leading while it still waits for the meta shard. */
+export function leadShard(
+  engine: Pick<Engine, "close">,
+  serving: Promise<() => Promise<void>>,
+  onFailure: (error: unknown) => void,
+): Leader {
+  let stop: (() => Promise<void>) | undefined;
+  let isClosing = false;
+  serving.then(
+    (end) => (isClosing ? end() : void (stop = end)),
+    (error: unknown) => isClosing || onFailure(error),
+  );
+  return {
+    close: async () => {
+      isClosing = true;
+      await stop?.();
+      await engine.close();
+    },
+  };
+}
+
+/** The supervisor starts another process, and another node leads meanwhile. */
+function fail(message: string, { clock }: ShardNodeOptions): void {
+  clock.soon(() => {
+    throw new Error(message);
+  });
+}

@@ -1,0 +1,27 @@
+/** Pings the processes of the shards, and ends those that do not answer. */
+import type { ServerParts } from "../server.ts";
+import type { Child } from "./child.ts";
+
+/** Pings without an answer after which a process gets no clients, is reported, and is ended. */
+export const SLOW_PINGS = 2;
+const [REPORTED_PINGS, FATAL_PINGS] = [5, 30];
+const PING_MS = 1_000;
+
+/** Pings are counted, not time: the whole machine may have stood still. */
+export function watchChildren(
+  children: ReadonlyMap<number, Pick<Child, "isReady" | "unanswered" | "ping" | "kill">>,
+  parts: Pick<ServerParts, "clock" | "log">,
+): void {
+  const { clock, log } = parts;
+  for (const [shard, child] of children) {
+    if (!child.isReady) continue;
+    const silent = `The process of shard ${shard} has not answered for ${child.unanswered} s`;
+    if (child.unanswered === REPORTED_PINGS) log.warn({ shard }, silent);
+    if (child.unanswered === FATAL_PINGS) {
+      log.error({ shard }, `${silent}, and is ended`);
+      child.kill();
+    }
+    child.ping();
+  }
+  clock.after(PING_MS, () => watchChildren(children, parts));
+}

@@ -1,0 +1,89 @@
+/** Three nodes with a process for each of two shards, as an operator starts and changes them. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Redis } from "ioredis";
+import { must } from "../../src/base/assert.ts";
+import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import type { ShardsStatus } from "../../src/engine/shards/shard-control.ts";
+import { NatsCluster } from "../support/nats-cluster.ts";
+import type { NodeProcess } from "../support/node-process.ts";
+import { requireServer } from "../support/real-server.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+
+const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
+const POINTS = 1_000;
+
+/** Waits until nothing moves, and each shard has a leader and so many followers. */
+async function settled(node: NodeProcess, followers: number): Promise<ShardsStatus> {
+  for (const until = performance.now() + 120_000; ; await sleep(200)) {
+    const status = await readShards(node.url("")).catch(() => undefined);
+    const ready = status?.shards.filter((each) => {
+      return each.isUp && each.leader !== undefined && each.followers.length === followers;
+    });
+    if (status?.isMoving === false && ready?.length === 2) return status;
+    assert.ok(performance.now() < until, `${JSON.stringify(status)}\n${node.log}`);
+  }
+}
+
+async function countPoints(url: (path: string) => string): Promise<unknown> {
+  const answer = await fetch(url("/query?db=db&stale=true&q=SELECT+count(v)+FROM+m"));
+  return Number(/,(\d+)\]\]/.exec(await answer.text())?.[1]);
+}
+
+/** Through the node's own address: the answers are of all shards, also where old ones would do. */
+async function checkData(node: NodeProcess): Promise<void> {
+  const redis = new Redis(node.ports.resp, "127.0.0.1").on("error", () => {});
+  try {
+    await redis.readonly();
+    assert.deepEqual(await redis.mget(keys), keys);
+  } finally {
+    redis.disconnect();
+  }
+  assert.equal(await countPoints((path) => node.url(path)), POINTS);
+}
+
+test("shards are spread over the nodes, handed over, and outlive a node", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const flags = ["--processes", "2", "--shard-ports", "0"];
+  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
+  t.after(() => cluster.close());
+  const named = (name = ""): NodeProcess => must(cluster.nodes.find((node) => node.name === name));
+  const first = named("n1");
+  const { shards } = await settled(first, 2);
+  assert.notEqual(shards[0]?.leader, shards[1]?.leader);
+
+  const client = new Redis.Cluster([{ host: "127.0.0.1", port: first.ports.resp }]);
+  t.after(() => client.disconnect());
+  await Promise.all(keys.map((key) => client.set(key, key)));
+  assert.equal(client.nodes("master").length, 2);
+  client.disconnect();
+  await fetch(first.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
+  const body = Array.from({ length: POINTS }, (_, n) => `m,host=h${n % 20} v=1 ${n}`).join("\n");
+  assert.equal((await fetch(first.url("/write?db=db"), { method: "POST", body })).status, 204);
+  for (const node of cluster.nodes) await checkData(node);
+
+  const { folder, start, connect } = shardedServers(t);
+  const backup = await runCommand(["backup", first.url(""), join(folder, "backup")]);
+  assert.equal(backup.code, 0, backup.stderr);
+  const drained = named(shards[1]?.leader);
+  const drain = await runCommand(["cluster", "drain", "--node", drained.name, first.url("")]);
+  assert.match(drain.stdout, new RegExp(`^Drained: ${drained.name}$`, "m"), drain.stderr);
+  const lost = named((await settled(first, 2)).shards[1]?.leader);
+  assert.notEqual(lost, drained);
+  await lost.stop("SIGKILL");
+  await settled(drained, 1);
+  await checkData(drained);
+  assert.equal((await drained.stop()).code, 0);
+  await cluster.close();
+
+  const restored = join(folder, "restored");
+  assert.equal((await runCommand(["restore", join(folder, "backup"), restored])).code, 0);
+  const alone = await start([], restored);
+  assert.equal(await (await connect(alone))("MGET", ...keys), String(keys));
+  assert.equal(await countPoints((path) => alone.url(path)), POINTS);
+});

@@ -1,0 +1,54 @@
+/** `cronosdb backup --since` and `restore --at` with a server of several processes. */
+import assert from "node:assert/strict";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+
+const keys = Array.from({ length: 30 }, (_, n) => `key:${n}`);
+
+async function run(...words: string[]): Promise<void> {
+  const { code, stderr } = await runCommand(words);
+  assert.equal(code, 0, stderr);
+}
+
+test("increments of several shards follow a scheduled backup, and restore a moment", async (t) => {
+  const { folder, dataDir, start, connect } = shardedServers(t);
+  const at = (name: string): string => join(folder, name);
+  const flags = ["--processes", "2", "--log-keep", "10MB"];
+  const first = await start(flags);
+  await first.logged("All keys are on their shards", "ever");
+  await first.stop();
+  const server = await start([...flags, "--backup-dir", at("own")]);
+  await server.logged("Backup made", "ever");
+  const [name = ""] = await readdir(at("own"));
+  const [sunday, monday, tuesday] = [at(`own/${name}`), at("mon.backup"), at("tue.backup")];
+  const ask = await connect(server);
+  const setAll = (value: string) => ask("MSET", ...keys.flatMap((key) => [key, value]));
+  await setAll("monday");
+  await run("backup", dataDir, monday, "--since", sunday);
+  await setAll("morning");
+  const moment = Date.now();
+  while (Date.now() <= moment) await setTimeout(1);
+  await setAll("evening");
+  await run("backup", server.url(""), tuesday, "--since", monday);
+
+  for (const [query, message] of [
+    ["since=1&checksum=1", /has the shards 0, 1, and the backup before has one shard/],
+    ["since=1&checksum=1&shards=1:2", /query\.shards/],
+    ["shards=1:2:3", /query\.shards/],
+  ] as const) {
+    const answer = await fetch(server.url(`/api/v1/backup?${query}`));
+    assert.match(await answer.text(), message);
+    assert.equal(answer.status, 400);
+  }
+  await server.stop();
+  const ofOne = await runCommand(["backup", `${dataDir}/shards/1/`, at("one.backup")]);
+  assert.match(ofOne.stderr, /is only one shard of a database/);
+
+  await run("restore", sunday, monday, tuesday, at("restored"), "--at", String(moment));
+  const restored = await connect(await start([], at("restored")));
+  assert.equal(await restored("MGET", ...keys), String(keys.map(() => "morning")));
+});

@@ -1,0 +1,53 @@
+/** The client's workers and transactions, while an operator moves their topic between processes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
+import { connect } from "../../src/client/connect.ts";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+
+test("a worker gets each event once while its topic moves, and goes on after a kill", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2"]);
+  await server.logged("All keys are on their shards", "ever");
+  const db = await connect(must(server.ready.grpc));
+  t.after(() => db.close());
+  const handled: string[] = [];
+  const worker = db.events.work({ topic: "jobs", concurrency: 4 }, async ({ id }) => {
+    await sleep(2);
+    handled.push(id);
+  });
+  const state = { count: 0, isOver: false };
+  const publish = () => db.events.publish({ topic: "jobs", id: `${state.count++}`, payload: "x" });
+  const allHandled = async (): Promise<void> => {
+    while (new Set(handled).size < state.count) await sleep(20);
+  };
+  const move = async (words: string): Promise<string> => {
+    const { stdout, stderr } = await runCommand([
+      "cluster",
+      "move",
+      ...words.split(" "),
+      server.url(""),
+    ]);
+    return stdout + stderr;
+  };
+  await publish();
+  const publishing = (async () => {
+    while (!state.isOver) await publish().then(() => sleep(5));
+  })();
+  assert.match(await move("--shard 1 --topic jobs"), /^1 +up +8192 +0 +1 /m);
+  assert.match(await move("--shard 1 --topic job"), /Topic job does not exist/);
+  await db.transact(async (tx) =>
+    tx.events.publish({ topic: "jobs", id: `${state.count++}`, payload: "x" }),
+  );
+  assert.match(await move("--shard 1 --topic jobs"), /^1 +up +8192 +0 +1 /m);
+  state.isOver = true;
+  await publishing.then(allHandled);
+  assert.equal(handled.length, state.count);
+
+  const ready = server.logged('"shard":1,"process"');
+  process.kill(must(server.shards[1]).pid, "SIGKILL");
+  await ready;
+  await publish().then(allHandled);
+  await worker.close();
+});

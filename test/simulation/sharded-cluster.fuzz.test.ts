@@ -1,0 +1,76 @@
+/**
+ * The clients of bank.ts and map-bank.ts on three nodes with three shards, while nodes and
+ * processes are killed, paused and cut off from their logs, shards are handed over, and slots move.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { preparedKind, rowsOf } from "../../src/engine/shards/rows.ts";
+import type { ShardChange } from "../../src/engine/shards/shard-control.ts";
+import { ShardedCluster } from "../support/sharded-cluster.ts";
+import { mapNamespaces } from "../support/sharded-maps.ts";
+import { replayable, rounds, seeds } from "../support/torture.ts";
+import { Bank, checkBooks } from "./bank.ts";
+import { checkMapBooks, MapBank } from "./map-bank.ts";
+
+const CLIENTS = 4;
+
+async function disturb(all: ShardedCluster): Promise<void> {
+  const { random, time, replicas } = all;
+  const shard = random.below(all.doors);
+  const leader = all.leaderOf(shard) ?? must(replicas[shard]);
+  const hit =
+    random.below(3) === 0 ? replicas.filter(({ name }) => name === leader.name) : [leader];
+  const [kind, ms] = [random.below(5), random.below(5_000)];
+  if (kind <= 1) {
+    for (const each of hit) each.kill();
+    await time.advance(ms);
+    for (const each of hit) await each.start();
+  } else if (kind === 2) {
+    for (const each of hit) each.clock.pause();
+    await time.advance(ms);
+    for (const each of hit) each.clock.resume();
+  } else if (kind === 3) {
+    for (const each of hit) each.hasServers = false;
+    await time.advance(2 * ms);
+    for (const each of hit) each.hasServers = true;
+  } else {
+    const first = random.below(12_000);
+    const change: ShardChange =
+      random.below(2) === 0
+        ? { kind: "move shard", shard, node: `n${1 + random.below(3)}` }
+        : { kind: "move slots", shard, slots: [first, first + 4_000] };
+    // Nobody may lead, or know the node.
+    (await all.control()).change(change).catch(() => {});
+  }
+  await all.when(() => all.leaders.every(Boolean));
+  await time.advance(100 + random.below(400));
+}
+
+for (const seed of seeds(1, 30)) {
+  test(`money is neither lost nor made over shards of nodes that fail, seed ${seed}`, async (t) => {
+    await replayable(seed, async () => {
+      const all = await ShardedCluster.start(t, { seed });
+      const creating = mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`);
+      await all.until(all.connect(0).pipeline(...creating));
+      const [bank, maps] = [new Bank(all, 40), new MapBank(all, 40)];
+      const clients = Array.from({ length: CLIENTS }, () => bank.work());
+      const working = Promise.all([...clients, maps.work()]);
+      working.catch(() => (bank.isOver = true));
+      for (let round = 0; round < rounds(20, 100) && !bank.isOver; round++) await disturb(all);
+      bank.isOver = maps.isOver = true;
+      await all.until(working);
+      await all.time.advance(15_000);
+      await all.settled();
+      await checkBooks(all, bank);
+      await checkMapBooks(all, maps);
+      for (let shard = 0; shard < all.doors; shard++) {
+        const { tip } = must(all.leaderOf(shard)?.serving).engine.shardParts.shard;
+        assert.deepEqual(rowsOf(tip, preparedKind), []);
+      }
+      const done = bank.transfers.filter(({ outcome }) => outcome === "done").length;
+      t.diagnostic(`${done} of ${bank.transfers.length} done; ${JSON.stringify(bank.counts)}`);
+      assert.ok(Math.min(done, bank.counts.audits) > 0);
+    });
+  });
+}

@@ -1,0 +1,195 @@
+/**
+ * Clients write, overwrite, delete and read points while processes are killed, paused and cut off,
+ * and the number of shards changes. Each client has its own series, and knows for each point the
+ * states that it may have: one, unless a request about it has failed.
+ *
+ *   every read has each point once, in one of these states      nothing lost, doubled or stale
+ *   in the end the shards store just the points that are read   nothing left behind
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { isCronosError } from "../../src/base/errors.ts";
+import { large, SpreadSeries, sum } from "../support/spread-series.ts";
+import { replayable, rounds, seeds } from "../support/torture.ts";
+
+const SHARDS = 3;
+const HOSTS = 5;
+/** In two windows of the storage. */
+const seconds = [10, 20, 30, 700_000, 700_010];
+/** A state is the values of the fields a and b. */
+const NONE = "- -";
+
+class Client {
+  readonly counts = { reads: 0, writes: 0, failures: 0 };
+  /** By "host second". */
+  readonly #states = new Map<string, Set<string>>();
+  readonly #series: SpreadSeries;
+  readonly #name: string;
+  #value = 0;
+
+  constructor(series: SpreadSeries, name: string) {
+    this.#series = series;
+    this.#name = name;
+    for (let host = 0; host < HOSTS; host++) {
+      for (const second of seconds) this.#states.set(`h${host} ${second}`, new Set([NONE]));
+    }
+  }
+
+  async step(): Promise<void> {
+    const kind = this.#series.all.random.below(10);
+    if (kind < 6) await this.#write();
+    else if (kind < 7) await this.#delete();
+    else await this.read();
+  }
+
+  /** Resolves with the number of points; undefined: it has failed. */
+  async read(): Promise<number | undefined> {
+    const rows = await this.#query(`SELECT a, b FROM ${this.#name} GROUP BY host`);
+    if (rows === undefined) return undefined;
+    const found = new Map(
+      rows
+        .map((row) => row.split(" "))
+        .map(([host, second, a, b]) => [`${host} ${second}`, `${a} ${b}`]),
+    );
+    assert.equal(found.size, rows.length, "A point is doubled");
+    for (const [point, states] of this.#states) {
+      const state = found.get(point) ?? NONE;
+      assert.ok(states.has(state), `${this.#name} ${point} is ${state}, not ${[...states]}`);
+    }
+    this.counts.reads++;
+    return rows.length;
+  }
+
+  async #write(): Promise<void> {
+    const { random } = this.#series.all;
+    const [value, field] = [++this.#value, random.below(2)];
+    const points = [...this.#states.keys()].filter((_, at) => at === 0 || random.below(3) === 0);
+    const lines = points.map((point) => {
+      return `${this.#name},host=${point.replace(" ", ` ${"ab"[field]}=${value} `)}`;
+    });
+    const body = random.below(3) === 0 ? lines.join("\n") : large(lines.join("\n"));
+    const report = await this.#ask(() => this.#series.post(body));
+    assert.equal(report?.message, undefined);
+    if (report !== undefined) this.counts.writes++;
+    this.#note(report !== undefined, (point, state) => {
+      return points.includes(point) ? state.split(" ").with(field, `${value}`).join(" ") : state;
+    });
+  }
+
+  async #delete(): Promise<void> {
+    const { random } = this.#series.all;
+    const [host, second] = [`h${random.below(HOSTS)}`, seconds[random.below(seconds.length)]];
+    const least = this.#value - random.below(8);
+    const ways: readonly (readonly [string, (point: string, state: string) => boolean])[] = [
+      [`DELETE FROM % WHERE time = ${second}s`, (point) => point.endsWith(` ${second}`)],
+      [`DELETE FROM % WHERE a < ${least}`, (_, state) => Number.parseInt(state) < least],
+      [`DROP SERIES FROM % WHERE host = '${host}'`, (point) => point.startsWith(host)],
+    ];
+    const [text, isGone] = must(ways[random.below(ways.length)]);
+    const rows = await this.#query(text.replace("%", this.#name));
+    this.#note(rows !== undefined, (point, state) => (isGone(point, state) ? NONE : state));
+  }
+
+  #note(isDone: boolean, change: (point: string, state: string) => string): void {
+    for (const [point, states] of this.#states) {
+      const changed = Array.from(states, (state) => change(point, state));
+      this.#states.set(point, new Set(isDone ? changed : [...states, ...changed]));
+    }
+  }
+
+  async #query(text: string): Promise<string[] | undefined> {
+    const rows = await this.#ask(() => this.#series.query(text));
+    const error = rows?.find((row) => row.startsWith("error"));
+    if (error === undefined) return rows;
+    // Before its first value, a field is taken for a tag.
+    if (text.includes("a < ") && error.includes("invalid tag comparison")) return [];
+    assert.match(error, /does not answer|is not running|has started again/, text);
+    await this.#failed();
+    return undefined;
+  }
+
+  /** Undefined: it has failed, or its process has ended. */
+  async #ask<T>(request: () => Promise<T>): Promise<T | undefined> {
+    const { lives } = this.#series.all;
+    const [life] = lives;
+    if (life?.engine === undefined) return undefined;
+    const outcome: { answer?: T; error?: unknown } = {};
+    request().then(
+      (answer) => (outcome.answer = answer),
+      (error: unknown) => (outcome.error = error),
+    );
+    while (Object.keys(outcome).length === 0 && lives[0] === life) await this.pause(2);
+    if (lives[0] === life && "answer" in outcome) return outcome.answer;
+    if (lives[0] === life && !isCronosError(outcome.error, "UNAVAILABLE")) throw outcome.error;
+    await this.#failed();
+    return undefined;
+  }
+
+  /** What has failed may still take effect, for as long as a process is paused. */
+  #failed(): Promise<void> {
+    this.counts.failures++;
+    return this.pause(120);
+  }
+
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#series.all.time.after(ms, resolve));
+  }
+}
+
+async function disturb({ all }: SpreadSeries): Promise<void> {
+  const { random, time } = all;
+  const [shard, kind] = [random.below(SHARDS), random.below(6)];
+  if (kind <= 1) {
+    all.kill(shard, kind === 0 ? "power loss" : "kill");
+    await time.advance(random.below(20));
+    await all.until(all.open(shard));
+  } else if (kind === 2) all.lives[shard]?.host.cut();
+  else if (kind === 3) {
+    all.lives[shard]?.clock.pause();
+    await time.advance(random.below(60));
+    all.lives[shard]?.clock.resume();
+  } else
+    all
+      .engine(shard)
+      .seriesModels.storage.seal()
+      .catch(() => {});
+}
+
+/** Until the points are on so many shards, and a while longer. */
+async function spreadAmidFaults(series: SpreadSeries, count: number): Promise<void> {
+  const { all } = series;
+  let asked: object | undefined;
+  for (let left = rounds(4, 10); left > 0; left--) {
+    if (asked !== all.lives[0]) void all.shards(0).spreadOver(count);
+    asked = all.lives[0];
+    await all.time.advance(all.random.below(200));
+    await disturb(series);
+  }
+  await all.spreadOver(count);
+  await all.time.advance(200);
+}
+
+for (const seed of seeds(1, 100)) {
+  test(`points on several shards are neither lost, doubled nor stale, seed ${seed}`, (t) => {
+    return replayable(seed, async () => {
+      const series = await SpreadSeries.start(t, { count: SHARDS, spread: 1, seed, delayMsMax: 3 });
+      const clients = ["m", "n", "o"].map((name) => new Client(series, name));
+      const run = { isOver: false };
+      const working = Promise.all(
+        clients.map(async (client) => {
+          while (!run.isOver) await client.step().then(() => client.pause(10));
+        }),
+      );
+      working.catch(() => {});
+      await series.all.time.advance(200);
+      for (const count of [3, 2, 1, 3]) await spreadAmidFaults(series, count);
+      run.isOver = true;
+      await series.all.until(working);
+      const read = await series.all.until(Promise.all(clients.map((client) => client.read())));
+      assert.equal(sum(await series.stored()), sum(read.map((count) => must(count))));
+      for (const { counts } of clients)
+        assert.ok(counts.reads > 3 && counts.writes > 10, JSON.stringify(counts));
+    });
+  });
+}

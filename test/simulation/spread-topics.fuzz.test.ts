@@ -1,0 +1,136 @@
+/**
+ * Topics move between shards while they are published to and consumed, and processes are killed.
+ * No event that was acknowledged is lost or stored twice, none comes early, and none comes again
+ * after its acknowledgement. Without kills, none comes twice at all.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import type { EncodedDelivery } from "../../src/engine/events/encoded-events.ts";
+import { sleep } from "../../src/log/jetstream/sleep.ts";
+import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
+import { TopicShards } from "../support/spread-topics.ts";
+import { replayable, seeds } from "../support/torture.ts";
+
+const topics = ["a", "b", "c"];
+const STEPS = 60;
+
+class Run {
+  readonly published = new Set<string>();
+  /** By id: how often it was delivered, and when its acknowledgement was answered. */
+  readonly deliveries = new Map<string, number>();
+  readonly acknowledged = new Set<string>();
+  readonly faults: string[] = [];
+  isOver = false;
+  readonly #world: TopicShards;
+
+  constructor(world: TopicShards) {
+    this.#world = world;
+  }
+
+  /** Sends each batch until it is answered. */
+  async publish(writer: number): Promise<void> {
+    const { random, time } = this.#world.all;
+    for (let batch = 0; !this.isOver; batch++) {
+      const events = Array.from({ length: 1 + random.below(4) }, (_, n) => {
+        const topic = topics[random.below(topics.length)] ?? "";
+        const due = { at: time.now() + random.below(300), priority: random.below(2) };
+        return { topic, id: `${writer}.${batch}.${n}`, payload: "x", ...due };
+      });
+      while (!(await this.#tried(() => this.#world.events.publishBatch(events))))
+        await sleep(time, 20);
+      for (const { id } of events) this.published.add(id);
+      await sleep(time, random.below(30));
+    }
+  }
+
+  /** A member of the group, for as long as the meta shard's process lives. */
+  async consume(topic: string): Promise<void> {
+    const { events } = this.#world;
+    const again = (): void => void sleep(this.#world.all.time, 50).then(() => this.consume(topic));
+    const subscriber = { deliver: (each: EncodedDelivery) => this.#handle(each), ended: again };
+    const options = { topic, group: "g", credits: 5, batchSize: 1, handlers: 5 };
+    await events.subscribeEncoded(options, subscriber).catch(again);
+  }
+
+  #handle({ deliveryId, events: [event] }: EncodedDelivery): boolean {
+    const { random, time } = this.#world.all;
+    const { id, at } = decodeEvent(event as NonNullable<typeof event>);
+    if (at > time.now()) this.faults.push(`${id} is early`);
+    if (this.acknowledged.has(id)) this.faults.push(`${id} comes after its acknowledgement`);
+    this.deliveries.set(id, (this.deliveries.get(id) ?? 0) + 1);
+    void sleep(time, random.below(40)).then(async () => {
+      const isDone = await this.#tried(() =>
+        this.#world.events.settleEncoded(deliveryId, { ok: true }),
+      );
+      // A delivery that was sent before may still be on its way.
+      if (isDone) await sleep(time, 10).then(() => this.acknowledged.add(id));
+    });
+    return true;
+  }
+
+  /** A call of a process that is killed is never answered. */
+  async #tried(call: () => Promise<unknown>): Promise<boolean> {
+    const answered = Promise.resolve().then(call);
+    const late = sleep(this.#world.all.time, 3_000).then(() => false);
+    return Promise.race([
+      answered.then(
+        () => true,
+        () => false,
+      ),
+      late,
+    ]);
+  }
+}
+
+async function run(t: TestContext, seed: number, kills: boolean): Promise<void> {
+  const world = await TopicShards.start(t, { seed, delayMsMax: 3 });
+  const { all } = world;
+  const { random } = all;
+  for (const topic of topics) {
+    await world.done(
+      world.events.configureTopic(topic, {
+        partitions: 2,
+        ackTimeoutMs: 2_000,
+        maxAttempts: 1_000,
+      }),
+    );
+  }
+  const state = new Run(world);
+  const consume = (): void => [...topics, ...topics].forEach((topic) => void state.consume(topic));
+  const writers = [0, 1].map((writer) => state.publish(writer));
+  consume();
+  for (let step = 0; step < STEPS; step++) {
+    const topic = topics[random.below(topics.length)] ?? "";
+    all.shards(0).moveTopic({ namespace: "global", topic, shard: random.below(3) });
+    await world.pass(random.below(80));
+    if (!kills || random.below(2) === 0) continue;
+    const shard = random.below(3);
+    await all.restart(shard, random.below(2) === 0 ? "kill" : "power loss");
+    if (shard === 0) consume();
+  }
+  state.isOver = true;
+  await all.until(Promise.all(writers), 50);
+  await all.time.advance(kills ? 30_000 : 3_000);
+  assert.deepEqual(state.faults, []);
+  assert.deepEqual(new Set(state.deliveries.keys()), state.published);
+  if (!kills)
+    assert.deepEqual(
+      [...state.deliveries].filter(([, count]) => count > 1),
+      [],
+    );
+  const partitions = await world.done(world.events.listPartitions());
+  assert.equal(
+    partitions.reduce((sum, each) => sum + each.highWatermark, 0),
+    state.published.size,
+  );
+  const { eventsPending, eventsReady, eventsInFlight } = await world.done(all.engine(0).stats());
+  assert.deepEqual([eventsPending, eventsReady, eventsInFlight], [0, 0, 0]);
+}
+
+for (const seed of seeds(1, 30)) {
+  test(`topics move, and each event is delivered once, seed ${seed}`, (t) =>
+    replayable(seed, () => run(t, seed, false)));
+  test(`topics move while processes are killed, seed ${seed}`, (t) =>
+    replayable(seed, () => run(t, seed, true)));
+}

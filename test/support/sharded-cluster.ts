@@ -1,0 +1,259 @@
+/**
+ * A cluster of several shards on simulated time: each node has a process for each shard, with the
+ * parts that a server gives it. Processes can be killed, paused and cut off.
+ */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { ClusterNode } from "../../src/cluster/cluster-node.ts";
+import type { CopyPlace } from "../../src/cluster/copy-rows.ts";
+import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
+import { ReplicaProcess } from "../../src/cluster/replica-process.ts";
+import { peerName } from "../../src/cluster/roster.ts";
+import { firstShards, META } from "../../src/cluster/slot-map.ts";
+import { Engine } from "../../src/engine/engine.ts";
+import { noMetrics } from "../../src/engine/metrics.ts";
+import { engineSettings } from "../../src/engine/settings.ts";
+import { LeaderKeeper } from "../../src/engine/shards/leader-keeper.ts";
+import { ShardControl } from "../../src/engine/shards/shard-control.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { Clients } from "../../src/protocols/clients.ts";
+import type { Acceptor, OpenPort } from "../../src/protocols/open-port.ts";
+import { commandTable } from "../../src/protocols/resp/commands.ts";
+import { listenResp } from "../../src/protocols/resp/listen.ts";
+import { serveShard } from "../../src/server/processes/serve-shard.ts";
+import { leadShard } from "../../src/server/processes/shard-node.ts";
+import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { NodeClock } from "./node-clock.ts";
+import { PipeClient } from "./pipe-client.ts";
+import { SimulatedNetwork } from "./simulated-peers.ts";
+import { noFaults, SimulatedStream } from "./simulated-stream.ts";
+import type { SimulatedStreamConnection } from "./simulated-stream.ts";
+
+const PORT = 5484;
+const PATIENCE_MS = 120_000;
+const ordinary = { ...noFaults, delayMsMax: 4 };
+const cutOff = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
+
+/** What the nodes of one shard share. */
+interface ShardParts {
+  readonly log: SimulatedStream;
+  readonly leases: SimulatedStream;
+  readonly peers: SimulatedNetwork;
+}
+
+interface Serving {
+  readonly engine: Engine;
+  readonly acceptor: Acceptor;
+  readonly control: ShardControl | undefined;
+}
+
+export class Replica {
+  readonly shard: number;
+  readonly name: string;
+  clock: NodeClock;
+  /** While its process runs. */
+  node: ClusterNode | undefined;
+  process: ReplicaProcess | undefined;
+  serving: Serving | undefined;
+  readonly #world: ShardedCluster;
+  readonly #storage = new MemoryTreeStorage();
+  readonly #clients: PipeClient[] = [];
+  #place: CopyPlace | undefined;
+  #connections: SimulatedStreamConnection[] = [];
+
+  constructor(world: ShardedCluster, shard: number, name: string) {
+    this.#world = world;
+    this.shard = shard;
+    this.name = name;
+    this.clock = new NodeClock(world.time);
+  }
+
+  async start(): Promise<void> {
+    const { time, random, parts, everybody } = this.#world;
+    const { shard, name } = this;
+    const own = must(parts[shard]);
+    const clock = (this.clock = new NodeClock(time));
+    const log = own.log.connect({ clock, random, faults: ordinary });
+    const leases = own.leases.connect({ clock, random, faults: ordinary });
+    this.#connections = [log, leases];
+    const copyPlace = {
+      read: async () => this.#place,
+      write: async (place: CopyPlace) => void (this.#place = place),
+      remove: async () => void (this.#place = undefined),
+    };
+    const node = await ClusterNode.start({
+      name,
+      clock,
+      random,
+      log,
+      leases,
+      peers: own.peers.connect(name, clock),
+      base: openMemoryTree(this.#storage),
+      copyPlace,
+      memtableBytesMax: 64_000,
+      lead: (...opened) => this.#lead(clock, ...opened),
+      onRole: () => this.process?.roster.tell(),
+    });
+    const peers = everybody.connect(peerName({ shard, node: name }), clock);
+    this.node = node;
+    this.process = new ReplicaProcess({ shard, name, node, peers, clock, random });
+  }
+
+  kill(): void {
+    this.clock.kill();
+    for (const connection of this.#connections) connection.isGone = true;
+    for (const client of this.#clients.splice(0)) client.close();
+    this.node = this.process = this.serving = undefined;
+    openMemoryTree(this.#storage);
+  }
+
+  /** From the servers of log and lease. The other processes still reach it. */
+  set hasServers(hasServers: boolean) {
+    for (const connection of this.#connections) connection.faults = hasServers ? ordinary : cutOff;
+  }
+
+  /** It is closed unless this process serves. */
+  connect(): PipeClient {
+    const client = new PipeClient(PORT);
+    if (this.serving === undefined) client.close();
+    else this.serving.acceptor.acceptRelayed(client.socket);
+    this.#clients.push(client);
+    return client;
+  }
+
+  async #lead(clock: NodeClock, ...[log, leading]: Parameters<ClusterNodeOptions["lead"]>) {
+    const { random, faults } = this.#world;
+    const engine = await Engine.start({
+      log,
+      base: leading.replica.base,
+      leading,
+      clock,
+      random,
+      settings: engineSettings({ memtableBytes: 64_000 }),
+      metrics: noMetrics,
+      warn: () => {},
+      release: async () => {},
+      freeBytes: async () => 0,
+    });
+    const onFault = (fault: unknown): void => void (this.clock === clock && faults.push(fault));
+    return leadShard(engine, this.#serve(engine, clock, onFault), onFault);
+  }
+
+  async #serve(engine: Engine, clock: NodeClock, onFault: (fault: unknown) => void) {
+    const process = must(this.process);
+    const { limits, users } = engine;
+    const about = { nodeName: this.name, memoryBytes: () => 1024, onFault };
+    const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
+    const links = { own: this.shard, network: process.network, addressOf: String, onFault };
+    const served = await serveShard(engine, {
+      links: { ...links, isNode: true },
+      resp,
+      address: undefined,
+    });
+    const { shards, routing } = served;
+    const leaders = this.shard === META ? new LeaderKeeper(shards, process, clock) : undefined;
+    if (leaders !== undefined) void shards.balancer.reached();
+    const openPort: OpenPort = async (address, acceptor) => {
+      const control = leaders && new ShardControl({ shards, leaders });
+      if (this.clock === clock) this.serving = { engine, acceptor, control };
+      return { ...address, close: async () => void (this.serving = undefined) };
+    };
+    const place = { host: "127.0.0.1", port: PORT, openPort };
+    const listener = await listenResp({ ...resp, ...place, routing, table: commandTable });
+    return async () => {
+      await Promise.all([listener.close(), served.drain()]);
+      await shards.leave();
+    };
+  }
+}
+
+export class ShardedCluster {
+  readonly time = new SimulatedClock();
+  readonly random: SeededRandom;
+  readonly parts: readonly ShardParts[];
+  readonly everybody: SimulatedNetwork;
+  readonly replicas: readonly Replica[];
+  readonly faults: unknown[] = [];
+
+  /** Of the nodes n1, n2 and n3. */
+  constructor(shards: number, seed: number) {
+    const random = (this.random = new SeededRandom(seed));
+    this.everybody = new SimulatedNetwork(random, 2);
+    this.parts = firstShards(shards).map(() => {
+      const [log, leases] = [new SimulatedStream(), new SimulatedStream()];
+      return { log, leases, peers: new SimulatedNetwork(random) };
+    });
+    this.replicas = ["n1", "n2", "n3"].flatMap((name) => {
+      return firstShards(shards).map((shard) => new Replica(this, shard, name));
+    });
+  }
+
+  /** All shards have slots, and the nodes their shares. It ends with the test. */
+  static async start(t: TestContext, { shards = 3, seed = 1 } = {}): Promise<ShardedCluster> {
+    const all = new ShardedCluster(shards, seed);
+    t.after(() => {
+      for (const replica of all.replicas) replica.kill();
+      assert.deepEqual(all.faults, []);
+    });
+    for (const replica of all.replicas) await replica.start();
+    await all.change({ kind: "add shards", count: shards - 1 });
+    return all;
+  }
+
+  get doors(): number {
+    return this.parts.length;
+  }
+
+  /** The process that serves a shard, and holds its lease. */
+  leaderOf(shard: number): Replica | undefined {
+    return this.replicas.find((each) => {
+      return each.shard === shard && each.serving && each.node?.answers && !each.clock.isPaused;
+    });
+  }
+
+  get leaders(): (string | undefined)[] {
+    return firstShards(this.doors).map((shard) => this.leaderOf(shard)?.name);
+  }
+
+  /** To any process of the shard that takes clients, be it one that does not lead any more. */
+  connect(shard: number): PipeClient {
+    const own = this.replicas.filter((each) => each.shard === shard && each.serving !== undefined);
+    return (own[this.random.below(own.length || 1)] ?? must(this.replicas[shard])).connect();
+  }
+
+  async control(): Promise<ShardControl> {
+    await this.when(() => this.leaderOf(META) !== undefined);
+    return must(this.leaderOf(META)?.serving?.control);
+  }
+
+  /** Resolves when it is done. */
+  async change(change: Parameters<ShardControl["change"]>[0]): Promise<void> {
+    await this.until((await this.control()).change(change));
+    await this.settled();
+  }
+
+  /** Waits until all shards are up, and nothing moves. */
+  async settled(): Promise<void> {
+    for (const end = this.time.monotonic() + PATIENCE_MS; ; await this.time.advance(500)) {
+      const status = await this.until((await this.control()).status());
+      if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return;
+      assert.ok(this.time.monotonic() < end, JSON.stringify(status));
+    }
+  }
+
+  async when(isSo: () => boolean): Promise<void> {
+    for (const end = this.time.monotonic() + PATIENCE_MS; !isSo(); await this.time.advance(20)) {
+      assert.ok(this.time.monotonic() < end, `It hangs; leaders: ${String(this.leaders)}`);
+    }
+  }
+
+  async until<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const note = (): void => void (isSettled = true);
+    promise.then(note, note);
+    await this.when(() => isSettled);
+    return promise;
+  }
+}

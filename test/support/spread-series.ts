@@ -1,0 +1,139 @@
+/** The database "db" of time series on simulated shards. Times are seconds. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import type { Engine } from "../../src/engine/engine.ts";
+import { DIRECT_BYTES_MIN } from "../../src/engine/series/spread/direct-writes.ts";
+import { parseQuery } from "../../src/influxql/parse.ts";
+import { TIME_MAX, TIME_MIN } from "../../src/models/series/catalog/series-time.ts";
+import type { WriteReport } from "../../src/models/series/lines/write-report.ts";
+import { SimulatedShards } from "./simulated-shards.ts";
+import type { ShardsPlan } from "./simulated-shards.ts";
+
+/** When a simulated clock begins. */
+export const START = Date.UTC(2030, 0, 1) / 1_000;
+export const hosts = Array.from({ length: 12 }, (_, n) => `h${String(n).padStart(2, "0")}`);
+
+/** A point of each host. */
+export function ofHosts(fields: string, second: number, name = "m"): string {
+  return hosts.map((host) => `${name},host=${host} ${fields} ${second}`).join("\n");
+}
+
+/** The same points, often enough that another process may read them. */
+export function large(lines: string): string {
+  return `${lines}\n`.repeat(Math.ceil(DIRECT_BYTES_MIN / lines.length));
+}
+
+export class SpreadSeries {
+  readonly all: SimulatedShards;
+
+  constructor(all: SimulatedShards) {
+    this.all = all;
+  }
+
+  static async start(t: TestContext, plan: ShardsPlan = { count: 3 }): Promise<SpreadSeries> {
+    const series = new SpreadSeries(await SimulatedShards.start(t, plan));
+    await series.ask("CREATE DATABASE db");
+    return series;
+  }
+
+  get engine(): Engine {
+    return this.all.engine(0);
+  }
+
+  /** A line for each row, with the tags of its series first, and for each error. */
+  async query(text: string): Promise<string[]> {
+    const place = { database: "db", policy: "", isReadOnly: false, chunkRows: 1_000 };
+    const lines: string[] = [];
+    for await (const event of this.engine.queries.run({
+      statements: parseQuery(text),
+      text,
+      ...place,
+    })) {
+      if (event.kind === "series") {
+        const { tags = [], columns, rows } = event.series;
+        for (const row of rows) {
+          const cells = row.map((cell, at) => {
+            return columns[at] === "time" ? Number(cell) / 1e9 : (cell ?? "-");
+          });
+          lines.push([...tags.map(([, value]) => value), ...cells].join(" "));
+        }
+      } else if (event.error !== undefined) lines.push(`error: ${event.error}`);
+    }
+    return lines;
+  }
+
+  /** As a request of HTTP does. */
+  post(lines: string, precision = "s"): Promise<WriteReport> {
+    const request = { database: "db", precision, isStrict: true, isUnordered: true };
+    return this.engine.seriesWrites.write({ ...request, lines: Buffer.from(lines) });
+  }
+
+  /** These two let time pass until they are answered. */
+  ask(text: string): Promise<string[]> {
+    return this.all.until(this.query(text));
+  }
+
+  write(lines: string, precision = "s"): Promise<WriteReport> {
+    return this.all.until(this.post(lines, precision));
+  }
+
+  /** Writes a body until it bypasses the outbox, a few times at most. Returns whether it does. */
+  async warmUp(lines: string): Promise<boolean> {
+    for (let tries = 0; tries < 4; tries++) if (!(await this.usesOutbox(lines))) return true;
+    return false;
+  }
+
+  async usesOutbox(lines: string): Promise<boolean> {
+    const { outbox } = this.engine.seriesModels.spread;
+    let isUsed = false;
+    const add = outbox.add.bind(outbox);
+    outbox.add = (...given) => {
+      isUsed = true;
+      add(...given);
+    };
+    await this.write(lines).finally(() => Reflect.deleteProperty(outbox, "add"));
+    return isUsed;
+  }
+
+  /** How many points each shard stores, in the index or not. */
+  async stored(): Promise<number[]> {
+    const { seriesModels } = this.engine;
+    await this.all.until(seriesModels.points.seal());
+    const counts: number[] = [];
+    for (const shard of this.all.storages.keys()) {
+      const { storage, own } = this.all.engine(shard).seriesModels;
+      await this.all.until(storage.seal());
+      const places = new Map<string, { policyId: number; seriesId: number }>();
+      for (const { policyId, startHour } of storage.windows()) {
+        for (const seriesId of await this.all.until(own.seriesIn({ policyId, startHour }))) {
+          places.set(`${policyId} ${seriesId}`, { policyId, seriesId });
+        }
+      }
+      const view = storage.view();
+      const batches = [...places.values()].flatMap((place) => {
+        const scan = view.scan({ ...place, measurementId: 0 }, [], {
+          from: TIME_MIN,
+          to: TIME_MAX,
+        });
+        return Array.from(scan, ({ count }) => count);
+      });
+      view.release();
+      counts.push(sum(batches));
+    }
+    return counts;
+  }
+}
+
+export function sum(numbers: readonly number[]): number {
+  return numbers.reduce((all, each) => all + each, 0);
+}
+
+/** Runs the same on one shard and on three, which must give the same. Returns that. */
+export async function asWithOne<T>(
+  t: TestContext,
+  run: (series: SpreadSeries) => Promise<T>,
+): Promise<T> {
+  const one = await run(await SpreadSeries.start(t, { count: 1 }));
+  assert.deepEqual(await run(await SpreadSeries.start(t)), one);
+  return one;
+}

@@ -1,0 +1,120 @@
+/** Simulated shards, seen from the events of their meta shard. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import type {
+  EncodedDelivery,
+  EncodedSubscribeOptions,
+  EncodedSubscriber,
+} from "../../src/engine/events/encoded-events.ts";
+import type { EventsService } from "../../src/engine/events/events-service.ts";
+import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
+import { SimulatedShards } from "./simulated-shards.ts";
+import type { ShardsPlan } from "./simulated-shards.ts";
+
+/** A subscriber that notes what it is told. */
+export class Inbox implements EncodedSubscriber {
+  readonly deliveries: EncodedDelivery[] = [];
+  readonly told: string[] = [];
+  hasRoom = true;
+
+  get ids(): string[] {
+    return this.deliveries.flatMap(({ events }) => events.map((each) => decodeEvent(each).id));
+  }
+
+  deliver(delivery: EncodedDelivery): boolean {
+    this.deliveries.push({ ...delivery, deliveryId: delivery.deliveryId });
+    return this.hasRoom;
+  }
+
+  revoked(_delivery: EncodedDelivery, reason: string): void {
+    this.told.push(`revoked: ${reason}`);
+  }
+
+  ended(reason: string, how?: { readonly isPassing: boolean }): void {
+    this.told.push(`${how?.isPassing === true ? "paused" : "ended"}: ${reason}`);
+  }
+}
+
+export class TopicShards {
+  readonly all: SimulatedShards;
+
+  constructor(all: SimulatedShards) {
+    this.all = all;
+  }
+
+  static async start(t: TestContext, plan: Partial<ShardsPlan> = {}): Promise<TopicShards> {
+    return new TopicShards(await SimulatedShards.start(t, { count: 3, ...plan }));
+  }
+
+  get events(): EventsService {
+    return this.all.engine(0).events;
+  }
+
+  /** Lets time pass until it has settled. */
+  done<T>(promise: Promise<T>): Promise<T> {
+    return this.all.until(promise, 1);
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.all.time.advance(ms);
+  }
+
+  model(shard: number) {
+    return this.all.engine(shard).shardParts.topics.model;
+  }
+
+  shardOf(topic: string): number {
+    return this.model(0).catalog.get(topic).away ?? 0;
+  }
+
+  /** Events with the ids `<topic>-<n>`, due at once unless `in` says otherwise. */
+  publish(topic: string, count: number, { from = 0, bytes = 1, ...more } = {} as Publishing) {
+    const events = Array.from({ length: count }, (_, n) => {
+      return { topic, id: `${topic}-${from + n}`, payload: "x".repeat(bytes), ...more };
+    });
+    return this.done(this.events.publishBatch(events));
+  }
+
+  /** Creates it with one partition, on that shard. */
+  async create(topic: string, shard: number): Promise<void> {
+    await this.done(this.events.configureTopic(topic, { partitions: 1 }));
+    await this.move(topic, shard);
+  }
+
+  async move(topic: string, shard: number, namespace = "global"): Promise<void> {
+    this.all.shards(0).moveTopic({ namespace, topic, shard });
+    assert.equal(await this.moved(), undefined);
+  }
+
+  /** Resolves with why the last move has failed, if so. */
+  async moved(): Promise<string | undefined> {
+    const placer = must(this.all.shards(0).topics.placer);
+    for (let ms = 0; placer.isMoving; ms++) {
+      assert.ok(ms < 60_000, "The move hangs");
+      await this.pass(1);
+    }
+    await this.all.settle();
+    return placer.problem;
+  }
+
+  async subscribe(options: EncodedSubscribeOptions) {
+    const inbox = new Inbox();
+    const subscription = await this.done(this.events.subscribeEncoded(options, inbox));
+    await this.pass(20);
+    return { inbox, subscription };
+  }
+
+  /** How many rows of the events of topics each shard has. */
+  blockCounts(): number[] {
+    return [...this.all.storages.keys()].map((shard) => {
+      return [...this.all.engine(shard).shardParts.shard.tip.range("E\x03", "E\x04")].length;
+    });
+  }
+}
+
+interface Publishing {
+  readonly from?: number;
+  readonly bytes?: number;
+  readonly in?: number;
+}
