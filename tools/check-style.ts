@@ -63,7 +63,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/log/jetstream/nats-shard-stream.ts": "test/contracts/jetstream-log.test.ts, real servers",
   "src/log/segments/": "one machine; log-contract.ts and segment-log.fuzz.test.ts in test/",
   "src/models/events/groups/draft.ts": "dispatcher.test.ts",
-  "src/models/events/deliveries/recall.ts": "consumers.test.ts",
   "src/models/events/dedup/find-event.ts": "engine/events/event-queries.test.ts",
   "src/models/events/changes/pending-changes.ts": "test/simulation/events-model.fuzz.test.ts",
   "src/models/events/changes/pending-list.ts": "engine/events/event-queries.test.ts",

@@ -100,9 +100,10 @@ function outElsewhere(
   offset: number,
 ): Delivery | undefined {
   for (const delivery of open) {
-    if (delivery.events.length !== 1 || delivery.events[0]?.offset !== offset) continue;
-    const holder = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
-    if (holder === at) return delivery;
+    const { events, group } = delivery;
+    // Not by its spans: those of cancelled events may be of another partition.
+    const place = events.length === 1 ? events[0] : undefined;
+    if (place?.offset === offset && group.partitions.get(place.partition) === at) return delivery;
   }
   return undefined;
 }
