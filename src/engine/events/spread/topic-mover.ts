@@ -150,9 +150,9 @@ export class TopicMover {
       });
     }
     await shard.tipDurable();
-    if (to === META || model.catalog.byId(topicId) === undefined)
-      this.#routes.placed.delete(topicId);
-    else this.#routes.placed.set(topicId, to);
+    const isAway = to !== META && model.catalog.byId(topicId) !== undefined;
+    if (isAway) this.#routes.placed.set(topicId, to);
+    else this.#routes.placed.delete(topicId);
   }
 
   /** Undoes what a move that was not committed has left on the meta shard. */
@@ -189,14 +189,12 @@ export class TopicMover {
   async #persist(work: () => Promise<void>): Promise<void> {
     const { links, clock } = this.#parts;
     while (!links.isClosed) {
-      if (
-        await work().then(
-          () => true,
-          () => false,
-        )
-      )
-        return;
-      await sleep(clock, RETRY_MS);
+      try {
+        return await work();
+      } catch {
+        // A disk is full or a process is down: both are reported where they are noticed.
+        await sleep(clock, RETRY_MS);
+      }
     }
   }
 }

@@ -23,11 +23,12 @@ test("PointMover completes points before a DELETE judges them by their fields", 
   await series.write(ofHosts("a=1", 10));
   // Holds the move before its first piece.
   const gate = { open: (): void => {} };
-  t.mock.method(own, "seal", () => new Promise<void>((resolve) => (gate.open = resolve)), {
-    times: 1,
+  const held = new Promise<void>((reached) => {
+    const seal = () => new Promise<void>((resolve) => reached(void (gate.open = resolve)));
+    t.mock.method(own, "seal", seal, { times: 1 });
   });
   const moved = series.all.shards(0).spreadOver(2);
-  await series.all.time.advance(1_000);
+  await series.all.until(held);
   assert.ok(spread.map.isMoving);
   await series.write(`${ofHosts("b=1", 10)}\n${ofHosts("b=2", 20)}`);
   await series.ask("DELETE FROM m WHERE a = 1");
