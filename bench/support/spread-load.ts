@@ -35,7 +35,8 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
   const measuredS = Math.ceil(PUBLISH_S.measured * load.scale);
   const marks: { stored: number; elapsedMs: number; used: number[] }[] = [];
   let [seconds, isLimited] = [0, false];
-  const options = { address: must(server.ready.grpc), topics: 12, publishers: 48, subscribers: 0 };
+  const clients = { publishers: 48, connections: 12, subscribers: 0 };
+  const options = { address: must(server.ready.grpc), topics: 12, ...clients };
   const times = { delayMs: 3_600_000, durationMs: (warmingS + measuredS + 1.5) * 1_000 };
   await runBench(benchOptions("harness", { ...options, ...times }), {
     progress: (progress) => {

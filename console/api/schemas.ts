@@ -61,8 +61,8 @@ export interface Topic { topic: string; partitions: number; retentionMs: number;
     retryBackoffMs: number; createdAt: number; paused: boolean; pending: number;
     waiting?: number | undefined; retrying?: number | undefined; out?: number | undefined;
     dead?: number | undefined; oldestDueAt?: number | undefined; nextDueAt?: number | undefined;
-    shard?: number | undefined; published?: number | undefined; fired?: number | undefined;
-    groups?: number | undefined }
+    shard?: number | undefined; partitionShards?: readonly number[] | undefined;
+    published?: number | undefined; fired?: number | undefined; groups?: number | undefined }
 
 export interface TopicSettings { partitions?: number | undefined; retentionMs?: number | undefined;
     retentionBytes?: number | undefined; dedupTtlMs?: number | undefined;

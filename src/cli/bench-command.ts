@@ -1,11 +1,15 @@
 /** `cronosdb bench`: the load generator (bench/) against a running server. */
 import { Command, InvalidArgumentError, Option } from "commander";
+import { tmpdir } from "node:os";
 import { toCronosError } from "../base/errors.ts";
+import { SHARDS_MAX } from "../cluster/slot-map.ts";
 import { parseDuration, parseSize } from "../server/config/units.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
 import { benchOptions, benchProfiles } from "./bench/bench-options.ts";
 import { formatProgress, formatResult, isClean } from "./bench/bench-result.ts";
+
+const SHARDS_DURATION_MS = 5_000;
 
 const profiles = Object.keys(benchProfiles) as BenchProfile[];
 
@@ -34,9 +38,57 @@ export function benchCommand(): Command {
     .option("--json", "Write the result as JSON to standard output")
     .exitOverride();
   for (const each of Object.values(overrides)) command.addOption(each);
+  command.addCommand(shardsCommand());
   return command.action(async (profile: BenchProfile, given: Readonly<Record<string, unknown>>) => {
     process.exit(await bench(benchOptions(profile, overridesOf(given)), given["json"] === true));
   });
+}
+
+interface ShardsFlags {
+  readonly processes: readonly number[];
+  readonly dataDir: string;
+  /** These two are flags of `bench`. */
+  readonly duration?: number;
+  readonly json?: boolean;
+}
+
+function shardsCommand(): Command {
+  return new Command("shards")
+    .description("Start servers with more and more shards, and compare them")
+    .option("--processes <numbers>", "The numbers of shards", countsOf, [1, 2, 4])
+    .option("--data-dir <directory>", "Where their temporary data is", tmpdir())
+    .addHelpText("after", "\nAlso: --duration of each measurement (default 5s), and --json.")
+    .exitOverride()
+    .action(async (_own: unknown, command: Command) => {
+      process.exit(await benchShards(command.optsWithGlobals<ShardsFlags>()));
+    });
+}
+
+async function benchShards(flags: ShardsFlags): Promise<number> {
+  const { compareShards, shownComparison } = await import("./bench/compare-shards.ts");
+  // So the servers and their data are removed.
+  const exit = (): never => process.exit(exitCodes.fault);
+  process.on("SIGINT", exit).on("SIGTERM", exit);
+  try {
+    const all = await compareShards({
+      program: process.argv[1] ?? "",
+      parent: flags.dataDir,
+      counts: flags.processes,
+      durationMs: flags.duration ?? SHARDS_DURATION_MS,
+      progress: (line) => void process.stderr.write(`${line}\n`),
+    });
+    process.stdout.write(`${flags.json === true ? JSON.stringify(all) : shownComparison(all)}\n`);
+    return exitCodes.ok;
+  } catch (error) {
+    process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
+    return exitCodes.fault;
+  }
+}
+
+function countsOf(text: string): number[] {
+  const counts = text.split(",").map((each) => (/^\s*\d+\s*$/.test(each) ? Number(each) : 0));
+  if (counts.every((count) => count >= 1 && count <= SHARDS_MAX)) return counts;
+  throw new InvalidArgumentError(`Use numbers from 1 to ${SHARDS_MAX}, as in 1,2,4.`);
 }
 
 /** The exit status: 0 when nothing was lost, early, doubled or refused. */

@@ -40,6 +40,7 @@ function moveCommand(): Command {
     .requiredOption("--shard <number>", "For slots it may be a new one", wholeNumber)
     .option("--slots <first-last>", "The shard gets these slots")
     .option("--topic <name>", "The shard gets this topic")
+    .option("--partitions <first-last>", "Only these of the topic")
     .option("--namespace <name>", "That of the topic; default: global")
     .option("--node <node>", "This node leads the shard, until the next rebalance");
 }

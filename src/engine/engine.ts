@@ -452,7 +452,7 @@ export class Engine implements Database, StatsSource {
 
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean {
-    return this.#model.changes.isKnown(topicRef(namespaceId, topic), id);
+    return this.#model.changes.isKnown(topicRef(namespaceId, topic), Buffer.from(id));
   }
 
   /** A database of time series. It need not be there yet. */
@@ -506,7 +506,8 @@ export class Engine implements Database, StatsSource {
     const { random, warn, log, metrics } = this.#parts;
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
-    const series = { models, writes, bypass: seriesWork.bypass, memory: this.#queryMemory };
+    const rights = { users: this.users, access: this.seriesAccess };
+    const series = { models, writes, rights, bypass: seriesWork.bypass, memory: this.#queryMemory };
     const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
     const topics = { model: this.#model, events: this.#events, monitors, metrics, hasQuota };
     return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };

@@ -7,7 +7,7 @@ import type { Channel, Listening, Network } from "./network.ts";
 
 export class RealNetwork implements Network {
   async listen(address: string, accept: (channel: Channel) => void): Promise<Listening> {
-    await rm(address, { force: true });
+    await removeSocket(address);
     const server = createServer((socket) => accept(channelOf(socket))).listen(address);
     await once(server, "listening");
     return { close: () => void server.close() };
@@ -18,6 +18,11 @@ export class RealNetwork implements Network {
     await once(socket, "connect");
     return channelOf(socket);
   }
+}
+
+/** That of a process that has ended. */
+export function removeSocket(path: string): Promise<void> {
+  return rm(path, { force: true });
 }
 
 function channelOf(socket: Socket): Channel {

@@ -2,6 +2,7 @@
  * On a node that follows: how a listener reaches the node that leads, which answers what this one
  * may not. Without it the server answers everything.
  */
+import type { Duplex } from "node:stream";
 import type { RefreshedPart } from "../engine/engine.ts";
 import type { RelayedConnection } from "./open-port.ts";
 
@@ -10,6 +11,12 @@ export type ConnectionEnds = Pick<
   RelayedConnection,
   "remoteAddress" | "remotePort" | "localAddress" | "localPort"
 >;
+
+/** In a process of a shard other than the meta shard: the way to the one that answers the rest. */
+export interface MetaRoute {
+  /** As that of LeaderRoute. */
+  connect(ends: ConnectionEnds): Promise<Duplex>;
+}
 
 export interface LeaderRoute {
   /**

@@ -14,7 +14,6 @@ import { processesNeeded } from "../engine/shards/plan.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import { alone } from "../protocols/http/route.ts";
-import type { OpenPort } from "../protocols/open-port.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
@@ -42,8 +41,7 @@ export interface ClusterServerOptions {
 }
 
 export interface NodeShards {
-  /** That of RESP. */
-  readonly sharedPort: OpenPort;
+  readonly sharedPort: JoinedShards["sharedPort"];
   /** When it leads. */
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
   /** When it follows; the result ends that. */

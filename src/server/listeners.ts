@@ -1,6 +1,7 @@
 /** How each listener is started. What one needs is loaded only when it is on. */
 import { must } from "../base/assert.ts";
 import { RealRandom } from "../ports/real-random.ts";
+import type { CallObservation } from "../protocols/grpc/services/open-call.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
 import type { HttpBackend } from "../protocols/http/route.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
@@ -23,6 +24,13 @@ export const listeners: Readonly<Record<ListenerName, StartListener>> = {
 /** Statuses that are not the caller's fault. */
 const grpcFaults: ReadonlySet<string> = new Set(["INTERNAL", "DATA_LOSS", "UNKNOWN"]);
 
+export function logFaults(log: ListenContext["log"], count: (call: CallObservation) => void) {
+  return (call: CallObservation): void => {
+    count(call);
+    if (grpcFaults.has(call.code)) log.error(call, "A call failed");
+  };
+}
+
 async function startGrpc(
   address: ListenAddress,
   { engine, clock, metrics, log, clients, tls, openPort, leader }: ListenContext,
@@ -36,10 +44,7 @@ async function startGrpc(
     openPort,
     leader,
     address: formatListenAddress(address),
-    onCall: (call) => {
-      metrics.grpcCall(call);
-      if (grpcFaults.has(call.code)) log.error(call, "A call failed");
-    },
+    onCall: logFaults(log, (call) => metrics.grpcCall(call)),
   });
   const bound = parseListenAddress(listener.address);
   return {
@@ -53,11 +58,10 @@ async function startGrpc(
 }
 
 async function startHttp(address: ListenAddress, context: ListenContext): Promise<Listener> {
-  const [{ routes }, { influxWriteRoutes }, { influxQueryRoutes }, tracking] = await Promise.all([
+  const [{ routes }, { influxWriteRoutes }, { influxQueryRoutes }] = await Promise.all([
     import("../protocols/http/routes.ts"),
     import("../protocols/http/influx/write-routes.ts"),
     import("../protocols/http/influx/query-routes.ts"),
-    import("../protocols/http/influx/request-tracker.ts"),
   ]);
   const { seriesWrites: writes, queries, seriesAccess: access } = context.engine;
   const influxRoutes = [...influxWriteRoutes, ...influxQueryRoutes];
@@ -67,7 +71,7 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
   const { seriesWork } = context.engine;
   const open = seriesWork?.streams.open.bind(seriesWork.streams);
   const streams = open && { streams: { open, clock: context.clock } };
-  const requests = new tracking.RequestTracker(context.clock);
+  const { requests } = context;
   const served = { writes, queries, access, requests, limits: context.engine.limits, ...streams };
   const influx = { routes: influxRoutes, backend: served };
   return listen({ routes, influx }, address, context);
@@ -238,6 +242,9 @@ function backend(context: ListenContext): HttpBackend {
     clock,
     notReady,
     backup: context.backup,
-    metrics: () => metrics.text(engine),
+    metrics: async () => {
+      await context.others?.();
+      return metrics.text(engine);
+    },
   };
 }

@@ -7,10 +7,10 @@
  *
  * Connections that nobody can take yet wait: at a failover a client needs to connect only once.
  */
-import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, RelayedConnection } from "../protocols/open-port.ts";
+import type { ClientSocket } from "../protocols/open-port.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenError } from "./listen-error.ts";
@@ -42,15 +42,19 @@ export class NodePorts {
     this.#ports = ports;
   }
 
-  /** Opens those that are not off; that of RESP may be shared. Rejects with UNAVAILABLE. */
-  static async open(config: ServerConfig, clock: Clock, resp = openPort): Promise<NodePorts> {
+  /** Opens those that are not off; some may be shared. Rejects with UNAVAILABLE. */
+  static async open(
+    config: ServerConfig,
+    clock: Clock,
+    shared?: (name: ListenerName) => OpenPort | undefined,
+  ): Promise<NodePorts> {
     const ports = new Map<string, NodePort>();
     for (const name of portNames) {
       const address = config[name];
       if (address === undefined) continue;
       const port = new NodePort(clock);
       try {
-        await port.open(address, name === "resp" ? resp : openPort);
+        await port.open(address, shared?.(name) ?? openPort);
       } catch (error) {
         await new NodePorts(ports).close();
         throw listenError(name, address, error);
@@ -94,7 +98,7 @@ class NodePort {
   #opened: OpenedPort | undefined;
   #serving: { readonly acceptor: Acceptor; readonly leads: boolean } | undefined;
   readonly #waiting = new Set<Waiting>();
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new Set<ClientSocket>();
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -107,8 +111,9 @@ class NodePort {
 
   async open(address: ListenAddress, open: OpenPort): Promise<void> {
     this.#opened = await open(address, {
-      accept: (socket) => this.#accept(socket),
-      acceptRelayed: () => {},
+      accept: (socket) => this.#accept(socket, (acceptor) => acceptor.accept(socket)),
+      // From another process of this node.
+      acceptRelayed: (each) => this.#accept(each, (acceptor) => acceptor.acceptRelayed(each)),
     });
   }
 
@@ -156,11 +161,11 @@ class NodePort {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #accept(socket: Socket): void {
+  #accept(socket: ClientSocket, take: Waiting["take"]): void {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     if (this.#serving !== undefined) {
-      this.#serving.acceptor.accept(socket);
+      take(this.#serving.acceptor);
       return;
     }
     const ignore = (): void => {};
@@ -169,7 +174,7 @@ class NodePort {
       needsLeader: false,
       take: (acceptor) => {
         socket.off("error", ignore);
-        if (!socket.destroyed) acceptor.accept(socket);
+        if (!socket.destroyed) take(acceptor);
       },
       refuse: () => socket.destroy(),
     });

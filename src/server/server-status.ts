@@ -17,6 +17,8 @@ export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logS
   readonly damagedReads: number;
   /** Those that are on, by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
+  /** The connections of other processes, by the same names. */
+  readonly others?: readonly Readonly<Record<string, number>>[];
 }
 
 interface StatusOfListener {
@@ -30,7 +32,8 @@ export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
   const connections = listeners.flatMap(([name, listener]) => {
-    return listener.connections === undefined ? [] : [[name, listener.connections()]];
+    const more = (parts.others ?? []).reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
+    return listener.connections === undefined ? [] : [[name, listener.connections() + more]];
   });
   const uptimeMs = Math.round(process.uptime() * 1_000);
   return {

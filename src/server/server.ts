@@ -56,6 +56,7 @@ import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin-service.ts";
 import type { ShardControl } from "../engine/shards/shard-control.ts";
+import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
 import type { RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
@@ -135,6 +136,7 @@ export interface ListenContext {
   readonly log: ServerLog;
   /** Those of all listeners. */
   readonly clients: Clients;
+  readonly requests: RequestTracker;
   /** Absent: no TLS. */
   readonly tls?: ListenerTls | undefined;
   /** Absent: a port of its own. */
@@ -148,6 +150,7 @@ export interface ListenContext {
   /** With several shards. */
   readonly routing?: RespRouting | undefined;
   readonly shards?: ShardControl | undefined;
+  readonly others?: JoinedShards["others"] | undefined;
   readonly backup: ServerBackups["create"];
   notReady(): string | undefined;
 }
@@ -186,8 +189,10 @@ export interface ServerParts {
 export interface JoinedShards {
   readonly routing: RespRouting;
   readonly control: ShardControl;
-  /** That of RESP, which all processes serve. */
-  readonly sharedPort: OpenPort;
+  /** If all processes serve that port. */
+  sharedPort(name: ListenerName): OpenPort | undefined;
+  /** Counts what other processes have served, and resolves with their connections by listener. */
+  others(): Promise<readonly Readonly<Record<string, number>>[]>;
   notReady(): string | undefined;
   /** As AdminService.readAllRows(), in the other shards. Absent: they may be on other machines. */
   readonly readOtherRows?: ((goesOn: () => boolean) => Promise<boolean>) | undefined;
@@ -327,6 +332,7 @@ export class Server {
       clock,
       log,
       clients: new Clients(clock, this.#engine.users, this.#engine.limits),
+      requests: new RequestTracker(clock),
       tls,
       backup: this.#backups.create,
       notReady: () => this.#notReady(),
@@ -338,9 +344,10 @@ export class Server {
       // Whoever sends points over UDP hears of nothing: they are for the node that leads.
       if (address === undefined || (name === "udp" && node?.leader !== undefined)) continue;
       const ports = {
-        openPort: node?.openPort(name) ?? (name === "resp" ? shards?.sharedPort : undefined),
+        openPort: node?.openPort(name) ?? shards?.sharedPort(name),
         routing: shards?.routing,
         shards: shards?.control,
+        others: shards?.others,
         leader: node?.leader?.(name),
         cluster: node?.cluster,
         transfer: node?.transfer,
@@ -386,13 +393,15 @@ export class Server {
   #control(): ServerControl {
     const { clock, settings } = this.#parts;
     return {
-      status: () => {
+      status: async () => {
         const [config, listeners] = [this.#config, this.#listeners];
+        const others = (await this.#shards?.others()) ?? [];
         const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
-        return serverStatus({ ...told, logSync, backups, damagedReads, config, clock, listeners });
+        const figures = { logSync, backups, damagedReads, others };
+        return serverStatus({ ...told, ...figures, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -1,5 +1,7 @@
 /** The client's workers and transactions, while an operator moves their topic between processes. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
@@ -10,6 +12,13 @@ import { shardedServers } from "../support/sharded-server.ts";
 test("a worker gets each event once while its topic moves, and goes on after a kill", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   await server.logged("All keys are on their shards", "ever");
+  // This one is served by the meta shard's process, and the next by the other.
+  await once(
+    connectSocket(Number(server.ready.grpc?.split(":")[1]))
+      .end()
+      .resume(),
+    "close",
+  );
   const db = await connect(must(server.ready.grpc));
   t.after(() => db.close());
   const handled: string[] = [];
@@ -41,6 +50,13 @@ test("a worker gets each event once while its topic moves, and goes on after a k
     tx.events.publish({ topic: "jobs", id: `${state.count++}`, payload: "x" }),
   );
   assert.match(await move("--shard 1 --topic jobs"), /^1 +up +8192 +0 +1 /m);
+  assert.match(await move("--shard 0 --topic jobs --partitions 8"), /must be from 0 to 7: got 8/);
+  assert.match(
+    await move("--shard 0 --topic jobs --partitions 0-3"),
+    /^0 +up +8192 +0 +1 .*\n1 +up +8192 +0 +1 /m,
+  );
+  const topic = await fetch(server.url("/api/v1/topics/jobs")).then((answer) => answer.text());
+  assert.match(topic, /"partitionShards":\[0,0,0,0,1,1,1,1]/);
   state.isOver = true;
   await publishing.then(allHandled);
   assert.equal(handled.length, state.count);

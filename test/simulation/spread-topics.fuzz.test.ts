@@ -1,5 +1,7 @@
 /**
- * Topics move between shards while they are published to and consumed, and processes are killed.
+ * Topics and their partitions move between shards while they are published to and consumed in all
+ * processes, and processes are killed. One topic has priorities, and one has partition keys.
+ *
  * No event that was acknowledged is lost or stored twice, none comes early, and none comes again
  * after its acknowledgement. Without kills, none comes twice at all.
  */
@@ -28,26 +30,41 @@ class Run {
     this.#world = world;
   }
 
+  get #anywhere() {
+    return this.#world.eventsAt(this.#world.all.random.below(3));
+  }
+
   /** Sends each batch until it is answered. */
   async publish(writer: number): Promise<void> {
     const { random, time } = this.#world.all;
     for (let batch = 0; !this.isOver; batch++) {
       const events = Array.from({ length: 1 + random.below(4) }, (_, n) => {
         const topic = topics[random.below(topics.length)] ?? "";
-        const due = { at: time.now() + random.below(300), priority: random.below(2) };
-        return { topic, id: `${writer}.${batch}.${n}`, payload: "x", ...due };
+        const at = time.now() + random.below(300);
+        const priority = topic === "a" ? random.below(2) : 0;
+        return { topic, id: `${writer}.${batch}.${n}`, payload: "x", at, priority };
       });
-      while (!(await this.#tried(() => this.#world.events.publishBatch(events))))
-        await sleep(time, 20);
+      // Sent again it has other keys, and is still known.
+      const keyed = () => {
+        return events.map((event) => {
+          const hasKey = event.topic === "b" && batch > 10;
+          return hasKey ? { ...event, meta: { partition_key: random.below(9) } } : event;
+        });
+      };
+      const send = () => this.#tried(() => this.#anywhere.publishBatch(keyed()));
+      if (random.below(4) === 0) void send();
+      while (!(await send())) await sleep(time, 20);
       for (const { id } of events) this.published.add(id);
       await sleep(time, random.below(30));
     }
   }
 
-  /** A member of the group, for as long as the meta shard's process lives. */
-  async consume(topic: string): Promise<void> {
-    const { events } = this.#world;
-    const again = (): void => void sleep(this.#world.all.time, 50).then(() => this.consume(topic));
+  /** A member of the group, for as long as that process lives. */
+  async consume(topic: string, shard: number): Promise<void> {
+    const events = this.#world.eventsAt(shard);
+    const again = (): void => {
+      void sleep(this.#world.all.time, 50).then(() => this.consume(topic, shard).catch(again));
+    };
     const subscriber = { deliver: (each: EncodedDelivery) => this.#handle(each), ended: again };
     const options = { topic, group: "g", credits: 5, batchSize: 1, handlers: 5 };
     await events.subscribeEncoded(options, subscriber).catch(again);
@@ -61,7 +78,7 @@ class Run {
     this.deliveries.set(id, (this.deliveries.get(id) ?? 0) + 1);
     void sleep(time, random.below(40)).then(async () => {
       const isDone = await this.#tried(() =>
-        this.#world.events.settleEncoded(deliveryId, { ok: true }),
+        this.#anywhere.settleEncoded(deliveryId, { ok: true }),
       );
       // A delivery that was sent before may still be on its way.
       if (isDone) await sleep(time, 10).then(() => this.acknowledged.add(id));
@@ -90,24 +107,26 @@ async function run(t: TestContext, seed: number, kills: boolean): Promise<void> 
   for (const topic of topics) {
     await world.done(
       world.events.configureTopic(topic, {
-        partitions: 2,
+        partitions: 4,
         ackTimeoutMs: 2_000,
         maxAttempts: 1_000,
       }),
     );
   }
   const state = new Run(world);
-  const consume = (): void => [...topics, ...topics].forEach((topic) => void state.consume(topic));
+  const consume = (at: number): void => topics.forEach((topic) => void state.consume(topic, at));
   const writers = [0, 1].map((writer) => state.publish(writer));
-  consume();
+  [0, 1].forEach(consume);
   for (let step = 0; step < STEPS; step++) {
     const topic = topics[random.below(topics.length)] ?? "";
-    all.shards(0).moveTopic({ namespace: "global", topic, shard: random.below(3) });
+    const some = [0, 1, 2, 3].filter(() => random.below(2) === 0);
+    const partitions = random.below(4) === 0 ? undefined : some;
+    all.shards(0).moveTopic({ namespace: "global", topic, shard: random.below(3), partitions });
     await world.pass(random.below(80));
     if (!kills || random.below(2) === 0) continue;
     const shard = random.below(3);
     await all.restart(shard, random.below(2) === 0 ? "kill" : "power loss");
-    if (shard === 0) consume();
+    if (shard < 2) consume(shard);
   }
   state.isOver = true;
   await all.until(Promise.all(writers), 50);

@@ -8,6 +8,7 @@ import type {
   EncodedSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
 import type { EventsService } from "../../src/engine/events/events-service.ts";
+import { homesOf, partitionsOn } from "../../src/engine/events/spread/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { ShardsPlan } from "./simulated-shards.ts";
@@ -87,6 +88,25 @@ export class TopicShards {
     assert.equal(await this.moved(), undefined);
   }
 
+  /** Creates it if need be, and gives each partition to its shard. */
+  async divide(topic: string, homes: readonly number[]): Promise<void> {
+    await this.done(this.events.configureTopic(topic, { partitions: homes.length }));
+    for (const shard of new Set(homes)) {
+      const partitions = partitionsOn(homes, shard);
+      this.all.shards(0).moveTopic({ namespace: "global", topic, shard, partitions });
+      assert.equal(await this.moved(), undefined);
+    }
+  }
+
+  homesOf(topic: string): readonly number[] {
+    return homesOf(this.model(0).catalog.get(topic));
+  }
+
+  /** As the clients of that process have them. */
+  eventsAt(shard: number): EventsService {
+    return this.all.engine(shard).events;
+  }
+
   /** Resolves with why the last move has failed, if so. */
   async moved(): Promise<string | undefined> {
     const placer = must(this.all.shards(0).topics.placer);
@@ -98,9 +118,9 @@ export class TopicShards {
     return placer.problem;
   }
 
-  async subscribe(options: EncodedSubscribeOptions) {
+  async subscribe(options: EncodedSubscribeOptions, at = 0) {
     const inbox = new Inbox();
-    const subscription = await this.done(this.events.subscribeEncoded(options, inbox));
+    const subscription = await this.done(this.eventsAt(at).subscribeEncoded(options, inbox));
     await this.pass(20);
     return { inbox, subscription };
   }
@@ -117,4 +137,6 @@ interface Publishing {
   readonly from?: number;
   readonly bytes?: number;
   readonly in?: number;
+  readonly meta?: Record<string, string>;
+  readonly priority?: number;
 }

@@ -91,7 +91,7 @@ export class DeadLetterAdmin {
   #filter(topic: Topic, selector: Omit<DeadLetterSelector, "topic">): DeadLetterFilter {
     const { group, ids } = selector;
     return {
-      topicId: topic.id,
+      topic,
       groupId: group === undefined ? undefined : this.#model.groups.get(topic, group).id,
       ids: ids === undefined ? undefined : new Set(ids),
     };
@@ -115,12 +115,12 @@ function show(letter: StoredDeadLetter, group: string): DeadLetter {
 }
 
 /** Upper bound of the bytes that the dead letter takes in a response. */
-function letterBytes(letter: DeadLetter): number {
+export function letterBytes(letter: DeadLetter): number {
   const texts = Buffer.byteLength(letter.group) + Buffer.byteLength(letter.lastError);
   return answerBytes(letter) + texts + LETTER_BYTES;
 }
 
-function tokenKey(token: string, topic: Topic): Key {
+export function tokenKey(token: string, topic: Topic): Key {
   const key = keyFromBytes(Buffer.from(token, "base64url"));
   if (!key.startsWith(deadLettersPrefix(topic.id))) refuseToken(token);
   return key;

@@ -43,8 +43,9 @@ export interface EncodedSubscriber {
   deliver(delivery: EncodedDelivery): boolean;
   /** The subscription ended without close(): replaced by its namesake, topic deleted, shutdown. */
   ended(reason: string, how?: { readonly isPassing: boolean }): void;
-  /** See Subscriber.moved. */
+  /** These two: see Subscriber. */
   moved?(member: MovedMember): void;
+  dropped?(delivery: EncodedDelivery): void;
   /**
    * The consumer lost the delivery: it was cancelled, its time ran out, or another client
    * acknowledged it.
@@ -56,6 +57,8 @@ export interface EncodedSubscription {
   readonly subscriptionId: string;
   /** Something may be wrong with what was requested: the topic's name looks mistyped. */
   readonly warning?: string;
+  /** The deliveries from before that it began with. */
+  readonly heldIds?: readonly string[];
   /** Resolves when durable, with the group's committed offset in that delivery's partition. */
   ack(deliveryId: string): Promise<number>;
   nack(deliveryId: string, error: string): Promise<number>;
@@ -80,6 +83,8 @@ export interface EncodedSubscription {
    * answered by delivery id.
    */
   release(): Promise<void>;
+  /** See Dispatcher.turnDown(). */
+  giveBack?(deliveryIds: readonly string[]): void;
   /**
    * For private subscriptions: the resumeId with which another one continues after this delivery
    * and all before it (without a delivery: after those until now). Call it for each delivery when
@@ -105,8 +110,9 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
    * meanwhile: ids of the deliveries that they have.
    */
   readonly heldIds?: readonly string[];
-  /** See SubscribeRequest. */
+  /** These two: see SubscribeRequest. */
   readonly moved?: MovedMember | undefined;
+  readonly privateGroup?: { readonly name: string; readonly id: number } | undefined;
 }
 
 /** The outcome of a delivery. */

@@ -1,5 +1,6 @@
 /** The figures about events of EngineStats, for some topics alone. */
 import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { SchedulerStatus } from "./events-api.ts";
 import type { EngineStats } from "../metrics.ts";
@@ -31,11 +32,16 @@ export function countsOf(
   }
   return {
     topics: topics.filter(({ awaited }) => awaited === undefined).length,
-    subscriptions: groups.reduce((sum, { members }) => sum + members.size, 0),
+    subscriptions: groups.reduce((sum, group) => sum + subscriptionsOf(group), 0),
     schedules: model.schedules.countIn(topics.map(({ id }) => id)),
     eventsPending: pending,
     eventsReady: ready,
     eventsInFlight: inFlight,
     deadLetters: groups.reduce((sum, { deadLetters }) => sum + deadLetters, 0),
   };
+}
+
+export function subscriptionsOf({ topic, members }: Group): number {
+  if (!topic.isDivided) return members.size;
+  return [...members.values()].filter(({ isCounted }) => isCounted).length;
 }

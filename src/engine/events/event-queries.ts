@@ -128,7 +128,7 @@ function checkTime(name: string, time: number, now: number): void {
   );
 }
 
-function encodeToken({ due, partition, offset }: TimePosition): string {
+export function encodeToken({ due, partition, offset }: TimePosition): string {
   const bytes = Buffer.alloc(TOKEN_BYTES);
   bytes.writeUIntBE(due, 0, 6);
   bytes.writeUInt16BE(partition, 6);

@@ -20,7 +20,7 @@ import type { EncodedDelivery } from "./encoded-events.ts";
 /** Most events taken at once. */
 export const TAKE_COUNT_MAX = 1000;
 /** Bytes of events above which no more are added to them. */
-const TAKE_BYTES = 4 * 1024 * 1024;
+export const TAKE_BYTES = 4 * 1024 * 1024;
 /** Turns that a busy group gets to find events for a request that does not wait. */
 const TURNS_MAX = 100;
 

@@ -22,12 +22,12 @@ export function eventsScope(
   const settle = (delivery: DeliveryRef, outcome: Outcome): void => {
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
     const topic = model.consumers.topicOf(id);
-    if (topic !== undefined) model.catalog.findOpen(topic.ref);
+    if (topic !== undefined) model.catalog.findWhole(topic.ref);
     model.consumers.settleIn(tx, id, outcome);
   };
   const within = (selector: EventSelector): InNamespace<EventSelector> => {
     const topic = topicRef(namespaceId, selector.topic);
-    model.catalog.findOpen(topic);
+    model.catalog.findWhole(topic);
     return { ...selector, topic };
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
@@ -41,6 +41,7 @@ export function eventsScope(
   return {
     publish: (event, options = {}) => {
       checkEvent(model, event, tx.now);
+      model.catalog.findWhole(topicRef(namespaceId, event.topic));
       return tx.savepoint(() => publishIn(tx, model, { options, namespaceId }));
     },
     cancel: (selector) => cancelEvents(selector).changed,

@@ -21,7 +21,7 @@ import type {
   GuardedEventsApi,
   RequestTrace,
 } from "./encoded-events.ts";
-import { countsOf } from "./event-counts.ts";
+import { countsOf, subscriptionsOf } from "./event-counts.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
   BatchReceipt,
@@ -287,17 +287,18 @@ export class EventsService
     const { consumers, dispatcher } = this.#model;
     const { handlers = 1 } = options;
     checkRange("Subscription handlers", handlers, CREDITS_MAX);
-    const { heldIds, moved, resumeId, occupied = 0 } = options;
+    const { heldIds, moved, privateGroup, resumeId, occupied = 0 } = options;
     const asked = subscribeRequest(this.#within(options));
     const isResumed = asked.group === undefined && resumeId !== undefined;
     const from = isResumed ? resumeTarget(this.#model, resumeId, asked) : asked.from;
     const warning = this.#parts.topics.mistyped(asked.topic, this.#isVisible);
-    const request = { ...asked, from, handlers, heldIds, moved };
+    const request = { ...asked, from, handlers, heldIds, moved, privateGroup };
     const member = await consumers.subscribe(request, subscriber);
     if (occupied > 0) dispatcher.occupy(member, occupied);
     const sent = member.group.ephemeral ? new SentPosition(this.#model, member) : undefined;
     return {
       subscriptionId: member.id,
+      heldIds: Array.from(member.deliveries, ({ deliveryId }) => deliveryId),
       ...(warning === undefined ? {} : { warning }),
       ack: (deliveryId) => consumers.settle(deliveryId, { ok: true }),
       nack: (deliveryId, error) => consumers.settle(deliveryId, { ok: false, error }),
@@ -312,6 +313,7 @@ export class EventsService
         return consumers.leave(member, { kind: "gone", ...ending });
       },
       release: () => consumers.leave(member, { kind: "closed" }),
+      giveBack: (deliveryIds) => dispatcher.turnDown(member, deliveryIds),
       resumeId: (deliveryId) => sent?.behind(deliveryId),
     };
   }
@@ -460,7 +462,7 @@ export class EventsService
     let subscriptions = 0;
     let deadLetters = 0;
     for (const group of this.#model.allGroups()) {
-      subscriptions += group.members.size;
+      subscriptions += subscriptionsOf(group);
       deadLetters += group.deadLetters;
     }
     return {
@@ -509,7 +511,7 @@ export class EventsService
   }
 }
 
-function subscribeRequest(options: InNamespace<EncodedSubscribeOptions>): SubscribeRequest {
+export function subscribeRequest(options: InNamespace<EncodedSubscribeOptions>): SubscribeRequest {
   const { credits, batchSize, from = "earliest" } = options;
   if (credits !== undefined) checkRange("Subscription credits", credits, CREDITS_MAX);
   if (batchSize !== undefined) checkRange("Subscription batchSize", batchSize, BATCH_SIZE_MAX);

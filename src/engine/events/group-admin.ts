@@ -46,7 +46,7 @@ export class GroupAdmin {
   async pause(name: string, topicName: TopicRef, paused: boolean): Promise<GroupInfo> {
     checkWellFormed("Group", name);
     if (paused) refuseToChange(name, topicName, this.#bindings);
-    this.#refuseMistyped(name, topicName);
+    this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
       const found = this.#ensure(tx, name, topicName);
       this.#model.groups.pause(tx, found, paused);
@@ -59,7 +59,7 @@ export class GroupAdmin {
   async limit(name: string, topicName: TopicRef, limits: GroupLimits): Promise<GroupInfo> {
     checkWellFormed("Group", name);
     checkLimits(limits);
-    this.#refuseMistyped(name, topicName);
+    this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
       const found = this.#ensure(tx, name, topicName);
       this.#model.groups.setLimits(tx, found, limits);
@@ -70,7 +70,7 @@ export class GroupAdmin {
   }
 
   /** Likewise for groups: see TopicAdmin.refuseMistyped(). */
-  #refuseMistyped(name: string, topicName: TopicRef): void {
+  refuseMistyped(name: string, topicName: TopicRef): void {
     const topic = this.#model.catalog.find(topicName);
     if (topic === undefined) return;
     const groups = this.#model.groups.of(topic);

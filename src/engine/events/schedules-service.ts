@@ -37,6 +37,7 @@ export class SchedulesService {
     const { catalog, schedules } = this.#model;
     this.#refuseSeconds(input);
     return this.#shard.execute((tx) => {
+      catalog.findWhole(topic);
       const { id, namespaceId } = catalog.ensure(tx, topic);
       // Its runs will not be refused, so a namespace that is over its quota gets no more of them.
       this.#model.onStored?.({ namespaceId, pending: 0, bytes: 0 });

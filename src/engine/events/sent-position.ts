@@ -15,6 +15,8 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 /** The field that errors about a wrong id name. */
 export const resumeIdField = "resumeId";
 
+const unsent: SentPlace = { sequence: 0, offsetMin: 0 };
+
 export class SentPosition {
   readonly #model: EventsModel;
   readonly #member: Member;
@@ -28,6 +30,11 @@ export class SentPosition {
   constructor(model: EventsModel, member: Member) {
     this.#model = model;
     this.#member = member;
+    const { topic } = member.group;
+    if (topic.isDivided && member.partition === undefined) {
+      // The id has all partitions: see joinResumeIds().
+      for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
+    }
     this.#meetPartitions();
     for (const { deliveryId } of member.deliveries) this.behind(deliveryId);
   }
@@ -55,7 +62,7 @@ export class SentPosition {
     this.#id = undefined;
     for (const at of partitions.toSorted((a, b) => a.partition.number - b.partition.number)) {
       const { number } = at.partition;
-      if (this.#sent.has(number)) continue;
+      if ((this.#sent.get(number) ?? unsent) !== unsent) continue;
       this.#sent.set(number, {
         // Everything that fired before was sent, or is not wanted.
         sequence: at.settledSequence,

@@ -4,7 +4,7 @@ import { leaderAmong } from "../../cluster/roster.ts";
 import type { LeaderKeeper } from "./leader-keeper.ts";
 import { addShards, drainShard, moveSlots, rebalance } from "./plan.ts";
 import type { Plan } from "./plan.ts";
-import type { Shards } from "./shards.ts";
+import type { Shards, TopicMove } from "./shards.ts";
 
 export type ShardChange =
   | { readonly kind: "add shards"; readonly count: number }
@@ -14,12 +14,7 @@ export type ShardChange =
   | { readonly kind: "move shard"; readonly shard: number; readonly node: string }
   | { readonly kind: "rebalance" };
 
-export interface TopicMove {
-  readonly kind: "move topic";
-  readonly shard: number;
-  readonly namespace: string;
-  readonly topic: string;
-}
+export type TopicChange = TopicMove & { readonly kind: "move topic" };
 
 export interface ShardStatus {
   readonly shard: number;
@@ -95,7 +90,7 @@ export class ShardControl {
   }
 
   /** Resolves when the plan is stored; the work goes on after that. Throws INVALID_ARGUMENT. */
-  async change(wanted: ShardChange | TopicMove): Promise<void> {
+  async change(wanted: ShardChange | TopicChange): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
     return change((plan) => {

@@ -17,6 +17,7 @@ import type { KeyspaceEvents } from "../keys/keyspace-events.ts";
 import type { PubSub } from "../keys/pubsub.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { StatsSource } from "../metrics.ts";
+import type { PassedWrites } from "../series/spread/passed-writes.ts";
 import { PointMover } from "../series/spread/point-mover.ts";
 import { shareSeries } from "../series/spread/share-series.ts";
 import type { SeriesParts } from "../series/spread/share-series.ts";
@@ -89,6 +90,14 @@ export interface ShardReport {
   readonly figures: ShardFigures | undefined;
 }
 
+export interface TopicMove {
+  readonly shard: number;
+  readonly namespace: string;
+  readonly topic: string;
+  /** Absent: all. */
+  readonly partitions?: readonly number[] | undefined;
+}
+
 interface Calls {
   figures(): ShardFigures;
   leaving(): void;
@@ -101,6 +110,8 @@ export class Shards {
   readonly changes: SharedChanges;
   readonly allKeys: AllKeys;
   readonly topics: SpreadTopics;
+  /** For the clients of a process other than that of the meta shard. */
+  readonly writes: PassedWrites;
   readonly health: ShardHealth;
   /** Of use on the meta shard. */
   readonly balancer: Balancer;
@@ -131,9 +142,13 @@ export class Shards {
     this.#host = { ...own, branches, newId, newClient: () => ++lastClient };
     const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
     [this.#own, this.links, this.routes, this.branches] = [own, links, routes, branches];
-    shareSeries({ ...own, ...series });
+    this.writes = shareSeries({ ...own, ...series });
     const owners = (): readonly number[] => this.balancer.owners;
-    const topics = new SpreadTopics({ ...own, ...engine.shardParts.topics, owners });
+    const checkCurrent = (): void => {
+      if (this.behind !== undefined) throw this.behind;
+    };
+    const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent };
+    const topics = new SpreadTopics({ ...own, ...ofTopics });
     const points = new PointMover(shard, series.models);
     this.balancer = new Balancer(own, { keys: mover, maps, points, topics: topics.placer });
     this.topics = topics;
@@ -148,7 +163,8 @@ export class Shards {
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
         await routes.between(() => links.awaitNext(from));
-        await Promise.all([series.models.spread.directWritesDone(), topics.callsDone()]);
+        const writes = [series.models.spread.directWritesDone(), this.writes.done()];
+        await Promise.all([...writes, topics.callsDone()]);
       },
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
@@ -189,9 +205,9 @@ export class Shards {
   }
 
   /** On the meta shard: see TopicPlacer.place(). */
-  moveTopic(wanted: { namespace: string; topic: string; shard: number }): void {
+  moveTopic(wanted: TopicMove): void {
     const { id } = this.#own.namespaces.find(this.#own.shard.tip, wanted.namespace);
-    this.topics.place(topicRef(id, wanted.topic), wanted.shard);
+    this.topics.place(topicRef(id, wanted.topic), wanted.shard, wanted.partitions);
   }
 
   /** For a client with this session; to be closed. */

@@ -55,6 +55,7 @@ import type { Topic, TopicRow, TopicSettings } from "./topics/topic.ts";
 import { unanswered } from "./groups/unanswered.ts";
 import { indexDeadLetters } from "./groups/dead-indexer.ts";
 import { EventHistory } from "./history/event-history.ts";
+import { deleteOtherPartitions } from "./topics/divided-rows.ts";
 import { encodePosition } from "./topics/position.ts";
 
 export interface EventsModelOptions {
@@ -100,6 +101,8 @@ export class EventsModel implements DerivedState {
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
   onTopicCreated: () => void = () => {};
+  /** The same for the processes of other shards. */
+  onTopicAdded: (topic: Topic) => void = () => {};
   /** The same when it is removed, which is not durable yet. */
   onTopicRemoved: (topic: Topic) => void = () => {};
   /** Called with how many events a topic has got. */
@@ -262,8 +265,12 @@ export class EventsModel implements DerivedState {
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
     this.retention.start();
+    this.#index(this.allGroups());
+  }
+
+  #index(some: Iterable<Group>): void {
     const { catalog, groups } = this;
-    const unindexed = [...this.allGroups()].filter(({ isIndexed }) => !isIndexed);
+    const unindexed = [...some].filter(({ isIndexed }) => !isIndexed);
     void indexDeadLetters({ shard: this.#shard, clock: this.#clock, catalog, groups }, unindexed);
   }
 
@@ -382,14 +389,19 @@ export class EventsModel implements DerivedState {
   openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
     const topic = this.#shard.run((tx) => {
       tx.useReserve();
+      const isOther = String(this.catalog.find(ref)?.held) !== String(row.held);
       const opened = this.catalog.replace(tx, ref, { ...row, away: undefined });
+      if (row.held !== undefined) deleteOtherPartitions(tx, row.id, row.held);
       this.#loadTopic(tx, opened);
+      const groups = isOther ? this.groups.of(opened).values() : [];
+      for (const group of groups) this.groups.dropIndex(tx, group);
       return opened;
     });
     topic.hasArrived = true;
     for (const partition of topic.partitions) this.#firing.arm(partition);
     this.dedup.opened(this.#shard.tip, topic, hasIds);
     for (const group of this.groups.of(topic).values()) this.#startGroup(group);
+    this.#index(this.groups.of(topic).values());
     this.retention.touch();
     this.#alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
   }
@@ -449,6 +461,7 @@ export class EventsModel implements DerivedState {
   #created(topic: Topic): void {
     this.#adopt(topic);
     this.onTopicCreated();
+    this.onTopicAdded(topic);
   }
 
   #adopt(topic: Topic): void {

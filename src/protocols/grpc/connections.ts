@@ -69,6 +69,7 @@ export interface ConnectionOptions {
   readonly openPort?: OpenPort | undefined;
   /** On a node that follows. */
   readonly leader?: LeaderRoute | undefined;
+  readonly onConnection?: (socket: ClientSocket) => void;
 }
 
 /** Accepts connections for the server. */
@@ -99,6 +100,7 @@ async function listenAt(server: Server, options: ConnectionOptions): Promise<Con
   const add = (socket: ClientSocket): void => {
     socket.allowHalfOpen = false;
     sockets.add(socket);
+    options.onConnection?.(socket);
     socket.once("close", () => sockets.delete(socket));
   };
   const serveHere = (socket: Duplex): void => injector.injectConnection(socket);

@@ -19,12 +19,12 @@ import type { ClientSocket } from "../open-port.ts";
 const answeredHere = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
 /** Tells clients that nothing was run: the call can be made again (grpc-status.ts). */
-const notRun: OutgoingHttpHeaders = { "cronos-not-run": "1" };
+export const notRun: OutgoingHttpHeaders = { "cronos-not-run": "1" };
 /** For a call whose session ends before it is sent. */
 const ATTEMPTS_MAX = 3;
 /** Bytes that a stream may send before the other end has read them. */
 const WINDOW_BYTES = 1024 * 1024;
-const settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
+export const settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
 
 export interface ForwardOptions {
   readonly leader: LeaderRoute;
@@ -170,7 +170,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   client.pipe(upstream);
 }
 
-function unavailable(message: string): OutgoingHttpHeaders {
+export function unavailable(message: string): OutgoingHttpHeaders {
   return {
     "grpc-status": status.UNAVAILABLE,
     "grpc-message": encodeURI(message),

@@ -7,15 +7,16 @@
  * Draining: no new connections or calls, health says NOT_SERVING, subscriptions and replays end
  * with UNAVAILABLE so that their clients reconnect elsewhere; calls in progress are still answered.
  */
-import { Server, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
+import { logVerbosity, Server, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { traceCalls } from "./call-spans.ts";
 import { takeConnections } from "./connections.ts";
 import { Clients } from "../clients.ts";
-import type { LeaderRoute } from "../leader-route.ts";
-import type { OpenPort } from "../open-port.ts";
+import type { LeaderRoute, MetaRoute } from "../leader-route.ts";
+import type { ClientSocket, OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { withSizes } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
@@ -32,6 +33,7 @@ import { inCalledNamespace } from "./services/namespace-handlers.ts";
 import { partitionServiceHandlers } from "./services/partition-service.ts";
 import { fullServiceName, serviceDefinition, serviceNames } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
+import { isRelayed, RelayedCalls } from "./relay-calls.ts";
 import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
@@ -74,6 +76,8 @@ export interface GrpcListenOptions {
   readonly openPort?: OpenPort | undefined;
   /** On a node that follows. */
   readonly leader?: LeaderRoute | undefined;
+  /** In a process of a shard other than the meta shard. */
+  readonly front?: MetaRoute | undefined;
   /** Called when a call has ended. */
   readonly onCall?: (observation: CallObservation) => void;
 }
@@ -101,13 +105,15 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
     interceptors: interceptors(options),
   });
   const live = new LiveCalls();
-  addServices(server, engine, live);
+  const relayed = options.front && new RelayedCalls(options.front, live);
+  addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);
   // "" stands for the whole server.
   const health = new Health(["", ...services]);
   health.addTo(server);
   addReflection(server, [...services, "grpc.health.v1.Health"]);
-  const connections = await takeConnections(server, options);
+  const onConnection = (socket: ClientSocket): void => relayed?.connected(socket);
+  const connections = await takeConnections(server, { ...options, onConnection });
   let drained: Promise<void> | undefined;
   const drain = (): Promise<void> => {
     drained ??= new Promise((resolve) => {
@@ -137,21 +143,32 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   };
 }
 
-function interceptors({ clock, engine, clients, onCall }: GrpcListenOptions): ServerInterceptor[] {
+function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
+  const { clock, engine, clients, onCall, front } = options;
   const { users, limits } = engine;
   const all = clients ?? new Clients(clock, users);
   const open = openCalls({ clock, users, limits, onCall, clients: all });
-  return [...(isTracing() ? [traceCalls] : []), refuseTooMany, open];
+  const own = [...(isTracing() ? [traceCalls] : []), refuseTooMany, open];
+  if (front === undefined) return own;
+  return own.map((each): ServerInterceptor => (method, call) => {
+    return isRelayed(method.path) ? new ServerInterceptingCall(call) : each(method, call);
+  });
 }
 
-function addServices(server: Server, engine: GrpcEngine, live: LiveCalls): void {
-  const limited = (definition: ServiceDefinition): ServiceDefinition => {
-    return withFieldLimit(withSizes(definition, engine.limits));
+function addServices(
+  server: Server,
+  engine: GrpcEngine,
+  { live, relayed }: { readonly live: LiveCalls; readonly relayed: RelayedCalls | undefined },
+): void {
+  const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
+    const own = relayed?.addTo(server, all) ?? all;
+    if (Object.keys(own).length === 0) return;
+    server.addService(withFieldLimit(withSizes(own, engine.limits)), handlers);
   };
   const add = (name: ServiceName, make: Parameters<typeof inCalledNamespace>[1]): void => {
     const isEvents = name === "EventService";
     const definition = isEvents ? eventServiceDefinition() : serviceDefinition(name);
-    server.addService(limited(definition), inCalledNamespace(engine, make));
+    serve(definition, inCalledNamespace(engine, make));
   };
   add("EventService", (each) => eventServiceHandlers(each, live));
   add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events));
@@ -166,7 +183,7 @@ function addServices(server: Server, engine: GrpcEngine, live: LiveCalls): void 
     ...documentHandlers(parts, live),
     ...seriesHandlers(engine, live),
   };
-  server.addService(limited(serviceDefinition("DataService")), handlers);
+  serve(serviceDefinition("DataService"), handlers);
 }
 
 /** What is checked with and worked on, taken from getters. */

@@ -40,6 +40,8 @@ import { withoutPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { allowOrigins, refuseOtherSites } from "./cross-origin.ts";
 import { forwardRequests, withoutStale } from "./forward-requests.ts";
+import { frontRequests } from "./front-requests.ts";
+import type { FrontRoute } from "./front-requests.ts";
 import { httpError, secondsToRetry, shownRequest } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
@@ -97,6 +99,8 @@ export interface HttpOptions {
   readonly openPort?: OpenPort | undefined;
   /** On a node that follows; with `openPort`. */
   readonly leader?: LeaderRoute | undefined;
+  /** In a process of a shard other than the meta shard; the same. */
+  readonly front?: FrontRoute | undefined;
   /** Those of all listeners of the server; absent: this is the only one. */
   readonly clients?: Clients;
   /** Origins of web pages that may use the server from other sites; "*": all. Default none. */
@@ -142,7 +146,8 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
 /** The same on a port that others have, too: the server itself listens nowhere. */
 async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
-  const { tls, backend, leader } = options;
+  const { tls, backend, leader, front } = options;
+  if (front !== undefined) frontRequests(server.server, front, options.web);
   if (leader !== undefined) forwardRequests(server.server, leader, options.web);
   const serve = connectionHandler(server.server);
   const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });

@@ -8,12 +8,20 @@ import type { CheckedTls } from "../config/read-tls.ts";
 /** The variable that makes `cronosdb serve` the process of a shard. */
 export const shardVariable = "CRONOSDB_SHARD";
 
+/** The supervisor has these ports, and hands their connections to all processes. */
+export const sharedPortNames = ["grpc", "http", "resp"] as const;
+export type SharedPortName = (typeof sharedPortNames)[number];
+
+export function isShared(name: string): name is SharedPortName {
+  return sharedPortNames.some((each) => each === name);
+}
+
 export interface ShardPlace {
   readonly shard: number;
   /** Where the sockets of the links are. */
   readonly linksDir: string;
-  /** Where the supervisor accepts clients of RESP. */
-  readonly resp?: ListenAddress | undefined;
+  /** Where the supervisor accepts clients. */
+  readonly ports: Partial<Record<SharedPortName, ListenAddress>>;
   /** What the process before it has listened at: port 0 must not become another one. */
   readonly before?: Ready | undefined;
 }
@@ -51,19 +59,31 @@ export type ShardMessage =
   /** Whether its shard is open for clients: in a cluster, while it leads. */
   | { readonly kind: "serving"; readonly isOn: boolean }
   /** With the socket of a client that it does not serve. */
-  | { readonly kind: "returned" }
+  | { readonly kind: "returned"; readonly port: SharedPortName }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
   /** Its clients are answered; it still serves those of the others. */
   | { readonly kind: "drained" };
 
 /**
- * "client" comes with a socket. "reload" lets the meta shard read the settings; the others get what
- * it has read. "followed" answers each "planned", when no directory will be removed because of it.
+ * The name of a port comes with a socket. "reload" lets the meta shard read the settings; the
+ * others get what it has read. "followed" answers each "planned", when no directory will be removed
+ * because of it.
  */
-export type Order = "client" | "ping" | "reload" | "followed" | "drain" | "close" | SettingValues;
+export type Order =
+  | SharedPortName
+  | ("ping" | "reload" | "followed" | "drain" | "close")
+  | SettingValues;
 
 /** Resolves when it is on its way, or the supervisor is gone. */
 export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
   return new Promise((resolve) => void process.send?.(message, socket, () => resolve()));
+}
+
+/**
+ * For a socket that has just come, and is to be sent on. Node starts to read it, and throws away
+ * what arrives before the other process has it; pause() does not stop that.
+ */
+export function stopReading(socket: Socket & { readonly _handle?: { readStop(): void } }): void {
+  socket._handle?.readStop();
 }

@@ -7,6 +7,7 @@ import type { RespListenOptions } from "../../protocols/resp/listen.ts";
 import { Routing } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
+import { FrontReports } from "./front-reports.ts";
 
 export interface ShardServing {
   readonly links: ShardsOptions;
@@ -21,6 +22,7 @@ export interface ShardServing {
 export interface ServedShard {
   readonly shards: Shards;
   readonly routing: Routing;
+  readonly reports: FrontReports;
   readonly port: number | undefined;
   /** Why not all shards take writes, if so. */
   notReady(): string | undefined;
@@ -33,6 +35,7 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
   const shards = new Shards(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
   const routing = new Routing(shards, resp);
+  const reports = new FrontReports(shards.links, resp.clock);
   await shards.start();
   const listener =
     address &&
@@ -43,6 +46,7 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
   return {
     shards,
     routing,
+    reports,
     port: listener?.port,
     notReady: () => shards.health.problem,
     drain: async () => {

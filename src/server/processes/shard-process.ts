@@ -1,6 +1,7 @@
 /**
  * The process of one shard, started by the supervisor. That of the meta shard is a whole server;
- * the others serve only RESP. On a node of a cluster they do so while they lead.
+ * the others serve RESP and have a front (front.ts). On a node of a cluster they do so while they
+ * lead.
  */
 import type { Socket } from "node:net";
 import { must } from "../../base/assert.ts";
@@ -17,7 +18,6 @@ import { ShardControl } from "../../engine/shards/shard-control.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";
-import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { SettingValues } from "../config/declaration.ts";
@@ -30,18 +30,20 @@ import { reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { listenerNames, Server } from "../server.ts";
 import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
-import { tell } from "./messages.ts";
+import { startFront } from "./front.ts";
+import { isShared, tell } from "./messages.ts";
 import type { Order, ShardPlace } from "./messages.ts";
 import { Planner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
 import type { ServedShard, ShardServing } from "./serve-shard.ts";
+import { SharedPorts } from "./shared-ports.ts";
 
 type Stop = () => Promise<void>;
 
 /** The values with the addresses of the process before. */
 export function pinned(values: SettingValues, { before }: ShardPlace): SettingValues {
   const addresses = listenerNames.flatMap((name) => {
-    const address = name === "resp" ? undefined : parseListenAddress(before?.line?.[name] ?? "");
+    const address = isShared(name) ? undefined : parseListenAddress(before?.line?.[name] ?? "");
     return address === undefined ? [] : [[`${name}-addr`, address] as const];
   });
   return { ...values, ...Object.fromEntries(addresses) };
@@ -53,7 +55,7 @@ export class ShardProcess {
   readonly #parts: ServerParts;
   readonly #planner: Planner;
   readonly #orders = new Map<Order, Expected>();
-  #acceptor: Acceptor | undefined;
+  readonly #ports: SharedPorts;
   /** Port 0 must not become another one. */
   #shardPort: number | undefined;
 
@@ -61,6 +63,7 @@ export class ShardProcess {
     this.#place = place;
     this.#config = config;
     this.#parts = parts;
+    this.#ports = new SharedPorts(place, parts.clock);
     this.#shardPort = place.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // The plan may have been changed since the server was started.
@@ -78,7 +81,7 @@ export class ShardProcess {
       if (typeof order === "object") reload(order);
       else if (order === "reload") reload();
       else if (order === "ping") void tell({ kind: "pong" });
-      else if (order === "client") this.#accept(socket);
+      else if (isShared(order)) void (socket && this.#ports.accept(order, socket));
       else if (order === "followed") this.#planner.followed();
       else this.#ordered(order).resolve();
     });
@@ -96,9 +99,10 @@ export class ShardProcess {
     return exitCodes.ok;
   }
 
-  #start(): Promise<Stop> {
+  async #start(): Promise<Stop> {
     const { cluster } = this.#config;
     const isMeta = this.#place.shard === META;
+    if (isMeta) await this.#ports.listen();
     if (cluster === undefined) return isMeta ? this.#startMeta() : this.#startOther();
     return isMeta ? this.#startMetaOfNode(cluster) : this.#startOtherOfNode(cluster);
   }
@@ -132,7 +136,7 @@ export class ShardProcess {
       parts: this.#parts,
       onReady: (line) => void this.#ready(line),
       shards: {
-        sharedPort: this.#sharedPort,
+        sharedPort: this.#ports.opener,
         join: (engine, context, node) => this.#join(engine, context, node),
         follow: (engine) => this.#planner.follow(engine),
       },
@@ -158,7 +162,8 @@ export class ShardProcess {
   async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
     const { tls, clients, clock } = context;
     const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
-    const { shards } = served;
+    const { shards, reports } = served;
+    reports.sendTo(context);
     context.metrics.observeShards(() => shards.report());
     shards.topics.onMoved = (topic, to) => context.log.info({ topic, to }, "Topic has moved");
     await this.#planner.lead(engine, shards);
@@ -171,7 +176,8 @@ export class ShardProcess {
     const drain = (listeners: Promise<void>) => this.#drain(served, listeners);
     const readOthers = (goesOn: () => boolean) => shards.readBack.others(goesOn);
     const readOtherRows = node === undefined ? readOthers : undefined;
-    return { ...served, control, sharedPort: this.#sharedPort, drain, readOtherRows };
+    const others = () => reports.collect();
+    return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, others };
   }
 
   /** For the other shards. */
@@ -182,15 +188,17 @@ export class ShardProcess {
     const ignoreReloads = settings?.onChange((now) => engine.changeSettings(now.engine));
     engine.limits.start();
     const clients = new Clients(clock, engine.users, engine.limits);
-    const resp = { ...commandParts({ engine, clock, log, clients, config, configNow }), tls };
+    const context = { engine, clock, log, clients, config, configNow, tls };
+    const resp = { ...commandParts(context), tls };
     const served = await this.#serve(engine, resp, node);
-    const { resp: address } = this.#place;
-    const shared = { routing: served.routing, table: commandTable, openPort: this.#sharedPort };
+    const [{ resp: address }, openPort] = [this.#place.ports, this.#ports.opener("resp")];
+    const shared = { routing: served.routing, table: commandTable, openPort };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
+    const closeFront = await startFront({ ...context, ...served, ports: this.#ports });
     await tell({ kind: "serving", isOn: true });
     return () => {
       ignoreReloads?.();
-      return this.#drain(served, listener?.close());
+      return this.#drain(served, Promise.all([listener?.close(), closeFront()]));
     };
   }
 
@@ -218,7 +226,7 @@ export class ShardProcess {
   }
 
   /** The shard stays open until no process needs it any more, or all wait for its next leader. */
-  async #drain(served: ServedShard, listeners: Promise<void> | undefined): Promise<void> {
+  async #drain(served: ServedShard, listeners: Promise<unknown>): Promise<void> {
     void tell({ kind: "serving", isOn: false });
     await Promise.all([listeners, served.drain()]);
     if (this.#config.cluster !== undefined) return served.shards.leave();
@@ -231,21 +239,6 @@ export class ShardProcess {
 
   #ready(line?: ReadyLine): Promise<void> {
     return tell({ kind: "ready", line, shardPort: this.#shardPort });
-  }
-
-  readonly #sharedPort: OpenPort = async (address, acceptor) => {
-    this.#acceptor = acceptor;
-    return {
-      ...(this.#place.resp ?? address),
-      close: async () => void (this.#acceptor = undefined),
-    };
-  };
-
-  #accept(socket: Socket | undefined): void {
-    if (socket === undefined) return;
-    socket.allowHalfOpen = true;
-    if (this.#acceptor === undefined) void tell({ kind: "returned" }, socket);
-    else this.#acceptor.accept(socket.setNoDelay());
   }
 
   #ordered(order: Order): Expected {

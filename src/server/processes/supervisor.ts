@@ -1,24 +1,19 @@
 /**
  * `cronosdb serve` with several shards: starts a process for each, and again when one ends. It
- * holds no data. The RESP port is its own, so that it stays open meanwhile; each client is handed
- * to the next process.
+ * holds no data. The ports of gRPC, HTTP and RESP are its own; each client is handed to the next
+ * process.
  *
  *   start   the meta shard, which knows how many there are; then all others
  *   change  it starts those that the plan needs, and ends those that are drained
  *   stop    all drain their clients; then all close their shards
  */
-import { once } from "node:events";
-import { createServer } from "node:net";
-import type { AddressInfo, Server as NetServer, Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
 import { furtherShards, shardDirectory } from "../../engine/shards/directories.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { privateDirectory, removeDirectory } from "../../ports/real-directories.ts";
-import type { ListenAddress } from "../config/listen-address.ts";
 import type { ServerConfig } from "../config/server-config.ts";
-import { listenError } from "../listen-error.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
 import { Child } from "./child.ts";
 import type { Planned, Ready, ShardMessage } from "./messages.ts";
@@ -27,13 +22,13 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
+import { ClientPorts } from "./client-ports.ts";
+import { stopReading } from "./messages.ts";
 import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
 const RESTART_MS_MIN = 100;
 const RESTART_MS_MAX = 30_000;
-/** Clients that wait while no process is ready. */
-const WAITING_MAX = 511;
 
 export interface SupervisorParts extends Pick<ServerParts, "clock" | "log"> {
   readonly values: SettingValues;
@@ -48,14 +43,11 @@ export class Supervisor {
   readonly #children = new Map<number, Child>();
   readonly #addresses = new Map<number, Ready>();
   readonly #restarts = new Map<number, Timer>();
-  readonly #waiting: Socket[] = [];
-  #listener: NetServer | undefined;
-  #resp: ListenAddress | undefined;
+  readonly #ports = new ClientPorts(() => this.#takers());
   #plan: Planned | undefined;
   /** Those in force. */
   #values: SettingValues;
   #highest = META;
-  #turn = 0;
   #state: "starting" | "ready" | "stopping" = "starting";
   /** Plans are followed one after the other. */
   #following = Promise.resolve();
@@ -75,7 +67,7 @@ export class Supervisor {
   async start(): Promise<ReadyLine> {
     try {
       await this.#findShards();
-      await this.#listen();
+      await this.#ports.listen(this.#config);
       this.#following = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META);
       const { count, stored, isEmpty } = await meta.says("planned");
@@ -94,7 +86,7 @@ export class Supervisor {
       if (failure !== undefined) throw failure;
       this.#state = "ready";
       this.#isStarted();
-      this.#handOut();
+      this.#ports.handOut();
       watchChildren(this.#children, this.#parts);
       return meta.heard("ready")?.line as ReadyLine;
     } catch (error) {
@@ -119,44 +111,20 @@ export class Supervisor {
 
   async #stopAll(children: readonly Child[], how: "now" | "in order"): Promise<void> {
     this.#state = "stopping";
-    this.#listener?.close();
-    for (const socket of this.#waiting.splice(0)) socket.destroy();
+    this.#ports.close();
     for (const timer of this.#restarts.values()) timer.cancel();
     if (how === "now") for (const child of children) child.kill();
     await stopInOrder(children);
   }
 
-  async #listen(): Promise<void> {
-    const { resp } = this.#config;
-    if (resp === undefined) return;
-    const listener = createServer({ pauseOnConnect: true }, (socket) => this.#take(socket));
-    this.#listener = listener.listen({ ...resp, backlog: 511 });
-    await once(listener, "listening").catch((error: unknown) => {
-      throw listenError("resp", resp, error);
-    });
-    const { address: host, port } = listener.address() as AddressInfo;
-    this.#resp = { host, port };
-  }
-
-  #take(socket: Socket): void {
-    socket.on("error", () => {});
-    if (this.#state === "stopping") return void socket.destroy();
-    if (this.#waiting.push(socket) > WAITING_MAX) this.#waiting.shift()?.destroy();
-    this.#handOut();
-  }
-
   /** On a node that leads no shard, the process of the meta shard passes clients on. */
-  #handOut(): void {
-    if (this.#state !== "ready" || this.#waiting.length === 0) return;
+  #takers(): Child[] {
     const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
       return isReady && unanswered < SLOW_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
     const ready = serving.length > 0 ? serving : awake.filter(([shard]) => shard === META);
-    if (ready.length === 0) return;
-    for (const socket of this.#waiting.splice(0)) {
-      ready[this.#turn++ % ready.length]?.[1].order("client", socket);
-    }
+    return this.#state === "ready" ? ready.map(([, child]) => child) : [];
   }
 
   #forkUpTo(count: number): void {
@@ -164,12 +132,14 @@ export class Supervisor {
   }
 
   #fork(shard: number, restartMs = RESTART_MS_MIN): Child {
-    const known = { resp: this.#resp, before: this.#addresses.get(shard) };
+    const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
     const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
     const child = new Child(start, (message, socket) => {
-      if (socket === undefined) this.#hear(shard, message);
-      else this.#take(socket);
+      if (message.kind !== "returned") return this.#hear(shard, message);
+      if (socket === undefined) return;
+      stopReading(socket);
+      this.#ports.take(message.port, socket);
     });
     this.#children.set(shard, child);
     void child.ended.then(({ message }) => {
@@ -192,9 +162,9 @@ export class Supervisor {
       this.#addresses.set(shard, message);
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
       this.#parts.log.info(about, "A shard is ready");
-      this.#handOut();
+      this.#ports.handOut();
     } else if (message.kind === "planned") this.#followSoon(message);
-    else if (message.kind === "pong" || message.kind === "serving") this.#handOut();
+    else if (message.kind === "pong" || message.kind === "serving") this.#ports.handOut();
     else if (message.kind === "reloaded" && shard === META) this.#reloaded(message.values);
   }
 

@@ -70,6 +70,8 @@ export interface JobRow extends Job {
   readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
   readonly letters?: DeadCursor | undefined;
+  /** Of a divided topic: its homes when the job began, and how many of their shards are done. */
+  readonly parts?: { readonly homes: readonly number[]; readonly done: number } | undefined;
 }
 
 export function isOver({ state }: Job): boolean {

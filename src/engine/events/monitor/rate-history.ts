@@ -102,7 +102,7 @@ export class RateHistory {
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
       if (points.length < POINTS_MAX) points.push(...own);
-      else for (const point of own) addToRest(rests, point);
+      else for (const each of own) add(rests, ofNamespace(each));
       await budget.goOn();
     }
     return [...points, ...rests.values()];
@@ -113,7 +113,11 @@ export class RateHistory {
     if (time === this.#lastTime) return;
     this.#lastTime = time;
     const own = await this.pointsAt(time);
-    const points: Point[] = [...own, ...((await this.#parts.awayPoints?.(time)) ?? [])];
+    // Each shard has a point for its part of a divided topic.
+    const sums = new Map<string, Figures>();
+    const others = (await this.#parts.awayPoints?.(time)) ?? [];
+    for (const point of [...own, ...others]) add(sums, point);
+    const points: Point[] = [...sums.values()];
     if (points.length === 0) return;
     const database = this.#parts.series(serverDatabase);
     await database.write(points).catch(async (error: unknown) => {
@@ -153,15 +157,18 @@ export class RateHistory {
   }
 }
 
-function addToRest(rests: Map<string, Figures>, point: Figures): void {
-  const { namespace } = point.tags;
-  const key = `${point.measurement} ${namespace}`;
-  const before = rests.get(key)?.fields ?? {};
+function ofNamespace(point: Figures): Figures {
+  return { ...point, tags: { namespace: point.tags.namespace } };
+}
+
+function add(points: Map<string, Figures>, point: Figures): void {
+  const key = JSON.stringify([point.measurement, point.tags]);
+  const before = points.get(key)?.fields ?? {};
   const sums = Object.entries(point.fields).map(([name, value]) => {
     const sum = before[name] ?? 0;
     return [name, name === "age" ? Math.max(sum, value) : sum + value] as const;
   });
-  rests.set(key, { ...point, tags: { namespace }, fields: Object.fromEntries(sums) });
+  points.set(key, { ...point, fields: Object.fromEntries(sums) });
 }
 
 function totalsOf({ partitions }: Topic): Totals {

@@ -3,7 +3,7 @@ import type { EventState } from "../../../models/events/changes/event-state.ts";
 import { findById } from "../../../models/events/dedup/find-event.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { whereabouts } from "../../../models/events/monitor/event-life.ts";
-import { scanSlice } from "../../../models/events/monitor/event-scan.ts";
+import { rankOf, scanSlice } from "../../../models/events/monitor/event-scan.ts";
 import type {
   EventScan,
   Found,
@@ -84,14 +84,18 @@ type Place = readonly [topic: string, ...cursor: ScanCursor];
 export async function searchEvents(
   parts: MonitorParts,
   topics: readonly Topic[],
-  query: SearchQuery,
+  query: SearchQuery & { readonly onFound?: (behind: ScanCursor) => unknown },
 ): Promise<SearchPage<FoundEvent>> {
   const { shard, model } = parts;
   const page = new PageItems<Stated>(query);
   const [firstTopic, ...firstCursor] =
     query.after === undefined ? (["", 0] as const) : placeIn(query.after, isPlace);
   const budget = new Budget(parts);
-  const take = (found: Found): boolean => page.add(foundEvent(found));
+  const take = (found: Found, behind: ScanCursor): boolean => {
+    const isTaken = page.add(foundEvent(found));
+    if (isTaken) query.onFound?.(behind);
+    return isTaken;
+  };
   let scanned = 0;
   let isInTime = true;
   for (const topic of topics.filter(({ name }) => name >= firstTopic)) {
@@ -113,6 +117,38 @@ export async function searchEvents(
     }
   }
   return { items: page.items, scanned, complete: true };
+}
+
+/** A place in the search of a divided topic. */
+export interface RankedPlace {
+  readonly rank: string;
+  readonly token: string;
+}
+
+/** A page of the partitions that one shard has. */
+export interface PartPage extends SearchPage<FoundEvent> {
+  /** Behind each item. Undefined: it was found by its id. */
+  readonly places: readonly RankedPlace[] | undefined;
+  /** Of `next`. */
+  readonly end: RankedPlace | undefined;
+}
+
+export async function searchPart(
+  parts: MonitorParts,
+  topic: Topic,
+  query: SearchQuery,
+): Promise<PartPage> {
+  const cursors: ScanCursor[] = [];
+  const onFound = (cursor: ScanCursor): number => cursors.push(cursor);
+  const page = await searchEvents(parts, [topic], { ...query, onFound });
+  const scan = eventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
+  const ranked = (cursor: ScanCursor): RankedPlace => {
+    const rank = scan === undefined ? "" : rankOf(scan, cursor);
+    return { rank, token: tokenOf([topic.name, ...cursor]) };
+  };
+  const [, ...next] = page.next === undefined ? [] : placeIn(page.next, isPlace);
+  const places = cursors.length === page.items.length ? cursors.map(ranked) : undefined;
+  return { ...page, places, end: next.length === 0 ? undefined : ranked(next) };
 }
 
 /** An exact id needs no scan where the index of ids is sure of it. False: it is not. */

@@ -8,7 +8,7 @@ import type { MonitorParts } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
 /** Of a group; `memberCount` has them all. */
-const MEMBERS_MAX = 100;
+export const MEMBERS_MAX = 100;
 
 export interface MemberStanding {
   readonly id: string;
@@ -41,8 +41,10 @@ export interface TopicStanding extends Backlog {
   readonly published: number;
   readonly fired: number;
   readonly groups: number;
-  /** With several shards: the one that has it. */
+  /** With several shards: the one that has it, or its first partition. */
   readonly shard?: number;
+  /** If it is divided: the shard of each partition. */
+  readonly partitionShards?: readonly number[];
 }
 
 export function groupStanding({ shard: { tip } }: MonitorParts, group: Group): GroupStanding {

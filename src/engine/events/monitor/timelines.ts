@@ -48,9 +48,10 @@ export class TimelineReader {
     const edges = binEdges(axis, now);
     const read: Timelines["topics"][number][] = [];
     for (const topic of topics) {
-      const sequences = topic.partitions.map((partition) => {
-        return this.#timesOf(partition).sequencesAt(shard.tip, edges, shard.now);
-      });
+      const sequences = new Map<number, readonly number[]>();
+      for (const each of topic.partitions) {
+        sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
+      }
       const source = { topic, groups: sharedGroups(model, topic), edges, sequences };
       read.push({ topic: topic.name, ...timelineOf(shard.tip, source) });
       if (!(await budget.goOn())) break;

@@ -19,8 +19,8 @@ import type { JobRow } from "./job.ts";
 import type { Figures, RateHistory } from "./rate-history.ts";
 import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
 import type { DeadError, DeadPage, DeadQuery } from "./search-dead-letters.ts";
-import { searchEvents } from "./search-events.ts";
-import type { FoundEvent, SearchPage, SearchQuery } from "./search-events.ts";
+import { searchEvents, searchPart } from "./search-events.ts";
+import type { FoundEvent, PartPage, SearchPage, SearchQuery } from "./search-events.ts";
 import { groupStanding, topicStanding } from "./standings.ts";
 import type { GroupStanding, TopicStanding } from "./standings.ts";
 import { TimelineReader } from "./timelines.ts";
@@ -108,6 +108,13 @@ export class OwnReads implements TopicReads {
   async search(ids: Ids, query: SearchQuery) {
     await this.checkGroup(ids, query);
     return searchEvents(this.#parts, this.#find(ids), query);
+  }
+
+  /** Of a divided topic. */
+  async searchPart(topicId: number, query: SearchQuery): Promise<PartPage | undefined> {
+    await this.checkGroup([topicId], query);
+    const [topic] = this.#find([topicId]);
+    return topic && searchPart(this.#parts, topic, query);
   }
 
   async life(topicId: number, id: string) {

@@ -1,10 +1,11 @@
 /**
  * What lasts longer than a call, on the shard that has its topic: subscriptions, takes, replays and
- * watches. Each has a number from the meta shard, and ends with the link to that.
+ * watches. Each has a number from the process that asks, and ends with the link to that. The meta
+ * shard asks for all; it also has the subscriptions of the clients of other processes.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Service } from "../../../cluster/links.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META, SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { MovedMember } from "../../../models/events/groups/group.ts";
 import type { Notice } from "../../../models/events/history/topic-watchers.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
@@ -34,21 +35,25 @@ export type Order =
   | readonly ["allow" | "occupied" | "read", count: number]
   | readonly ["close", error: string | undefined]
   | readonly ["brokeOn", deliveryId: string, error: string]
+  | readonly ["giveBack", deliveryIds: readonly string[]]
   | readonly ["release"];
 
-/** What the meta shard hears of a stream. */
+/** What the process that has asked hears of a stream. */
 export type News =
   | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
   | readonly ["revoked", deliveryId: string, reason: string]
+  /** These two only if the subscription is shared: what it begins with, and has no more. */
+  | readonly ["holds", deliveryIds: readonly string[]]
+  | readonly ["dropped", deliveryId: string]
   | readonly ["moved", member: MovedMember]
   | readonly ["notice", notice: Notice]
-  | readonly ["ended", reason: string];
+  | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
 export interface StreamCalls {
   subscribe(
-    place: StreamPlace & Pick<EncodedSubscriber, "origin">,
+    place: StreamPlace & Pick<EncodedSubscriber, "origin"> & { readonly isShared: boolean },
     options: EncodedSubscribeOptions,
-  ): { readonly subscriptionId: string; readonly resumeId: string | undefined };
+  ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: Order): void;
   /** Undefined: the topic was closed before anything came. */
   take(place: StreamPlace, options: TakeOptions): readonly EncodedDelivery[] | undefined;
@@ -56,7 +61,6 @@ export interface StreamCalls {
   replay(place: StreamPlace, options?: ReplayOptions): readonly EncodedEvent[];
   watch(id: number, topicId: number): void;
   end(id: number): void;
-  /** On the meta shard. */
   news(id: number, news: News): void;
 }
 
@@ -68,7 +72,9 @@ interface Hosted {
 
 export class HostedStreams {
   readonly service: Service<StreamCalls>;
-  /** On the meta shard: who listens to each stream, and where that is. */
+  /** On the meta shard: the events of all shards, for other processes. */
+  routed: EventsService | undefined;
+  /** Who listens to each stream, and where that is. */
   readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
   readonly #hosted = new Map<number, Hosted>();
   readonly #parts: TopicParts;
@@ -78,7 +84,7 @@ export class HostedStreams {
     const { links } = parts;
     this.#parts = parts;
     this.service = links.offer<StreamCalls>("topic streams", {
-      subscribe: (_from, place, options) => this.#subscribe(place, options),
+      subscribe: (from, place, options) => this.#subscribe(from, place, options),
       order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
       take: (_from, place, options) => this.#take(place, options),
       replay: (_from, place, options) => this.#replay(place, options),
@@ -87,7 +93,7 @@ export class HostedStreams {
       news: (_from, id, news) => this.#listeners.get(id)?.hear(news),
     });
     links.onDown((shard) => {
-      if (shard === META) for (const id of this.#hosted.keys()) this.#end(id);
+      for (const id of this.#hosted.keys()) if (askerOf(id) === shard) this.#end(id);
       for (const listener of Array.from(this.#listeners.values())) {
         if (listener.shard === shard) listener.hear();
       }
@@ -95,7 +101,7 @@ export class HostedStreams {
   }
 
   newId(): number {
-    return ++this.#lastId;
+    return ++this.#lastId * SHARDS_MAX + this.#parts.links.own;
   }
 
   /** `hear` is called without news when the link has ended. The result ends it. */
@@ -110,7 +116,7 @@ export class HostedStreams {
   }
 
   #tell(id: number, ...news: News): void {
-    this.service.tell(META, "news", id, news);
+    this.service.tell(askerOf(id), "news", id, news);
   }
 
   #eventsOf({ namespaceId }: StreamPlace, topic: string): EventsService {
@@ -118,10 +124,10 @@ export class HostedStreams {
     return this.#parts.events.inNamespace(() => namespaceId);
   }
 
-  async #subscribe(...[place, options]: Parameters<StreamCalls["subscribe"]>) {
-    const { id, origin } = place;
+  async #subscribe(from: number, ...[place, options]: Parameters<StreamCalls["subscribe"]>) {
+    const { id, origin, isShared, namespaceId } = place;
     let subscription: EncodedSubscription | undefined;
-    let unreadBytes = 0;
+    let [unreadBytes, isGivingBack] = [0, false];
     const over = (...news: News): void => {
       if (this.#hosted.delete(id)) this.#tell(id, ...news);
     };
@@ -129,7 +135,9 @@ export class HostedStreams {
       end: () => void subscription?.release().catch(() => {}),
       order: (order) => {
         if (order[0] === "read") unreadBytes -= order[1];
+        isGivingBack = order[0] === "giveBack";
         const done = subscription && obey(subscription, order);
+        isGivingBack = false;
         if (done !== undefined) this.#hosted.delete(id);
         return done;
       },
@@ -141,20 +149,22 @@ export class HostedStreams {
         this.#tell(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
         return (unreadBytes += bytesOf(delivery)) < WINDOW_BYTES;
       },
-      revoked: ({ deliveryId }, reason) => this.#tell(id, "revoked", deliveryId, reason),
+      revoked: ({ deliveryId }, why) => isGivingBack || this.#tell(id, "revoked", deliveryId, why),
+      dropped: (delivery) => isShared && this.#tell(id, "dropped", delivery.deliveryId),
       moved: (member) => over("moved", member),
-      ended: (reason) => over("ended", reason),
+      ended: (reason, how) => over("ended", reason, how),
     };
     try {
-      subscription = await this.#eventsOf(place, options.topic).subscribeEncoded(
-        options,
-        subscriber,
-      );
+      const routed = from === META ? undefined : this.routed?.inNamespace(() => namespaceId);
+      const events = routed ?? this.#eventsOf(place, options.topic);
+      subscription = await events.subscribeEncoded(options, subscriber);
     } finally {
       if (this.#hosted.get(id) !== hosted) hosted.end();
       else if (subscription === undefined) this.#hosted.delete(id);
     }
-    return { subscriptionId: subscription.subscriptionId, resumeId: subscription.resumeId() };
+    const { subscriptionId, warning, heldIds = [] } = subscription;
+    if (isShared) this.#tell(id, "holds", heldIds);
+    return { subscriptionId, warning, resumeId: subscription.resumeId() };
   }
 
   async #take(place: StreamPlace, options: TakeOptions) {
@@ -199,6 +209,11 @@ export class HostedStreams {
   }
 }
 
+/** Each process has numbers of its own. */
+function askerOf(id: number): number {
+  return id % SHARDS_MAX;
+}
+
 /** Returns what to wait for if the order ends the subscription. */
 function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
   switch (order[0]) {
@@ -206,6 +221,8 @@ function obey(subscription: EncodedSubscription, order: Order): Promise<void> | 
       return subscription.close(order[1]);
     case "brokeOn":
       return subscription.brokeOn(order[1], order[2]);
+    case "giveBack":
+      return void subscription.giveBack?.(order[1]);
     case "release":
       return subscription.release();
     case "read":

@@ -3,79 +3,36 @@ import { META } from "../../../cluster/slot-map.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
-import { asBuffer } from "../../../models/keys/header.ts";
-import { activeTrace } from "../../../ports/trace-context.ts";
-import { checkCount } from "../batch-parts.ts";
-import type {
-  EncodedEvent,
-  EncodedSubscribeOptions,
-  EncodedSubscriber,
-  TracedOptions,
-} from "../encoded-events.ts";
+import type { EncodedEvent, EncodedSubscribeOptions } from "../encoded-events.ts";
+import type { EncodedSubscriber } from "../encoded-events.ts";
 import type { EventCounts } from "../event-counts.ts";
 import type { EncodedTake, TakeOptions } from "../event-take.ts";
-import type { BatchReceipt, ReplayOptions } from "../events-api.ts";
-import { EventsService } from "../events-service.ts";
+import type { ReplayOptions } from "../events-api.ts";
 import type { ServiceScope } from "../events-service.ts";
-import { joinShares, runsOfBytes, runsOfEvents, sharesOf, topicOfEvent } from "./divide-batch.ts";
-import type { TopicRun } from "./divide-batch.ts";
-import { RoutedReplay, routedTake } from "./routed-streams.ts";
+import { DirectEvents } from "./direct-events.ts";
+import type { DirectParts } from "./direct-events.ts";
+import { DividedTopic } from "./divided-topic.ts";
+import type { DividedParts } from "./divided-topic.ts";
+import { addedUp, joinedBy, joinGroups, joinTopics } from "./join-parts.ts";
+import { RoutedReplay } from "./routed-replay.ts";
+import { routedTake } from "./routed-take.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
-import type { StreamParts } from "./routed-subscription.ts";
-import type { ArgumentsOf, CallName, ResultOf, TopicCalls } from "./topic-calls.ts";
-import { byShard, shardOf } from "./topic-routes.ts";
+import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
+import { byShard, shardOf } from "./topic-place.ts";
 
-export interface RoutingParts extends Omit<StreamParts, "namespaceId"> {
-  readonly calls: TopicCalls;
+export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
   /** See TopicPlacer. */
   readonly claim: (topic: Topic) => Promise<void> | undefined;
 }
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
-export class RoutedEvents extends EventsService {
+export class RoutedEvents extends DirectEvents {
   readonly #parts: RoutingParts;
 
   constructor(parts: RoutingParts, scope: ServiceScope) {
-    super({ ...scope, create: (other) => new RoutedEvents(parts, other) });
+    super(parts, scope, (other) => new RoutedEvents(parts, other));
     this.#parts = parts;
-  }
-
-  override async publish(...[event, options]: ArgumentsOf<"publish">) {
-    const topics = () => [this.#find(event?.topic)];
-    const traced = { ...options, trace: activeTrace() };
-    return this.#parts.routes.run({ topics, isPublish: true }, () => {
-      return this.#on(shardOf(topics()[0]), "publish", [event, traced]);
-    });
-  }
-
-  override async publishEncoded(...[event, options]: ArgumentsOf<"publishEncoded">) {
-    const name = topicOfEvent(event);
-    const topics = () => [this.#find(name)];
-    const traced = { ...options, trace: activeTrace() };
-    return this.#parts.routes.run({ topics, isPublish: true }, () => {
-      return this.#on(shardOf(topics()[0]), "publishEncoded", [event, traced]);
-    });
-  }
-
-  override async publishBatch(...[events, options]: ArgumentsOf<"publishBatch">) {
-    const traced: TracedOptions = { ...options, trace: activeTrace() };
-    const runs = () => (Array.isArray(events) ? runsOfEvents(events) : []);
-    return this.#publishShares(runs, (shard, own) => {
-      const share = own?.flatMap(({ start, end }) => events.slice(start, end)) ?? events;
-      return this.#on(shard, "publishBatch", [share, traced]);
-    });
-  }
-
-  override async publishBatchEncoded(given: Uint8Array) {
-    const [batch, trace] = [asBuffer(given), activeTrace()];
-    let read: ReturnType<typeof runsOfBytes> | undefined;
-    const runs = () => (read ??= runsOfBytes(batch)).runs;
-    return this.#publishShares(runs, (shard, own) => {
-      const pieces = own?.map(({ start, end }) => batch.subarray(start, end));
-      const share = pieces && Buffer.concat([...pieces, ...(read?.options ?? [])]);
-      return this.#on(shard, "publishBatchEncoded", [share ?? batch, trace]);
-    });
   }
 
   override async cancelEvents(...args: ArgumentsOf<"cancelEvents">) {
@@ -118,6 +75,14 @@ export class RoutedEvents extends EventsService {
     return this.#at(args[0], "pauseTopic", args);
   }
 
+  override async deleteTopic(name: string) {
+    const isElsewhere = this.#parts.routes.placed.has(this.#find(name)?.id ?? 0);
+    const wasThere = await super.deleteTopic(name);
+    // No process may send the events of its successor to its shards.
+    if (isElsewhere) await this.#parts.links.heard();
+    return wasThere;
+  }
+
   override async createGroup(...args: ArgumentsOf<"createGroup">) {
     return this.#at(args[1], "createGroup", args);
   }
@@ -131,6 +96,10 @@ export class RoutedEvents extends EventsService {
   }
 
   override async limitGroup(...args: ArgumentsOf<"limitGroup">) {
+    const topic = this.#find(args[1]);
+    // Limits are for all partitions together.
+    const isLimited = Object.keys(args[2] ?? {}).length > 0;
+    if (topic?.homes !== undefined && isLimited) await this.#parts.claim(topic);
     return this.#at(args[1], "limitGroup", args);
   }
 
@@ -144,24 +113,17 @@ export class RoutedEvents extends EventsService {
     return super.schedule(...args);
   }
 
-  override settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
-    return this.#ofDelivery("settleEncoded", args);
-  }
-
-  override extendEncoded(...args: ArgumentsOf<"extendEncoded">) {
-    return this.#ofDelivery("extendEncoded", args);
-  }
-
   override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
-    const [parts, { parts: own, isVisible }] = [this.#streamParts, this.scope];
+    const [parts, { parts: own, isVisible }] = [this.streamParts, this.scope];
     const warning = own.topics.mistyped(topicRef(parts.namespaceId, options.topic), isVisible);
-    const opened = await RoutedSubscription.open(parts, { options, subscriber, events: this });
+    const wanted = { options, subscriber, events: this, isWarned: false };
+    const opened = await RoutedSubscription.open(parts, wanted);
     if (warning !== undefined) opened.warning = warning;
     return opened;
   }
 
   override takeEncoded(options: TakeOptions): EncodedTake {
-    return routedTake(this.#streamParts, options);
+    return routedTake(this.streamParts, options);
   }
 
   override replay(options: ReplayOptions) {
@@ -173,17 +135,17 @@ export class RoutedEvents extends EventsService {
   }
 
   override async listTopics() {
-    return this.#list("listTopics", []);
+    return joinedBy(await this.#list("listTopics", []), ({ topic }) => topic, joinTopics);
   }
 
   override async getGroup(group: string) {
-    return this.#list("getGroup", [group]);
+    return joinedBy(await this.#list("getGroup", [group]), ({ topic }) => topic, joinGroups);
   }
 
   override async listGroups(topic?: string) {
-    return topic === undefined
-      ? this.#list("listGroups", [])
-      : this.#at(topic, "listGroups", [topic]);
+    if (topic !== undefined) return this.#at(topic, "listGroups", [topic]);
+    const parts = await this.#list("listGroups", []);
+    return joinedBy(parts, (each) => [each.topic, each.group], joinGroups);
   }
 
   override async listPartitions(topic?: string) {
@@ -207,10 +169,6 @@ export class RoutedEvents extends EventsService {
     return addedUp(own, others, countsOfShards);
   }
 
-  get #streamParts(): StreamParts {
-    return { ...this.#parts, namespaceId: this.#namespaceId };
-  }
-
   get #namespaceId(): number {
     return this.scope.namespaceId();
   }
@@ -221,49 +179,13 @@ export class RoutedEvents extends EventsService {
     return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
   }
 
-  async #on<Name extends CallName>(
-    shard: number,
-    name: Name,
-    args: ArgumentsOf<Name>,
-  ): Promise<ResultOf<Name>> {
-    if (shard === META) return Reflect.apply(EventsService.prototype[name], this, args);
-    return this.#parts.calls.call({ shard, namespaceId: this.#namespaceId }, name, args);
-  }
-
-  #at<Name extends CallName>(topic: string, name: Name, args: ArgumentsOf<Name>) {
-    return this.#parts.routes.at(
-      () => this.#find(topic),
-      (shard) => this.#on(shard, name, args),
-    );
-  }
-
-  #ofDelivery<Name extends "settleEncoded" | "extendEncoded">(name: Name, args: ArgumentsOf<Name>) {
-    const { routes, model } = this.#parts;
-    const topicId = routes.isCalm ? undefined : model.consumers.topicOf(args[0])?.id;
-    const topics = () => (topicId === undefined ? [undefined] : [model.catalog.byId(topicId)]);
-    return routes.run({ topics }, () => this.#on(shardOf(topics()[0]), name, args));
-  }
-
-  /** `publish` gets no runs if the whole batch is for one shard. */
-  #publishShares(
-    runs: () => readonly TopicRun[],
-    publish: (shard: number, runs?: readonly TopicRun[]) => Promise<BatchReceipt>,
-  ): Promise<BatchReceipt> {
-    const { routes } = this.#parts;
-    if (routes.isCalm) return routes.run({ topics: () => undefined }, () => publish(META));
-    const all = runs();
-    const names = [...new Set(all.map(({ topic }) => topic))];
-    const topics = () => names.map((name) => this.#find(name));
-    return routes.run({ topics, isPublish: true }, async () => {
-      const shards = new Map(topics().map((topic, at) => [names[at], shardOf(topic)]));
-      const [shard = META, other] = new Set(shards.values());
-      if (other === undefined) return publish(shard);
-      checkCount(all.reduce((sum, { count }) => sum + count, 0));
-      const shares = sharesOf(all, (name) => shards.get(name) ?? META);
-      const receipts = Array.from(shares, ([each, share]) => publish(each, share.runs));
-      await Promise.allSettled(receipts);
-      return joinShares([...shares.values()], await Promise.all(receipts));
-    });
+  #at<Name extends keyof DividedTopic>(topic: string, name: Name, args: ArgumentsOf<Name>) {
+    const work = async (found: Topic | undefined): Promise<ResultOf<Name>> => {
+      if (found?.homes === undefined) return this.on(shardOf(found), name, args);
+      const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
+      return Reflect.apply(divided[name], divided, args);
+    };
+    return this.#parts.routes.at(() => this.#find(topic), work);
   }
 
   /** `own` has checked the options, and says so if the topic does not exist. */
@@ -275,7 +197,7 @@ export class RoutedEvents extends EventsService {
     return {
       [Symbol.asyncIterator]: () => {
         if (this.#find(options.topic) === undefined) return own[Symbol.asyncIterator]();
-        return new RoutedReplay(this.#streamParts, options, convert);
+        return new RoutedReplay(this.streamParts, options, convert);
       },
     };
   }
@@ -289,7 +211,8 @@ export class RoutedEvents extends EventsService {
       const shown = away.filter((topic) => {
         return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
       });
-      const others = Array.from(byShard(shown), async ([shard, topics]) => {
+      const elsewhere = [...byShard(shown)].filter(([shard]) => shard !== META);
+      const others = elsewhere.map(async ([shard, topics]) => {
         await links.whenUp(shard);
         return calls.call(
           { shard, namespaceId, topics: topics.map((each) => each.name) },
@@ -297,22 +220,24 @@ export class RoutedEvents extends EventsService {
           args,
         );
       });
-      return Promise.all([this.#on(META, name, args), Promise.all(others)]);
+      return Promise.all([this.on(META, name, args), Promise.all(others)]);
     });
   }
 
-  /** In the order of the topics on the meta shard. */
+  /** In the order of the topics on the meta shard; of a divided one each part by itself. */
   async #list<Name extends Listing>(name: Name, args: ArgumentsOf<Name>) {
     type Item = ResultOf<Name>[number];
     const [own, others] = await this.#everywhere(name, args);
     const theirs = (others as readonly (readonly Item[])[]).flat();
     if (theirs.length === 0) return own;
-    const away = new Set(theirs.map(({ topic }) => topic));
+    const isClosed = (topic: string): boolean => this.#find(topic)?.away !== undefined;
     const topics = this.#parts.model.catalog.topicsIn(this.#namespaceId);
     const places = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
     const placeOf = ({ topic }: Item): number => places.get(topic) ?? 0;
-    const ours = (own as readonly Item[]).filter(({ topic }) => !away.has(topic));
-    return [...ours, ...theirs].sort((a, b) => placeOf(a) - placeOf(b)) as Item[];
+    const ours = (own as readonly Item[]).filter(({ topic }) => !isClosed(topic));
+    const numberOf = (item: Item): number => ("partition" in item ? item.partition : 0);
+    const all = [...ours, ...theirs];
+    return all.sort((a, b) => placeOf(a) - placeOf(b) || numberOf(a) - numberOf(b)) as Item[];
   }
 }
 
@@ -324,13 +249,3 @@ export const countsOfShards = [
   "eventsInFlight",
   "deadLetters",
 ] as const;
-
-export function addedUp<Name extends string, Figures extends Record<Name, number>>(
-  own: Figures,
-  others: readonly Record<Name, number>[],
-  names: readonly Name[],
-): Figures {
-  const sumOf = (name: Name): number =>
-    others.reduce<number>((sum, each) => sum + each[name], own[name]);
-  return { ...own, ...Object.fromEntries(names.map((name) => [name, sumOf(name)])) };
-}

@@ -1,32 +1,33 @@
 /**
- * A subscription to a topic on any shard. It goes on where the topic is: after a move with all that
- * its consumer has, and after the end of a process as a consumer that connects again would.
+ * A subscription to a topic on any shards, with a *leg* on each. It goes on where the topic is:
+ * after a move with all that its consumer has, and after the end of a process as a consumer that
+ * connects again would. In other processes than that of the meta shard it has one leg, to that.
  *
- *   joining ──▶ joined ──the topic moves, or its link ends──▶ joining … ──▶ over
+ *   joining ──▶ joined ──partitions move, or a link ends──▶ joining … ──▶ over
  */
 import { toCronosError } from "../../../base/errors.ts";
-import { Fifo } from "../../../base/fifo.ts";
+import { META } from "../../../cluster/slot-map.ts";
+import { claimedOrigin } from "../../../models/events/groups/delivery-id.ts";
 import type { MovedMember } from "../../../models/events/groups/group.ts";
+import { newName } from "../../../models/events/groups/new-name.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
-import type {
-  EncodedDelivery,
-  EncodedEventsApi,
-  EncodedSubscribeOptions,
-  EncodedSubscriber,
-  EncodedSubscription,
-} from "../encoded-events.ts";
-import { bytesOf } from "./hosted-streams.ts";
+import type { Topic } from "../../../models/events/topics/topic.ts";
+import type { EncodedEventsApi, EncodedSubscribeOptions } from "../encoded-events.ts";
+import type { EncodedSubscriber, EncodedSubscription } from "../encoded-events.ts";
+import { DeliveryQueue } from "./delivery-queue.ts";
+import type { Leg } from "./delivery-queue.ts";
+import type { DividedGroups } from "./divided-groups.ts";
 import type { HostedStreams, News, Order } from "./hosted-streams.ts";
+import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
+import { shardOf, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
-import { shardOf } from "./topic-routes.ts";
 
-/** So much is read before the shard is told. */
-const READ_BYTES = 256 * 1024;
-
-export interface StreamParts extends Pick<TopicParts, "model" | "clock" | "links"> {
+export interface StreamParts extends Pick<TopicParts, "model" | "clock" | "links" | "random"> {
   readonly routes: TopicRoutes;
   readonly streams: HostedStreams;
+  readonly calls: TopicCalls;
+  readonly groups: DividedGroups;
   readonly namespaceId: number;
 }
 
@@ -34,49 +35,38 @@ interface Wanted {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   readonly events: Pick<EncodedEventsApi, "settleEncoded">;
-}
-
-interface Joined {
-  readonly id: number;
-  readonly shard: number;
-  readonly forget: () => void;
-  unreadBytes: number;
-}
-
-interface Queued {
-  readonly delivery: EncodedDelivery;
-  readonly resumeId: string | undefined;
-  readonly from: Joined;
+  /** It takes the warning of its leg. */
+  readonly isWarned: boolean;
 }
 
 export class RoutedSubscription implements EncodedSubscription {
-  subscriptionId = "";
+  subscriptionId: string;
   warning?: string;
   readonly #parts: StreamParts;
   readonly #wanted: Wanted;
-  #joined: Joined | undefined;
+  /** By shard. */
+  readonly #legs = new Map<number, Leg>();
+  readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
+  /** What legs had whose shards have closed the topic. */
+  #moved: MovedMember | undefined;
   #topicId: number | undefined;
-  /** What the subscriber has no room for yet. */
-  readonly #queue = new Fifo<Queued>();
-  readonly #revoked = new Set<string>();
-  /** Until whoever has asked for the subscription has it. */
-  #isBlocked = true;
   #isOver = false;
-  /** Behind all that has come, and behind all that the subscriber has got. */
-  readonly #resumeIds: { received?: string | undefined; passed?: string | undefined } = {};
   #credits: number | undefined;
-  #occupied: number;
 
   private constructor(parts: StreamParts, wanted: Wanted) {
-    this.#parts = parts;
-    this.#wanted = wanted;
-    this.#occupied = wanted.options.occupied ?? 0;
+    [this.#parts, this.#wanted] = [parts, wanted];
+    this.subscriptionId = wanted.options.subscriptionId ?? "";
+    const isJoining = (): boolean => this.#joining !== undefined;
+    this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#legs, isJoining });
   }
 
   static async open(parts: StreamParts, wanted: Wanted): Promise<RoutedSubscription> {
     const subscription = new RoutedSubscription(parts, wanted);
-    await subscription.#join(wanted.options);
+    await subscription.#join(wanted.options).catch((error: unknown) => {
+      subscription.#stop();
+      throw error;
+    });
     parts.clock.soon(() => subscription.resume());
     return subscription;
   }
@@ -90,16 +80,16 @@ export class RoutedSubscription implements EncodedSubscription {
   }
 
   resume(): void {
-    this.#isBlocked = false;
-    this.#pass();
+    this.#queue.resume();
   }
 
   allow(credits: number): void {
-    this.#tell(this.#joined, ["allow", (this.#credits = credits)]);
+    this.#credits = credits;
+    for (const leg of this.#legs.values()) leg.tell(["allow", credits]);
   }
 
   occupied(handlers: number): void {
-    this.#tell(this.#joined, ["occupied", (this.#occupied = handlers)]);
+    this.#queue.occupy(handlers);
   }
 
   close(error?: string): Promise<void> {
@@ -115,142 +105,157 @@ export class RoutedSubscription implements EncodedSubscription {
   }
 
   resumeId(): string | undefined {
-    return this.#resumeIds.passed;
+    return this.#queue.passedId;
   }
 
-  /** Such a consumer connects again, and knows better what its handlers have, or have had. */
-  get #comesBack(): boolean {
-    const { heldIds, resumeId } = this.#wanted.options;
-    return heldIds !== undefined || resumeId !== undefined;
-  }
-
-  readonly #topic = () => {
-    const { model, namespaceId } = this.#parts;
+  readonly #topic = (): Topic | undefined => {
+    const { model, namespaceId, links } = this.#parts;
+    if (links.own !== META) return undefined;
     return model.catalog.find(topicRef(namespaceId, this.#wanted.options.topic));
   };
 
   #join(options: EncodedSubscribeOptions): Promise<void> {
-    const { routes, streams, namespaceId } = this.#parts;
-    const join = async (shard: number): Promise<void> => {
-      if (this.#topicId !== undefined && this.#topic()?.id !== this.#topicId) {
-        return this.#end(`Topic ${options.topic} was deleted`);
-      }
-      const id = streams.newId();
-      const forget = streams.listen(id, shard, (news) => this.#hear(joined, news));
-      const joined: Joined = { id, shard, forget, unreadBytes: 0 };
-      const place = { id, namespaceId, origin: this.#wanted.subscriber.origin };
-      const before = this.#resumeIds.received;
-      try {
-        const opened = await streams.service.call(shard, "subscribe", place, options);
-        this.subscriptionId = opened.subscriptionId;
-        if (this.#resumeIds.received === before && options.moved === undefined) {
-          this.#resumeIds.received = opened.resumeId;
-        }
-        this.#resumeIds.passed ??= opened.resumeId;
-      } catch (error) {
-        forget();
-        throw error;
-      }
-      this.#topicId = this.#topic()?.id;
-      this.#joined = joined;
-      if (this.#credits !== undefined) this.allow(this.#credits);
-      return undefined;
-    };
-    const asUsual = (): Promise<void> => routes.at(this.#topic, join);
-    if (options.moved === undefined || this.#topicId === undefined) return asUsual();
-    return routes.ahead(this.#topicId, async () => {
-      const shard = shardOf(this.#topic());
-      // The process may have ended meanwhile; the move does not wait for the next one.
-      if (this.#parts.links.to(shard) === undefined) return this.#lost(shard);
-      return join(shard);
+    const { routes, groups, links } = this.#parts;
+    // The meta shard may hold it for a move, which must not wait for it here.
+    const place = { topics: () => [this.#topic()], isWait: links.own !== META };
+    return routes.run(place, async () => {
+      const topic = this.#topic();
+      if (topic?.homes === undefined) return this.#addLegs(options);
+      await this.#addLegs({ ...options, ...(await groups.prepare(topic, options)) });
+      if (options.replay === true && options.group) await groups.moved(topic, options.group);
     });
   }
 
-  #joinAgain(moved?: MovedMember): void {
-    const { options } = this.#wanted;
-    const { received: resumeId } = this.#resumeIds;
-    const state = { subscriptionId: this.subscriptionId, occupied: this.#occupied, moved };
-    const again = { ...options, ...state, replay: false, ...(resumeId && { resumeId }) };
-    this.#joined = undefined;
-    this.#joining = this.#join(again).catch((error: unknown) => {
-      this.#end(toCronosError(error).message, { isPassing: true });
-    });
-  }
-
-  #hear(from: Joined, news: News | undefined): void {
-    if (news?.[0] === "deliver") {
-      this.#resumeIds.received = news[2];
-      this.#queue.push({ delivery: news[1], resumeId: news[2], from });
-      return this.#pass();
+  /** On the shards that lack one. */
+  async #addLegs(options: EncodedSubscribeOptions): Promise<void> {
+    const [topic, { moved }] = [this.#topic(), options];
+    if (this.#topicId !== undefined && topic?.id !== this.#topicId) {
+      return this.#end(`Topic ${options.topic} was deleted`);
     }
-    if (news?.[0] === "revoked") return this.#revoke(news[1], news[2]);
-    from.forget();
-    if (news?.[0] === "moved") return this.#joinAgain(news[1]);
-    if (news?.[0] === "ended") return this.#end(news[1]);
-    // While it joins, that fails.
-    if (this.#joined !== from) return undefined;
-    return this.#lost(from.shard);
+    const shards = shardsOf(topic, options.partition);
+    const isShared = shards.length > 1;
+    if (isShared) this.subscriptionId ||= newName(this.#parts.random, "subscription");
+    const homeOf = (id: string): number => shardOf(topic, claimedOrigin(id)?.partition);
+    const heldIds = this.#queue.rearrange(moved?.heldIds ?? [], isShared ? homeOf : undefined);
+    const opened = shards.flatMap((shard) => {
+      if (this.#legs.has(shard)) return [];
+      const own = moved && { ...moved, heldIds: heldIds.filter((id) => homeOf(id) === shard) };
+      return this.#addLeg(shard, { ...options, moved: own }, isShared);
+    });
+    await Promise.allSettled(opened);
+    await Promise.all(opened);
+    this.#topicId = this.#topic()?.id;
+    return undefined;
+  }
+
+  async #addLeg(shard: number, given: EncodedSubscribeOptions, isShared: boolean): Promise<void> {
+    const { streams, namespaceId } = this.#parts;
+    const id = streams.newId();
+    const leg: Leg = {
+      id,
+      shard,
+      isOpen: false,
+      unreadBytes: 0,
+      occupied: this.#queue.occupiedFor(shard),
+      forget: streams.listen(id, shard, (news) => this.#hear(leg, news)),
+      tell: (order) => void (leg.isOpen && streams.service.tell(shard, "order", id, order)),
+    };
+    this.#legs.set(shard, leg);
+    const place = { id, namespaceId, origin: this.#wanted.subscriber.origin, isShared };
+    const options = { ...given, subscriptionId: this.subscriptionId, occupied: leg.occupied };
+    const opened = await streams.service.call(shard, "subscribe", place, options);
+    leg.isOpen = true;
+    this.subscriptionId = opened.subscriptionId;
+    if (this.#wanted.isWarned && opened.warning !== undefined) this.warning = opened.warning;
+    if (given.moved === undefined) this.#queue.began(opened.resumeId);
+    if (this.#credits !== undefined) leg.tell(["allow", this.#credits]);
+    this.#queue.shareHandlers();
+  }
+
+  #joinAgain(join: (options: EncodedSubscribeOptions) => Promise<void>): void {
+    const resumeId = this.#queue.passedId;
+    const again = { ...this.#wanted.options, replay: false, ...(resumeId && { resumeId }) };
+    const joining = join(again)
+      .catch((error: unknown) => this.#end(toCronosError(error).message, { isPassing: true }))
+      .finally(() => this.#joining === joining && (this.#joining = undefined));
+    this.#joining = joining;
+  }
+
+  #hear(from: Leg, news: News | undefined): void {
+    if (news === undefined) return from.isOpen ? this.#lost(from.shard) : undefined;
+    if (news[0] === "moved") return this.#hasMoved(from, news[1]);
+    if (news[0] === "ended") return this.#end(news[1], news[2]);
+    return this.#queue.hear(from, news);
+  }
+
+  /** A move closes the topic on its source and its target, before either opens it again. */
+  #hasMoved(leg: Leg, member: MovedMember): void {
+    const [before, { routes, links }] = [this.#moved, this.#parts];
+    leg.forget();
+    this.#legs.delete(leg.shard);
+    this.#queue.hear(leg, ["holds", member.heldIds]);
+    const heldIds = [...(before?.heldIds ?? []), ...member.heldIds];
+    const hasAnswered = member.hasAnswered || before?.hasAnswered === true;
+    this.#moved = { ...member, heldIds, hasAnswered };
+    if (before !== undefined) return;
+    const join = async (options: EncodedSubscribeOptions): Promise<void> => {
+      const moved = this.#moved;
+      this.#moved = undefined;
+      if (moved === undefined) return undefined;
+      // A process may have ended meanwhile; the move does not wait for the next one.
+      const down = shardsOf(this.#topic(), options.partition).find((shard) => !links.to(shard));
+      return down === undefined ? this.#addLegs({ ...options, moved }) : this.#lost(down);
+    };
+    this.#joinAgain((options) => routes.ahead(this.#topicId ?? 0, () => join(options)));
   }
 
   #lost(shard: number): void {
-    if (this.#comesBack || this.#isOver || this.#parts.links.isClosed) {
+    const { heldIds, resumeId } = this.#wanted.options;
+    // Such a consumer connects again, and knows better what its handlers have, or have had.
+    const comesBack = heldIds !== undefined || resumeId !== undefined;
+    if (comesBack || this.#isOver || this.#parts.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
+    this.#dropLegs();
     this.#queue.clear();
-    this.#resumeIds.received = this.#resumeIds.passed;
-    return this.#joinAgain();
-  }
-
-  #revoke(deliveryId: string, reason: string): void {
-    const isQueued = [...this.#queue].some(({ delivery }) => delivery.deliveryId === deliveryId);
-    if (isQueued) this.#revoked.add(deliveryId);
-    else if (!this.#isOver) {
-      const delivery = { deliveryId, attempt: 0, ackTimeoutMs: 0, events: [] };
-      this.#wanted.subscriber.revoked?.(delivery, reason);
-    }
-  }
-
-  #pass(): void {
-    while (!this.#isBlocked && !this.#isOver) {
-      const next = this.#queue.shift();
-      if (next === undefined) return;
-      const { delivery, resumeId, from } = next;
-      this.#resumeIds.passed = resumeId;
-      if (!this.#revoked.delete(delivery.deliveryId)) {
-        this.#isBlocked = !this.#wanted.subscriber.deliver(delivery);
-      }
-      from.unreadBytes += bytesOf(delivery);
-      if (from.unreadBytes < READ_BYTES) continue;
-      this.#tell(from, ["read", from.unreadBytes]);
-      from.unreadBytes = 0;
-    }
-  }
-
-  #tell(to: Joined | undefined, order: Order): void {
-    if (to !== undefined) this.#parts.streams.service.tell(to.shard, "order", to.id, order);
+    return this.#joinAgain((options) => this.#join(options));
   }
 
   async #leave(order: Order): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#queue.clear();
+    this.#queue.close();
+    const { service } = this.#parts.streams;
     // If the topic moves just now, it is left where it arrives.
-    for (let left: Joined | undefined; ;) {
-      if (this.#joined === undefined) await this.#joining;
-      const joined = this.#joined;
-      if (joined === undefined || joined === left) return joined?.forget();
-      left = joined;
-      await this.#parts.streams.service
-        .call(joined.shard, "order", joined.id, order)
-        .catch(() => {});
+    for (const left = new Set<Leg>(); ;) {
+      while (this.#joining !== undefined) await this.#joining;
+      const legs = [...this.#legs.values()].filter((leg) => !left.has(leg));
+      if (legs.length === 0) return left.forEach((leg) => leg.forget());
+      for (const leg of legs) left.add(leg);
+      await Promise.allSettled(
+        legs.map(({ shard, id }) => service.call(shard, "order", id, order)),
+      );
     }
   }
 
   #end(reason: string, how?: { readonly isPassing: boolean }): void {
-    this.#joined = undefined;
-    if (this.#isOver) return;
+    const wasOver = this.#isOver;
+    this.#stop();
+    if (!wasOver) this.#wanted.subscriber.ended(reason, how);
+  }
+
+  #stop(): void {
     this.#isOver = true;
-    this.#queue.clear();
-    this.#wanted.subscriber.ended(reason, how);
+    this.#dropLegs();
+    this.#queue.close();
+  }
+
+  #dropLegs(): void {
+    for (const { id, shard, forget } of this.#legs.values()) {
+      forget();
+      this.#parts.streams.service.tell(shard, "end", id);
+    }
+    this.#legs.clear();
+    this.#moved = undefined;
   }
 }

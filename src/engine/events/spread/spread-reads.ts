@@ -1,23 +1,31 @@
 /** What a monitor reads of topics, from all shards that have some. */
+import { keyU48, keyU48Max } from "../../../base/key.ts";
 import type { Service } from "../../../cluster/links.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { within } from "../../../log/jetstream/sleep.ts";
+import { isUnfinished } from "../../../models/events/changes/event-state.ts";
 import type { Watcher } from "../../../models/events/history/topic-watchers.ts";
 import type { DeadCursor } from "../../../models/events/monitor/dead-scan.ts";
+import type { EventWhereabouts } from "../../../models/events/monitor/event-life.ts";
 import type { TimeAxis } from "../../../models/events/monitor/time-bins.ts";
-import { answerBytes, PageRoom } from "../../../models/events/topics/page-size.ts";
+import { answerBytes } from "../../../models/events/topics/page-size.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import { pageLimit } from "../../page.ts";
 import type { JobRow } from "../monitor/job.ts";
 import { placeIn, tokenOf } from "../monitor/page-token.ts";
 import { isCursor, mostFrequent } from "../monitor/search-dead-letters.ts";
-import type { DeadPage, DeadQuery } from "../monitor/search-dead-letters.ts";
+import type { DeadError, DeadPage, DeadQuery } from "../monitor/search-dead-letters.ts";
 import type { FoundEvent, SearchPage, SearchQuery } from "../monitor/search-events.ts";
 import type { AwayReads, GroupPlace, Ids, OwnReads, TopicReads } from "../monitor/topic-reads.ts";
-import { routedWatch } from "./routed-streams.ts";
+import type { EventLife } from "../monitor/topic-reads.ts";
+import { joinDeadErrors, joinedBy, joinGroupStandings } from "./join-parts.ts";
+import { joinTimelines, joinTopicStandings } from "./join-parts.ts";
+import { mergePages } from "./merge-pages.ts";
+import { routedWatch } from "./routed-watch.ts";
 import type { StreamParts } from "./routed-subscription.ts";
+import { stepOnShard } from "./step-on-shard.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, shardOf } from "./topic-routes.ts";
+import { byShard, shardOf, shardsOf } from "./topic-place.ts";
 
 /** A search goes on to the topics of the next shard for so long. */
 const SEARCH_MS = 200;
@@ -47,10 +55,14 @@ export class SpreadReads implements TopicReads, AwayReads {
   async topics(ids: Ids) {
     const read = await this.#each(ids, async (shard, own) => {
       const standings = await this.#read(shard, "topics", own);
-      return own.map((id, at) => [id, standings[at] && { ...standings[at], shard }] as const);
+      return own.map((id, at) => [id, standings[at]] as const);
     });
-    const byId = new Map(read.flat());
-    return ids.map((id) => byId.get(id));
+    const byId = joined(read.flat(), joinTopicStandings);
+    return ids.map((id) => {
+      const [standing, [topic]] = [byId.get(id), this.#find([id])];
+      const partitionShards = topic?.homes && { partitionShards: topic.homes };
+      return standing && { ...standing, shard: shardOf(topic), ...partitionShards };
+    });
   }
 
   async groups(places: readonly GroupPlace[]) {
@@ -61,18 +73,24 @@ export class SpreadReads implements TopicReads, AwayReads {
       const standings = await this.#read(shard, "groups", asked);
       return asked.map((place, at) => [place, standings[at]] as const);
     });
-    const byPlace = new Map(read.flat());
+    const byPlace = joined(read.flat(), joinGroupStandings);
     return places.map((place) => byPlace.get(place));
   }
 
   async timeline(ids: Ids, { from, to, bins, scale }: TimeAxis) {
     const [axis, now] = [{ from, to, bins, scale }, this.#parts.clock.now()];
-    const read = await this.#each(ids, (shard, own) =>
-      this.#read(shard, "timeline", own, axis, now),
-    );
-    const byName = new Map(read.flatMap(({ topics }) => topics.map((each) => [each.topic, each])));
-    const all = this.#find(ids).map(({ name }) => byName.get(name));
     // A shard may have had no time for the rest of its topics.
+    const unread = new Set<number>();
+    const read = await this.#each(ids, async (shard, own) => {
+      const lines = await this.#read(shard, "timeline", own, axis, now);
+      for (const id of own.slice(lines.topics.length)) unread.add(id);
+      return lines;
+    });
+    const lines = read.flatMap(({ topics }) => topics.map((each) => [each.topic, each] as const));
+    const byName = joined(lines, joinTimelines);
+    const all = this.#find(ids).map(({ id, name }) =>
+      unread.has(id) ? undefined : byName.get(name),
+    );
     const end = all.includes(undefined) ? all.indexOf(undefined) : all.length;
     const topics = all.slice(0, end).filter((each) => each !== undefined);
     const complete = read.every((each) => each.complete);
@@ -86,7 +104,7 @@ export class SpreadReads implements TopicReads, AwayReads {
       const runs = runsOf(this.#find(ids));
       let scanned = 0;
       for (const [at, run] of runs.entries()) {
-        const page = await this.#read(shardOf(run[0]), "search", idsOf(run), query);
+        const page = await this.#search(run, query);
         scanned += page.scanned;
         const following = runs[at + 1]?.[0];
         if (page.next !== undefined || following === undefined) return { ...page, scanned };
@@ -98,10 +116,19 @@ export class SpreadReads implements TopicReads, AwayReads {
     });
   }
 
-  life(topicId: number, id: string) {
-    const { routes, model } = this.#parts;
-    const find = () => model.catalog.byId(topicId);
-    return routes.at(find, (shard) => this.#read(shard, "life", topicId, id));
+  async life(topicId: number, id: string): Promise<EventLife | undefined> {
+    const read = await this.#each([topicId], (shard) => this.#read(shard, "life", topicId, id));
+    const lives = read.filter((each) => each !== undefined);
+    if (lives.length <= 1) return lives[0];
+    const [whereabouts] = lives.flatMap((each) => each.whereabouts ?? []).sort(byRelevance);
+    // The history stays behind when a partition moves.
+    const notes = lives.flatMap(({ history }) => history);
+    const history = joinedBy(
+      notes,
+      (note) => note,
+      (note) => note,
+    );
+    return { whereabouts, history: history.sort((a, b) => a.time - b.time) };
   }
 
   async deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage> {
@@ -115,7 +142,9 @@ export class SpreadReads implements TopicReads, AwayReads {
     const read = await this.#each(ids, (shard, own) =>
       this.#read(shard, "deadErrors", own, filter),
     );
-    const errors = mostFrequent(read.flatMap((each) => each.errors));
+    const parts = read.flatMap((each) => each.errors);
+    const keyOf = ({ topic, group, pattern }: DeadError) => [topic, group, pattern];
+    const errors = mostFrequent(joinedBy(parts, keyOf, joinDeadErrors));
     return { errors, complete: read.every(({ complete }) => complete) };
   }
 
@@ -131,16 +160,32 @@ export class SpreadReads implements TopicReads, AwayReads {
   step(job: JobRow) {
     const { routes, model } = this.#parts;
     const find = () => model.catalog.byId(job.topicId ?? 0);
-    if (find()?.away === undefined) return undefined;
-    return routes.at(find, (shard) => this.#read(shard, "step", job));
+    if (find()?.isWhole !== false && job.parts === undefined) return undefined;
+    return routes.at(find, (topic) => {
+      return stepOnShard(job, topic, (shard, own) => this.#read(shard, "step", own));
+    });
   }
 
   async points(time: number) {
     const { routes, clock } = this.#parts;
-    const read = [...new Set(routes.placed.values())].map((shard) => {
+    const read = routes.others.map((shard) => {
       return within(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(() => undefined);
     });
     return (await Promise.all(read)).flatMap((points) => points ?? []);
+  }
+
+  async #search(run: readonly Topic[], query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const [topic] = run;
+    if (topic?.homes === undefined) return this.#read(shardOf(topic), "search", idsOf(run), query);
+    const asked = shardsOf(topic).map((shard) => this.#read(shard, "searchPart", topic.id, query));
+    const pages = (await Promise.all(asked)).filter((page) => page !== undefined);
+    const scanned = pages.reduce((sum, page) => sum + page.scanned, 0);
+    const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
+    if (byId.length > 0) return { items: byId.slice(0, query.limit), scanned, complete: true };
+    const ranked = pages.map((page) => ({ ...page, places: page.places ?? [] }));
+    const { items, end, isFull } = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
+    const complete = isFull || pages.every((page) => page.complete);
+    return { items, ...(end && { next: end.token }), scanned, complete };
   }
 
   #find(ids: Ids): Topic[] {
@@ -160,16 +205,36 @@ export class SpreadReads implements TopicReads, AwayReads {
   }
 }
 
+/** What several shards have said about one thing is joined. */
+function joined<Of, Part>(
+  parts: readonly (readonly [Of, Part | undefined])[],
+  join: (one: Part, other: Part) => Part,
+): Map<Of, Part> {
+  const all = new Map<Of, Part>();
+  for (const [of, part] of parts) {
+    const before = all.get(of);
+    if (part !== undefined) all.set(of, before === undefined ? part : join(before, part));
+  }
+  return all;
+}
+
+/** Of several events with one id, the newest that is not done comes first. */
+function byRelevance(a: EventWhereabouts, b: EventWhereabouts): number {
+  const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
+  return open || b.event.createdAt - a.event.createdAt;
+}
+
 function idsOf(topics: readonly Topic[]): number[] {
   return topics.map(({ id }) => id);
 }
 
-/** Topics that follow each other and are on the same shard. */
+/** Topics that follow each other and are on the same shard; a divided one is alone. */
 function runsOf(topics: readonly Topic[]): Topic[][] {
   const runs: Topic[][] = [];
   for (const topic of topics) {
     const last = runs.at(-1);
-    if (last !== undefined && shardOf(last[0]) === shardOf(topic)) last.push(topic);
+    const isWhole = topic.homes === undefined && last?.[0]?.homes === undefined;
+    if (last !== undefined && isWhole && shardOf(last[0]) === shardOf(topic)) last.push(topic);
     else runs.push([topic]);
   }
   return runs;
@@ -177,27 +242,20 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
 
 /** One page of those of several shards: it ends where the first of them does. */
 export function mergeDeadPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
-  const sign = query.order === "oldest" ? 1 : -1;
-  const compare = (a: DeadCursor, b: DeadCursor): number => {
-    return sign * (a[0] - b[0] || a[1] - b[1] || a[2] - b[2] || a[3] - b[3]);
+  const placeOf = (cursor: DeadCursor) => {
+    const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
+    return { cursor, rank: parts.join("") };
   };
-  const ends = pages.flatMap(({ next }) => (next === undefined ? [] : [placeIn(next, isCursor)]));
-  const [end] = ends.sort(compare);
-  const found = pages
-    .flatMap(({ items, places }) =>
-      items.map((item, at) => ({ item, place: places[at] as DeadCursor })),
-    )
-    .filter(({ place }) => end === undefined || compare(place, end) <= 0)
-    .sort((a, b) => compare(a.place, b.place));
-  const [room, limit] = [new PageRoom(), pageLimit(query.limit)];
-  const count = found.findIndex(({ item }, at) => at >= limit || !room.take(answerBytes(item)));
-  const taken = count < 0 ? found : found.slice(0, count);
-  const last = count < 0 ? end : taken.at(-1)?.place;
+  const ranked = pages.map(({ items, places, next }) => {
+    const end = next === undefined ? undefined : placeOf(placeIn(next, isCursor));
+    return { items, places: places.map(placeOf), end };
+  });
+  const page = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
   return {
-    items: taken.map(({ item }) => item),
-    places: taken.map(({ place }) => place),
-    ...(last === undefined ? {} : { next: tokenOf(last) }),
+    items: page.items,
+    places: page.places.map(({ cursor }) => cursor),
+    ...(page.end && { next: tokenOf(page.end.cursor) }),
     scanned: pages.reduce((sum, { scanned }) => sum + scanned, 0),
-    complete: count >= 0 || pages.every(({ complete }) => complete),
+    complete: page.isFull || pages.every(({ complete }) => complete),
   };
 }

@@ -1,17 +1,27 @@
-/** Lets topics be on any shard. docs/design/shards.md says how, and why a topic is on only one. */
+/** Lets topics be on any shard. docs/design/shards.md says how. */
 import { META } from "../../../cluster/slot-map.ts";
 import { within } from "../../../log/jetstream/sleep.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { EventCounts } from "../event-counts.ts";
 import type { EventsService } from "../events-service.ts";
+import { CheckedPublishes } from "./checked-publishes.ts";
+import { DirectEvents } from "./direct-events.ts";
+import type { DirectParts } from "./direct-events.ts";
+import { DividedGroups } from "./divided-groups.ts";
 import { HostedStreams } from "./hosted-streams.ts";
-import { addedUp, countsOfShards, RoutedEvents } from "./routed-events.ts";
+import { addedUp } from "./join-parts.ts";
+import { offerParts } from "./part-calls.ts";
+import { PublishRouter } from "./publish-router.ts";
+import type { RouterParts } from "./publish-router.ts";
+import { countsOfShards, RoutedEvents } from "./routed-events.ts";
+import { SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
 import { TopicCopies } from "./topic-copies.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
+import { byShard, placeOf } from "./topic-place.ts";
 import { TopicPlacer } from "./topic-placer.ts";
 import type { PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
@@ -22,8 +32,9 @@ const COUNTS_MS_MAX = 1_000;
 export class SpreadTopics {
   /** To be shown each operation of the shard. */
   readonly copies: Pick<TopicCopies, "see">;
-  /** These two are those of the meta shard. */
-  readonly events: EventsService | undefined;
+  /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
+  readonly events: EventsService;
+  /** On the meta shard. */
   readonly placer: TopicPlacer | undefined;
   onMoved: (topic: string, to: number) => void = () => {};
   readonly #parts: TopicParts;
@@ -31,19 +42,31 @@ export class SpreadTopics {
   readonly #calls: TopicCalls;
   readonly #lastCounts = new Map<number, EventCounts>();
 
-  constructor(parts: TopicParts & Pick<PlacerParts, "owners">) {
+  constructor(parts: TopicParts & Pick<PlacerParts, "owners"> & Pick<DirectParts, "checkCurrent">) {
     const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
     const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
     const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
     [this.#parts, this.#routes, this.#calls, this.copies] = [parts, routes, calls, copies];
-    if (parts.links.own !== META) return;
-    const mover = new TopicMover(parts, routes, copies);
+    const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
+    const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
+    const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
+    const checked = new CheckedPublishes(shared);
+    const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
+      publish: (_from, topic, parcel) => checked.publish(topic, parcel),
+    });
+    const check: RouterParts["check"] = (topic, parcel) => {
+      return checks.call(META, "publish", placeOf(topic), parcel);
+    };
+    const router = new PublishRouter({ ...shared, check });
+    const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    if (parts.links.own !== META) {
+      this.events = new DirectEvents(routing, parts.events.scope);
+      return;
+    }
+    const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = ({ name }, to) => this.onMoved(name, to);
-    const placer = (this.placer = new TopicPlacer({ ...parts, routes, mover, loads }));
-    const { model, clock, links } = parts;
-    const claim: TopicPlacer["claim"] = (topic) => placer.claim(topic);
-    const routing = { model, clock, links, routes, streams, calls, claim };
-    this.events = new RoutedEvents(routing, parts.events.scope);
+    this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
+    this.events = streams.routed = new RoutedEvents(routing, parts.events.scope);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 
@@ -61,21 +84,21 @@ export class SpreadTopics {
   }
 
   /** See TopicPlacer.place(). Throws NOT_FOUND, too. */
-  place(ref: TopicRef, shard: number): void {
-    this.placer?.place(this.#parts.model.catalog.get(ref), shard);
+  place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
+    this.placer?.place(this.#parts.model.catalog.get(ref), shard, partitions);
   }
 
   /** On the meta shard. */
   countOn(shard: number): number {
-    const placed = [...this.#routes.placed.values()];
-    if (shard !== META) return placed.filter((each) => each === shard).length;
-    return this.#parts.events.scope.parts.topics.count - placed.length;
+    const { placed } = this.#routes;
+    const own = byShard(placed.values()).get(shard)?.length ?? 0;
+    return shard === META ? this.#parts.events.scope.parts.topics.count - placed.size + own : own;
   }
 
   /** Of all shards: a backlog must not seem to be gone because its shard is. */
   async counts(): Promise<EventCounts> {
     const { clock, events } = this.#parts;
-    const answers = [...new Set(this.#routes.placed.values())].map(async (shard) => {
+    const answers = this.#routes.others.map(async (shard) => {
       const counts = await within(clock, COUNTS_MS_MAX, this.#calls.counts(shard)).catch(() => {});
       if (counts !== undefined) this.#lastCounts.set(shard, counts);
       return this.#lastCounts.get(shard);

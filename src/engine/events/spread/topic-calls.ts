@@ -1,5 +1,7 @@
 /** The calls of the events interface, made on the shard that has their topic. */
+import { CronosError } from "../../../base/errors.ts";
 import type { Service } from "../../../cluster/links.ts";
+import { globalTopics } from "../../../models/events/messages/topic-ref.ts";
 import type { EventsService } from "../events-service.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -30,9 +32,15 @@ export class TopicCalls {
   readonly #service: Service<Calls>;
 
   constructor({ links, events }: TopicParts) {
+    // The caller may not have heard of its end yet, and a publish would make a topic there.
+    const stillThere = (id: number): number => {
+      if (id === globalTopics || events.scope.parts.options.namespaceName(id) !== undefined)
+        return id;
+      throw new CronosError("NOT_FOUND", "Namespace was removed");
+    };
     this.#service = links.offer<Calls>("topics", {
       call: (...[, { namespaceId, topics }, name, args]): unknown => {
-        const all = events.inNamespace(() => namespaceId);
+        const all = events.inNamespace(() => stillThere(namespaceId));
         const shown = new Set(topics);
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
         return Reflect.apply(own[name], own, args);

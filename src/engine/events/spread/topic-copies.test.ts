@@ -28,7 +28,9 @@ test("a move to a full disk fails, and the topic goes on where it was", async (t
 
 test("only the meta shard makes topics", async (t) => {
   const world = await TopicShards.start(t);
-  const published = world.all.engine(1).events.publish({ topic: "t", id: "1", payload: "x" });
+  const published = world.all
+    .engine(1)
+    .shardParts.topics.events.publish({ topic: "t", id: "1", payload: "x" });
   await assert.rejects(world.done(published), /Topic t is moving between shards/);
 });
 

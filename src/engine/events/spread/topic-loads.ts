@@ -3,7 +3,8 @@ import type { Service } from "../../../cluster/links.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { within } from "../../../log/jetstream/sleep.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../metrics.ts";
-import type { TopicLoad } from "./next-move.ts";
+import type { TopicRate } from "./next-move.ts";
+import { whyWhole } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const ANSWER_MS_MAX = 1_000;
@@ -34,9 +35,13 @@ export class KeptMetrics implements EngineMetrics {
   }
 }
 
+interface Published extends Omit<TopicRate, "rate"> {
+  readonly events: number;
+}
+
 interface Calls {
   /** Since the last call. */
-  report(): { readonly published: ReadonlyMap<number, number>; readonly kept: Kept | undefined };
+  report(): { readonly published: readonly Published[]; readonly kept: Kept | undefined };
 }
 
 export class TopicLoads {
@@ -53,7 +58,10 @@ export class TopicLoads {
     this.#service = links.offer<Calls>("topic loads", {
       report: () => {
         const report = {
-          published,
+          published: Array.from(published, ([topicId, events]) => {
+            const topic = model.catalog.byId(topicId);
+            return { topicId, events, isDivisible: topic !== undefined && !whyWhole(model, topic) };
+          }),
           kept: metrics instanceof KeptMetrics ? metrics.take() : undefined,
         };
         published = new Map();
@@ -63,20 +71,22 @@ export class TopicLoads {
   }
 
   /** On the meta shard: the rates since the last call. The shards' metrics are added to its own. */
-  async read(): Promise<TopicLoad[]> {
+  async read(): Promise<TopicRate[]> {
     const { clock, links } = this.#parts;
     const seconds = Math.max(1, clock.monotonic() - this.#readAt) / 1_000;
     this.#readAt = clock.monotonic();
-    const loads = [META, ...links.others].map(async (shard) => {
-      const published = await within(clock, ANSWER_MS_MAX, this.#report(shard)).catch(() => {});
-      return Array.from(published ?? [], ([topicId, events]) => {
-        return { topicId, shard, rate: events / seconds };
-      });
+    const reports = [META, ...links.others].map((shard) => {
+      return within(clock, ANSWER_MS_MAX, this.#report(shard)).catch(() => undefined);
     });
-    return (await Promise.all(loads)).flat();
+    const rates = new Map<number, TopicRate>();
+    for (const { events, ...topic } of (await Promise.all(reports)).flatMap((each) => each ?? [])) {
+      const before = rates.get(topic.topicId)?.rate ?? 0;
+      rates.set(topic.topicId, { ...topic, rate: before + events / seconds });
+    }
+    return [...rates.values()];
   }
 
-  async #report(shard: number): Promise<ReadonlyMap<number, number>> {
+  async #report(shard: number): Promise<readonly Published[]> {
     const { metrics, events } = this.#parts;
     const { published, kept } = await this.#service.call(shard, "report");
     for (const [counter, by] of kept?.counts ?? []) metrics.count(counter, by);

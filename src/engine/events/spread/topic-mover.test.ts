@@ -90,3 +90,34 @@ test("a topic that is deleted is removed from its shard, also if that is down th
   assert.equal(inbox.told.at(-1), "ended: Topic a was deleted");
   assert.equal((await world.publish("b", 1)).published, 1);
 });
+
+test("whoever is killed while partitions join others, each is on one shard", async (t) => {
+  for (const [from, to] of [
+    [0, 1],
+    [1, 2],
+    [2, 0],
+  ] as const) {
+    const world = await TopicShards.start(t, { delayMsMax: 2 });
+    const homes = [from, from, to];
+    await world.divide("t", homes);
+    await world.done(world.events.configureTopic("t", { maxAttempts: 1 }));
+    await world.publish("t", 9);
+    const take = world.events.takeEncoded({ topic: "t", group: "g", count: 9, waitMs: 0 });
+    for (const { deliveryId } of await world.done(take.taken)) {
+      await world.done(world.events.settleEncoded(deliveryId, { ok: false, error: "no" }));
+    }
+    for (let ms = 0; ms < 36; ms += 2) {
+      const partitions = ms % 4 === 0 ? [1] : [0, 1];
+      world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: to, partitions });
+      await world.pass(ms);
+      await world.all.restart([0, from, to][ms % 3] ?? 0, "power loss");
+      await world.pass(300);
+      const has = [0, 1, 2].map((shard) => world.homesOf("t").filter((at) => at === shard).length);
+      assert.deepEqual(world.blockCounts(), has, `${from} to ${to} after ${ms} ms`);
+      assert.equal((await world.publish("t", 9)).duplicates, 9);
+      const dead = await world.done(world.all.engine(0).monitors.of("global").deadLetters({}));
+      assert.equal(dead.items.length, 9);
+      await world.divide("t", homes);
+    }
+  }
+});

@@ -2,6 +2,7 @@
 import type { Links } from "../../../cluster/links.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { EngineMetrics } from "../../metrics.ts";
 import type { EventsService } from "../events-service.ts";
@@ -19,6 +20,7 @@ export interface EventParts {
 export interface TopicParts extends EventParts {
   readonly shard: Shard;
   readonly clock: Clock;
+  readonly random: Random;
   readonly links: Links;
   readonly warn: (message: string) => void;
 }

@@ -1,6 +1,7 @@
 /**
  * On the meta shard: decides where topics are. All begin here. A busy one moves to the shard with
- * the least work, and one that only the meta shard can serve comes back.
+ * the least work, one that is too much for any is divided, and one that only the meta shard can
+ * serve comes back.
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { keyU32 } from "../../../base/key.ts";
@@ -9,11 +10,11 @@ import { prefixEnd, webhookPrefix } from "../../../models/events/topics/rows.ts"
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { nextMove } from "./next-move.ts";
-import type { TopicLoad } from "./next-move.ts";
+import type { TopicLoad, TopicRate } from "./next-move.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOf } from "./topic-routes.ts";
+import { byShard, homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 const LOOK_MS = 1_000;
@@ -59,10 +60,10 @@ export class TopicPlacer {
   }
 
   /** Keeps the topic on the meta shard for a while. What is returned resolves when it is here. */
-  claim({ id, away }: Topic): Promise<void> | undefined {
+  claim({ id, isWhole }: Topic): Promise<void> | undefined {
     const { clock, routes } = this.#parts;
     this.#claimed.set(id, clock.monotonic() + STAY_MS.claimed);
-    if (away === undefined && routes.held(id) === undefined) return undefined;
+    if (isWhole && routes.held(id) === undefined) return undefined;
     const known = this.#coming.get(id);
     if (known !== undefined) return known;
     const coming = this.#bringBack(id).finally(() => this.#coming.delete(id));
@@ -75,7 +76,7 @@ export class TopicPlacer {
    * meta shard, so that keeps the topic here, and many such writes bring it back.
    */
   isAway(topic: Topic): boolean {
-    const isHere = topic.away === undefined && this.#parts.routes.held(topic.id) === undefined;
+    const isHere = topic.isWhole && this.#parts.routes.held(topic.id) === undefined;
     const writes = isHere ? Infinity : (this.#respWrites.get(topic.id) ?? 0) + 1;
     if (!isHere) this.#respWrites.set(topic.id, writes);
     if (writes >= RESP_WRITES_MAX) this.claim(topic)?.catch(() => {});
@@ -83,18 +84,24 @@ export class TopicPlacer {
   }
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
-  place(topic: Topic, to: number): void {
+  place(topic: Topic, to: number, partitions?: readonly number[]): void {
     const { mover, clock, routes, warn } = this.#parts;
-    const { id: topicId } = topic;
+    const [{ id: topicId }, homes] = [topic, homesOf(topic)];
+    const wrong = partitions?.find((each) => homes[each] === undefined);
+    if (wrong !== undefined) {
+      const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
+      throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
+    }
     this.#claimed.delete(topicId);
     const check = (): void => this.#check(topicId, to);
     check();
     this.problem = undefined;
     this.#resting.set(topicId, clock.monotonic() + STAY_MS.claimed);
-    if (shardOf(topic) === to && this.#asked === 0 && !routes.held(topicId)) return;
+    const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
+    if (isThere && this.#asked === 0 && !routes.held(topicId)) return;
     this.#asked++;
     mover
-      .move({ topicId, to, isNeeded: true, check })
+      .move({ topicId, to, partitions, isNeeded: true, check })
       .catch((error: unknown) => {
         const { message, details } = toCronosError(error);
         const why = details["isAnswerLost"] === true ? "a process has ended meanwhile" : message;
@@ -109,21 +116,22 @@ export class TopicPlacer {
     const { routes, mover } = this.#parts;
     // A move that has begun may be to a shard that is to be left.
     await mover.idle();
-    for (const [topicId, shard] of routes.placed) {
-      if (shards.includes(shard)) continue;
-      const countOn = (each: number): number => {
-        return [...routes.placed.values()].filter((at) => at === each).length;
-      };
-      const others =
-        this.#whyStays(topicId) === undefined ? shards.filter((at) => at !== META) : [];
-      const [to = META] = others.toSorted((a, b) => countOn(a) - countOn(b));
-      await mover.move({
-        topicId,
-        to,
-        isNeeded: true,
-        check: () => this.#check(topicId, to, shards),
-      });
+    for (const { id: topicId, homes, away = META } of Array.from(routes.placed.values())) {
+      for (const shard of new Set(homes ?? [away])) {
+        if (shard === META || shards.includes(shard)) continue;
+        const topics = byShard(routes.placed.values());
+        const countOn = (each: number): number => topics.get(each)?.length ?? 0;
+        const mayStay = this.#whyStays(topicId) === undefined;
+        const others = mayStay ? shards.filter((at) => at !== META) : [];
+        const [to = META] = others.toSorted((a, b) => countOn(a) - countOn(b));
+        const partitions = homes && partitionsOn(homes, shard);
+        const check = (): void => this.#check(topicId, to, shards);
+        await mover.move({ topicId, to, partitions, isNeeded: true, check });
+      }
     }
+    // Another move may have come between these.
+    const isLeft = routes.others.some((shard) => !shards.includes(shard));
+    if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
   }
 
   close(): void {
@@ -132,7 +140,7 @@ export class TopicPlacer {
 
   async #bringBack(topicId: number): Promise<void> {
     const { mover, links, model } = this.#parts;
-    await links.whenUp(shardOf(model.catalog.byId(topicId)));
+    for (const shard of shardsOf(model.catalog.byId(topicId))) await links.whenUp(shard);
     await mover.move({ topicId, to: META, isNeeded: true, check: () => {} });
   }
 
@@ -164,7 +172,9 @@ export class TopicPlacer {
     ]);
     if (members.some(({ subscriber }) => subscriber.moved === undefined)) return "it has a binding";
     const isClaimed = (this.#claimed.get(topicId) ?? 0) > clock.monotonic();
-    return isClaimed ? "transactions or RESP write to it" : undefined;
+    return isClaimed
+      ? "a transaction, a write over RESP or a new limit has needed it there"
+      : undefined;
   }
 
   async #look(): Promise<void> {
@@ -189,27 +199,28 @@ export class TopicPlacer {
     if (!this.#isBalancing) await this.#balance(lasting);
   }
 
-  async #balance(given: readonly TopicLoad[]): Promise<void> {
+  async #balance(given: readonly TopicRate[]): Promise<void> {
     const { mover, model, clock, owners, links } = this.#parts;
     const mayMove = (id: number): boolean => {
       return !this.#resting.has(id) && this.#whyStays(id) === undefined;
     };
     this.#isBalancing = true;
     while (!links.isClosed) {
-      const loads = given.map((each) => ({
-        ...each,
-        shard: shardOf(model.catalog.byId(each.topicId)),
-      }));
+      const loads = given.flatMap((each): TopicLoad[] => {
+        const topic = model.catalog.byId(each.topicId);
+        return topic === undefined ? [] : [{ ...each, homes: homesOf(topic) }];
+      });
       const shards = owners().filter((shard) => links.to(shard) !== undefined);
       const next = nextMove(loads, { shards, mayMove });
       if (next === undefined) break;
-      const check = (): void => this.#check(next.topicId, next.to);
-      const moved = mover.move({ ...next, isNeeded: false, check });
-      const stayMs = await moved.then(
-        () => STAY_MS.moved,
-        () => STAY_MS.failed,
-      );
-      this.#resting.set(next.topicId, clock.monotonic() + stayMs);
+      const { topicId, homes } = next;
+      let stayMs: number = STAY_MS.moved;
+      for (const to of new Set(homes)) {
+        const move = { topicId, to, partitions: partitionsOn(homes, to), isNeeded: false };
+        const check = (): void => this.#check(topicId, to);
+        await mover.move({ ...move, check }).catch(() => (stayMs = STAY_MS.failed));
+      }
+      this.#resting.set(topicId, clock.monotonic() + stayMs);
     }
     this.#isBalancing = false;
   }

@@ -1,10 +1,14 @@
 /**
- * Lets calls on the meta shard reach the shard that has their topic. All calls pass here, so a move
- * needs no more than to hold new ones and wait for those that run.
+ * Lets the calls of one process reach the shards that have their topics. All processes know where
+ * these are (shared-places.ts), so a move needs no more than to hold new calls and wait for those
+ * that run.
  */
 import { META } from "../../../cluster/slot-map.ts";
-import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { TopicParts } from "./topic-parts.ts";
+import { byShard, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+
+export type Held = "publishes" | "all";
 
 interface Hold {
   readonly topicId: number;
@@ -17,19 +21,15 @@ interface Hold {
 
 export interface CallPlace {
   /** The topics that it is about, as they are now. Undefined: any. */
-  readonly topics: () => readonly (Topic | undefined)[] | undefined;
+  readonly topics: () => readonly (TopicPlace | undefined)[] | undefined;
   readonly isPublish?: boolean;
   /** It may wait for ever, and ends by itself when its topic is closed. */
   readonly isWait?: boolean;
 }
 
-export function shardOf(topic: Topic | undefined): number {
-  return topic?.away ?? META;
-}
-
 export class TopicRoutes {
-  /** The shards of the topics that are not on the meta shard, as far as that is durable. */
-  readonly placed = new Map<number, number>();
+  /** The topics that other shards than the meta shard have something of, as far as is durable. */
+  readonly placed = new Map<number, TopicPlace>();
   /** Replays that are open, by topic. */
   readonly readers = new Map<number, number>();
   readonly #parts: Pick<TopicParts, "links">;
@@ -44,6 +44,16 @@ export class TopicRoutes {
   /** All topics are on the meta shard, and open. */
   get isCalm(): boolean {
     return this.placed.size === 0 && this.#hold === undefined;
+  }
+
+  /** This process knows where the topics are. */
+  get isReady(): boolean {
+    return this.#parts.links.whenUp(META) === undefined;
+  }
+
+  /** The shards beside the meta shard that have topics. */
+  get others(): readonly number[] {
+    return [...byShard(this.placed.values()).keys()].filter((shard) => shard !== META);
   }
 
   /** Runs work as soon as its topics stay where they are until it is done; mostly at once. */
@@ -64,11 +74,14 @@ export class TopicRoutes {
   }
 
   /** The same for one topic, or none. */
-  at<T>(find: () => Topic | undefined, work: (shard: number) => Promise<T>): Promise<T> {
-    return this.run({ topics: () => [find()] }, () => work(shardOf(find())));
+  at<Found extends TopicPlace | undefined, T>(
+    find: () => Found,
+    work: (topic: Found) => Promise<T>,
+  ): Promise<T> {
+    return this.run({ topics: () => [find()] }, () => work(find()));
   }
 
-  hold(topicId: number, what: "publishes" | "all"): void {
+  hold(topicId: number, what: Held): void {
     let end = (): void => {};
     const over = this.#hold?.over ?? new Promise<void>((resolve) => (end = resolve));
     this.#hold ??= { topicId, isForAll: false, over, end, first: [] };
@@ -109,22 +122,11 @@ export class TopicRoutes {
     if (hold !== undefined && (hold.isForAll || place.isPublish === true)) {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
     }
+    const { links } = this.#parts;
+    let starting = links.whenUp(META);
     for (const topic of topics ?? []) {
-      const starting =
-        shardOf(topic) === META ? undefined : this.#parts.links.whenUp(shardOf(topic));
-      if (starting !== undefined) return starting;
+      for (const shard of shardsOf(topic)) starting ??= links.whenUp(shard);
     }
-    return undefined;
+    return starting;
   }
-}
-
-/** The topics by their shards, in order. */
-export function byShard(topics: Iterable<Topic>): Map<number, Topic[]> {
-  const shards = new Map<number, Topic[]>();
-  for (const topic of topics) {
-    const own = shards.get(shardOf(topic)) ?? [];
-    shards.set(shardOf(topic), own);
-    own.push(topic);
-  }
-  return shards;
 }

@@ -1,15 +1,13 @@
 /**
- * Reads the rows of a topic for another shard while the topic is in use. What is written to rows
- * that were read already is sent again, so the pages add up to the newest state.
+ * Reads the rows of a topic, or of some of its partitions, for another shard while the topic is in
+ * use. What is written to rows that were read already is sent again, so the pages add up to the
+ * newest state.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { keyU16, keyU32, readKeyU16 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import {
-  dedupReachPrefix,
-  perTopicPrefixes,
-  prefixEnd,
-} from "../../../models/events/topics/rows.ts";
+import { dedupReachPrefix, notePrefix, prefixEnd } from "../../../models/events/topics/rows.ts";
+import { perPartitionPrefixes, perTopicPrefixes } from "../../../models/events/topics/rows.ts";
 import type { WriteSink } from "../../../shard/write-overlay.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -35,11 +33,19 @@ export interface RowsPage {
   readonly isOutrun: boolean;
 }
 
+/** Partitions that move without the rest of their topic. */
+export interface MovingPart {
+  readonly partitions: readonly number[];
+  /** The shard has no others: the history of events goes along, which is of no partition. */
+  readonly isLast: boolean;
+}
+
 export class TopicSender implements WriteSink {
   readonly topicId: number;
   /** The tip has rolled back: what was sent may never have happened. */
   isSpoiled = false;
   readonly #prefixes: ReadonlySet<Key>;
+  readonly #partitions: ReadonlySet<number> | undefined;
   /** Those that are not read to their end, ascending. */
   readonly #left: Key[];
   /** The first key that was not read. */
@@ -48,12 +54,24 @@ export class TopicSender implements WriteSink {
   #owedBytes = 0;
   #ranges: [Key, Key][] = [];
 
-  constructor(topicId: number) {
+  constructor(topicId: number, part?: MovingPart) {
     this.topicId = topicId;
+    this.#partitions = part && new Set(part.partitions);
+    const ofPart = [...perPartitionPrefixes.keys(), ...(part?.isLast === true ? [notePrefix] : [])];
     // Each shard has its own index of ids.
-    const kinds = perTopicPrefixes.filter((kind) => kind !== dedupReachPrefix);
-    this.#left = kinds.map((kind) => kind + keyU32(topicId)).sort();
-    this.#prefixes = new Set(this.#left);
+    const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupReachPrefix);
+    const prefixes = kinds.map((kind) => kind + keyU32(topicId));
+    this.#prefixes = new Set(prefixes);
+    const narrowed = (prefix: Key): Key[] => {
+      const isNext = part !== undefined && numberAt(prefix) === PREFIX_LENGTH;
+      return isNext ? part.partitions.map((number) => prefix + keyU16(number)) : [prefix];
+    };
+    this.#left = prefixes.flatMap(narrowed).sort();
+  }
+
+  /** It sends some partitions, and no groups. */
+  get isPart(): boolean {
+    return this.#partitions !== undefined;
   }
 
   put(key: Key, value?: Uint8Array): void {
@@ -68,7 +86,13 @@ export class TopicSender implements WriteSink {
 
   deleteRange(start: Key, end: Key | undefined): void {
     if (end === undefined || !this.#isOwn(start) || !this.#wasRead(start)) return;
-    this.#ranges.push([start, end]);
+    if (this.#partitions === undefined || start.length >= numberAt(start) + 2) {
+      return void this.#ranges.push([start, end]);
+    }
+    // That of a group: the other shard may have more partitions of it.
+    for (const number of start.length === numberAt(start) ? this.#partitions : []) {
+      this.#ranges.push([start + keyU16(number), prefixEnd(start + keyU16(number))]);
+    }
   }
 
   page(tip: ReadView): RowsPage {
@@ -87,7 +111,9 @@ export class TopicSender implements WriteSink {
   }
 
   #isOwn(key: Key): boolean {
-    return this.#prefixes.has(key.slice(0, PREFIX_LENGTH));
+    if (!this.#prefixes.has(key.slice(0, PREFIX_LENGTH))) return false;
+    if (this.#partitions === undefined || key.length < numberAt(key) + 2) return true;
+    return this.#partitions.has(readKeyU16(key, numberAt(key)));
   }
 
   *#changedRows(tip: ReadView): Generator<RowsPage["rows"][number]> {
@@ -110,11 +136,16 @@ export class TopicSender implements WriteSink {
         if (sent >= PAGE_BYTES) return;
         sent += bytesOf(value);
         // It is sent when this turn is over.
-        yield [key, Buffer.from(value)];
+        if (this.#isOwn(key)) yield [key, Buffer.from(value)];
       }
       this.#left.shift();
     }
   }
+}
+
+/** Where the key has the number of a partition. */
+function numberAt(key: Key): number {
+  return perPartitionPrefixes.get(key.slice(0, 2)) ?? Infinity;
 }
 
 function bytesOf(value: Uint8Array | undefined): number {

@@ -104,6 +104,17 @@ export class SeriesWriteService {
     });
   }
 
+  /** For lines that another process has. `write` says whether it has stored them. */
+  writeHeld(
+    request: WriteLines,
+    write: (source: LineSource) => Promise<boolean>,
+  ): Promise<WriteReport | undefined> {
+    return this.#shard.longWrites.run(async () => {
+      const source = this.#source(request);
+      return (await write(source)) ? source.report : undefined;
+    });
+  }
+
   /** Shows what is given to write() to somebody, comments included; in place of any before. */
   watch(watcher: WatchWrite): void {
     this.#watcher = watcher;

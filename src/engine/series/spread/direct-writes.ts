@@ -4,8 +4,12 @@
  *   meta shard ── body ──▶ any process: known series only ── points ──▶ their owners
  *        └─ anything else: reads it itself, with the outbox, and teaches the others its series
  *
+ * A body that a client has sent to another process is read there, and is *held* meanwhile.
+ *
  * A process stores all of a body or nothing, so errors and new series are always the meta shard's.
  */
+import { isUtf8 } from "node:buffer";
+import { must } from "../../../base/assert.ts";
 import type { Links, Service } from "../../../cluster/links.ts";
 import { META, SlotMap } from "../../../cluster/slot-map.ts";
 import type { StoredMap } from "../../../cluster/slot-map.ts";
@@ -15,6 +19,7 @@ import { KnownLines } from "../../../models/series/lines/known-lines.ts";
 import type { Lesson } from "../../../models/series/lines/known-lines.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
 import type { LineWriter } from "../../../models/series/lines/line-writer.ts";
+import { plainLines } from "../../../models/series/lines/plain-lines.ts";
 import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
@@ -30,10 +35,6 @@ export const DIRECT_BYTES_MIN = 8 * 1024;
 const SLICE_LINES = 2_500;
 /** Shard groups of measurements that a process remembers; then it forgets all. */
 const GROUPS_MAX = 100_000;
-/** How many bodies the meta shard is taken to be reading already: it receives all of them. */
-const META_LOAD = 1;
-/** With so many shards, receiving is its share of the work, and it reads none. */
-const MANY_SHARDS = 4;
 
 interface Body extends Omit<LineSource, "report"> {
   /** See LineWriter.generation. */
@@ -43,8 +44,13 @@ interface Body extends Omit<LineSource, "report"> {
 
 interface Calls {
   /** Undefined: it has a line that is not known, and nothing was stored. */
-  read(body: Body): Pick<WriteReport, "read" | "stored"> | undefined;
+  read(body: Body, heldId?: number): Pick<WriteReport, "read" | "stored"> | undefined;
   learn(generation: string, lesson: Lesson): void;
+}
+
+export interface HeldBody {
+  readonly process: number;
+  readonly id: number;
 }
 
 export interface DirectParts {
@@ -63,14 +69,19 @@ export class DirectWrites {
   /** Ids of the databases whose last body here had nothing new or unusual. */
   readonly #calm = new Set<number>();
   /** By process: bodies that it is reading. */
-  readonly #load: number[] = [META_LOAD];
-  #turn = 0;
+  readonly #load: number[] = [];
+  readonly #held = new Map<number, Uint8Array>();
+  #lastHeld = 0;
 
   constructor(parts: DirectParts) {
     const reader = new BodyReader(parts);
     this.#parts = parts;
     this.#service = parts.links.offer<Calls>("lines", {
-      read: (_from, body) => reader.read(body),
+      read: (_from, body, heldId) => {
+        if (heldId === undefined) return reader.read(body);
+        const bytes = plainLines(must(this.#held.get(heldId)));
+        return reader.read({ ...body, bytes, isForeign: !isUtf8(bytes) });
+      },
       learn: (_from, generation, lesson) => reader.knownIn(generation).learn(lesson),
     });
   }
@@ -78,7 +89,8 @@ export class DirectWrites {
   /** See WriteElsewhere. */
   async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
-    if (!this.#mayBypass(source)) return writeHere();
+    const isPlain = source.bytes.length >= DIRECT_BYTES_MIN && source.isForeign !== true;
+    if (!isPlain || !this.#mayBypass(source)) return writeHere();
     if (this.#calm.has(database.id) && (await this.#writeElsewhere(source))) return;
     this.#calm.delete(database.id);
     await writeHere();
@@ -87,9 +99,24 @@ export class DirectWrites {
     await this.#teach(source);
   }
 
-  #mayBypass({ bytes, isForeign, policy }: LineSource): boolean {
+  /** For a source without its bytes. False: nothing was stored. */
+  async writeHeld(source: LineSource, held: HeldBody): Promise<boolean> {
+    const isCalm = this.#mayBypass(source) && this.#calm.has(source.database.id);
+    if (isCalm && (await this.#writeElsewhere(source, held))) return true;
+    if (isCalm) this.#calm.delete(source.database.id);
+    return false;
+  }
+
+  /** In another process: the meta shard may have the lines read until `work` has ended. */
+  async holding<T>(lines: Uint8Array, work: (heldId: number) => Promise<T>): Promise<T> {
+    const id = ++this.#lastHeld;
+    this.#held.set(id, lines);
+    return work(id).finally(() => this.#held.delete(id));
+  }
+
+  #mayBypass({ policy }: LineSource): boolean {
     const { spread, bypass, links, shard } = this.#parts;
-    if (bytes.length < DIRECT_BYTES_MIN || isForeign === true || !spread.takesDirect) return false;
+    if (!spread.takesDirect) return false;
     const areUp = spread.map.shards.every((each) => {
       // One that is being handed over still has its link.
       return links.to(each) !== undefined && links.whenUp(each) === undefined;
@@ -97,7 +124,7 @@ export class DirectWrites {
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
   }
 
-  async #writeElsewhere(source: LineSource): Promise<boolean> {
+  async #writeElsewhere(source: LineSource, held?: HeldBody): Promise<boolean> {
     const { spread, writer } = this.#parts;
     const { generation } = writer;
     // It must overwrite what was acknowledged before it, and not the other way round.
@@ -106,9 +133,10 @@ export class DirectWrites {
     if (!this.#mayBypass(source)) return false;
     const { report, ...rest } = source;
     const body = { ...rest, generation, map: spread.map.toJSON() };
-    const process = this.#leastBusy();
+    const process = held?.process ?? this.#leastBusy();
     this.#load[process] = (this.#load[process] ?? 0) + 1;
-    const counts = await spread.direct(this.#service.call(process, "read", body)).finally(() => {
+    const read = this.#service.call(process, "read", body, held?.id);
+    const counts = await spread.direct(read).finally(() => {
       this.#load[process] = (this.#load[process] ?? 0) - 1;
     });
     if (counts === undefined) return false;
@@ -117,11 +145,11 @@ export class DirectWrites {
   }
 
   #leastBusy(): number {
-    const { shards: all } = this.#parts.spread.map;
-    const shards = all.length < MANY_SHARDS ? all : all.filter((shard) => shard !== META);
     const loadOf = (process: number): number => this.#load[process] ?? 0;
-    const first = shards[this.#turn++ % shards.length] ?? META;
-    return shards.reduce((best, each) => (loadOf(each) < loadOf(best) ? each : best), first);
+    // To pass it on costs a copy.
+    return this.#parts.spread.map.shards.reduce((best, each) => {
+      return loadOf(each) < loadOf(best) ? each : best;
+    }, META);
   }
 
   async #teach(source: LineSource): Promise<void> {
@@ -159,6 +187,7 @@ class BodyReader {
   async read(body: Body): Promise<ReturnType<Calls["read"]>> {
     const { clock, points, links } = this.#parts;
     const link = links.to(META);
+    if (body.isForeign === true) return undefined;
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
     const [map, pacer] = [this.#map, new Pacer(paceOn(clock))];

@@ -3,20 +3,25 @@ import { META } from "../../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import type { FeedBypass } from "../standing/feed-bypass.ts";
 import { DirectWrites } from "./direct-writes.ts";
+import { PassedWrites } from "./passed-writes.ts";
+import type { WriteRights } from "./passed-writes.ts";
 import { servePoints } from "./serve-points.ts";
 import type { PointParts } from "./serve-points.ts";
 
 export interface SeriesParts extends Pick<PointParts, "models" | "memory"> {
   readonly writes: SeriesWriteService;
   readonly bypass: FeedBypass;
+  readonly rights: WriteRights;
 }
 
-export function shareSeries(parts: PointParts & SeriesParts): void {
+export function shareSeries(parts: PointParts & SeriesParts): PassedWrites {
   const { links, writes, models } = parts;
   const { spread } = models;
   const service = servePoints(parts);
   const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
-  if (links.own !== META) return;
-  spread.link({ links, service });
-  writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
+  if (links.own === META) {
+    spread.link({ links, service });
+    writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
+  }
+  return new PassedWrites({ ...parts, direct });
 }

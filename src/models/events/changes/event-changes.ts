@@ -109,18 +109,18 @@ export class EventChanges {
   }
 
   /** Whether an event with this id would be a duplicate. */
-  isKnown(ref: TopicRef, id: string): boolean {
+  isKnown(ref: TopicRef, id: Buffer): boolean {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return false;
     const { tip } = this.#shard;
     const now = this.#hooks.wallNow();
-    const [hash1, hash2] = hashesOf(topic, Buffer.from(id, "utf8"));
+    const [hash1, hash2] = hashesOf(topic, id);
     return this.#dedup.candidates(hash1, hash2, tip, (number, offset) => {
-      const partition = topic.partitions[number];
+      const partition = topic.partitionAt(number);
       const stored = partition && findStored(tip, partition, offset);
       if (partition === undefined || stored === undefined) return false;
       if (!isRemembered(tip, { partition, offset }, { stored, now })) return false;
-      return stored.bytes.toString("utf8", stored.idStart, stored.idEnd) === id;
+      return id.compare(stored.bytes, stored.idStart, stored.idEnd) === 0;
     });
   }
 

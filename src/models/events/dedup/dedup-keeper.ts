@@ -226,7 +226,7 @@ export class DedupKeeper {
     const isRepeated = this.index.candidates(hash1, hash2, view, (number, offset) => {
       isThere = number === own.partition && offset === own.offset;
       if (isThere) return true;
-      const other = topic.partitions[number];
+      const other = topic.partitionAt(number);
       const first = other === undefined ? undefined : findStored(view, other, offset);
       if (other === undefined || first === undefined || first.createdAt > createdAt) return false;
       const at = { stored: first, now: createdAt };

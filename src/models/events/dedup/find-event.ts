@@ -43,7 +43,7 @@ export function findById(
   let repeats = 0;
   const visit = (number: number, offset: number): boolean => {
     repeats++;
-    const partition = topic.partitions[number];
+    const partition = topic.partitionAt(number);
     if (partition === undefined) return false;
     const stored = findStored(views.view, partition, offset);
     if (stored === undefined) return false;

@@ -24,6 +24,7 @@ import { Member } from "../groups/group.ts";
 import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.ts";
 import { checkReached } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
+import { newName } from "../groups/new-name.ts";
 import { RETURN_MS } from "./leases.ts";
 import { groupOf, recall } from "./recall.ts";
 import type { RecallParts } from "./recall.ts";
@@ -33,8 +34,6 @@ import type { Topic } from "../topics/topic.ts";
 
 /** Credits of a private subscription, which does not share events. */
 const PRIVATE_CREDITS = 1000;
-/** Drawn for the name of a subscription, or of a private group. */
-const NAME_BYTES = 15;
 const CLAIM_MS = 100;
 const CLAIM_TRIES = 100;
 
@@ -57,6 +56,8 @@ export interface SubscribeRequest {
   readonly heldIds: readonly string[] | undefined;
   /** It goes on as this member, whose topic has moved. */
   readonly moved?: MovedMember | undefined;
+  /** Of a divided topic: its ephemeral group, which is the same on all shards. */
+  readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
   /** See MemberOptions. */
   readonly isBrief?: boolean;
 }
@@ -79,7 +80,6 @@ export interface ConsumersOptions {
   readonly settler: Settler;
   /** Most credits of a subscription. */
   readonly creditsMax: number;
-  /** For names that cannot be guessed: a client that knows one can replace the member. */
   readonly random: Random;
   /** No consumer waits for the events of a group now. */
   readonly onGroupRemoved: () => void;
@@ -91,7 +91,7 @@ export class Consumers {
   /** For the same: keeps a topic on this shard, and resolves when it is here. */
   claim = (topic: Topic): Promise<void> | undefined => {
     // Bindings start a moment before the shards are joined, which replaces this.
-    return topic.away === undefined ? undefined : this.#claimLater(topic);
+    return topic.isWhole ? undefined : this.#claimLater(topic);
   };
   readonly #options: ConsumersOptions;
   readonly #dispatcher: Dispatcher;
@@ -114,12 +114,13 @@ export class Consumers {
 
   /** Opens a subscription; resolves when its group and positions are durable. */
   async subscribe(request: SubscribeRequest, subscriber: Subscriber): Promise<Member> {
-    const { shard, catalog } = this.#options;
+    const { shard, catalog, random } = this.#options;
     const topic = subscriber.moved === undefined ? catalog.find(request.topic) : undefined;
     const coming = topic && this.claim(topic);
     if (coming !== undefined) await coming;
-    const id = request.subscriptionId ?? this.#newName("subscription");
-    const name = request.group ?? request.moved?.group ?? this.#newName("ephemeral");
+    const id = request.subscriptionId ?? newName(random, "subscription");
+    const given = request.group ?? request.moved?.group ?? request.privateGroup?.name;
+    const name = given ?? newName(random, "ephemeral");
     // A client that polls must not wait each time until writes of others are durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
     const group =
@@ -238,7 +239,7 @@ export class Consumers {
       this.#checkThere(group);
       const { topic } = group;
       const partitions = partition === undefined ? topic.partitions : [topic.partition(partition)];
-      checkReached(target, partitions);
+      if (partition !== undefined || !topic.isDivided) checkReached(target, partitions);
       for (const each of partitions) {
         const known = group.partitions.get(each.number);
         if (known !== undefined) this.#seek(tx, { group, at: known, target });
@@ -424,19 +425,16 @@ export class Consumers {
     throw notFound();
   }
 
-  #newName(kind: string): string {
-    const bytes = this.#options.random.bytes(NAME_BYTES);
-    return `${kind}-${Buffer.from(bytes).toString("base64url")}`;
-  }
-
   #ensureGroup(tx: Transaction, request: SubscribeRequest, name: string): Group {
     const { catalog, groups } = this.#options;
     const topic = catalog.await(tx, request.topic, request.from === "earliest" ? "forget" : "keep");
-    const group = groups.ensure(tx, topic, { name, ephemeral: request.group === undefined });
+    const [ephemeral, id] = [request.group === undefined, request.privateGroup?.id];
+    const group = groups.ensure(tx, topic, { name, ephemeral, id });
     const partitions =
       request.partition === undefined ? topic.partitions : topic.withSameKeys(request.partition);
     const isNew = partitions.some(({ number }) => !group.partitions.has(number));
-    if (isNew || request.replay) checkReached(request.from, partitions);
+    const isAll = request.partition !== undefined || !topic.isDivided;
+    if (isAll && (isNew || request.replay)) checkReached(request.from, partitions);
     for (const partition of partitions) {
       const known = group.partitions.get(partition.number);
       const place = { partition, target: request.from };

@@ -182,6 +182,7 @@ export class Dispatcher {
     if (member === undefined) return;
     this.#inFlightEvents -= events.length;
     member.deliveries.delete(delivery);
+    member.subscriber.dropped?.(delivery);
     if (delivery.startedAt !== undefined) member.inWork--;
     member.hold(-events.length);
     this.#startNext(member);
@@ -240,6 +241,14 @@ export class Dispatcher {
       member.subscriber.revoked?.(delivery, reason);
     }
     member.refill(Array.from(member.buffered));
+  }
+
+  /** Requeues deliveries that never reached the consumer. It gets no more until it resumes. */
+  turnDown(member: Member, ids: readonly string[]): void {
+    const unseen = ids.flatMap((id) => this.open.find(id) ?? []);
+    member.isBlocked = true;
+    const own = unseen.filter((each) => each.member === member && !each.isSettling);
+    this.takeBack(member, own, "Its consumer had no room for it");
   }
 
   /** Removes the events of one partition from the deliveries: the position was moved. */

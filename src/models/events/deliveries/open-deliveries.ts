@@ -62,7 +62,8 @@ export class OpenDeliveries {
     const at = spans[0]?.at ?? retries[0]?.at;
     const sequences = spans.reduce((count, { span }) => count + span.count, retries.length);
     if (event === undefined || at === undefined || sequences > 1) {
-      return encodeBatchId(this.key, group.topic.id, this.#random.bytes(DRAWN_BYTES));
+      const origin = { topicId: group.topic.id, partition: at?.partition.number ?? 0 };
+      return encodeBatchId(this.key, origin, this.#random.bytes(DRAWN_BYTES));
     }
     this.#serial = (this.#serial + 1) & 0xffff;
     return encodeDeliveryId(this.key, {

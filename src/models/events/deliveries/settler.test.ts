@@ -68,7 +68,7 @@ test("a failed event comes again after the backoff, which doubles, then it is de
     await model.consumers.settle(inbox.idOf(nth), { ok: false, error: `hurt ${nth}` });
   }
   assert.equal(group.deadLetters, 1);
-  const filter = { topicId: group.topic.id, groupId: group.id, ids: undefined };
+  const filter = { topic: group.topic, groupId: group.id, ids: undefined };
   const { letters } = readDeadLetters(shard.tip, filter, { after: undefined, limit: 9 });
   const shown = letters.map(({ offset, failed: { failures, error } }) => [offset, failures, error]);
   assert.deepEqual(shown, [[0, 3, "hurt 3"]]);

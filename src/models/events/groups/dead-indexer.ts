@@ -53,7 +53,7 @@ function indexPart(
   if (catalog.byId(topic.id) !== topic || groups.of(topic).get(group.name) !== group) {
     return undefined;
   }
-  const filter = { topicId: topic.id, groupId: group.id, ids: undefined };
+  const filter = { topic, groupId: group.id, ids: undefined };
   const { letters, next } = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
   for (const letter of letters) putEntry(tx, group, letter);
   if (next === undefined) groups.markIndexed(tx, group);

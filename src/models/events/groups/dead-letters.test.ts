@@ -27,7 +27,7 @@ const topic = new Topic("t", {
   ackTimeoutMs: 30_000,
   retryBackoffMs: 1000,
 });
-const all: DeadLetterFilter = { topicId: 1, groupId: undefined, ids: undefined };
+const all: DeadLetterFilter = { topic, groupId: undefined, ids: undefined };
 const history = { note: () => {} };
 const times = { due: 10, createdAt: 5, deadAt: 20 };
 
@@ -54,7 +54,7 @@ function withLetters(counts: Readonly<Record<number, number>>) {
     group.deadLetters = count;
     return group;
   });
-  const counted = () => groups.map(({ id }) => countDeadLetters(store, 1, id));
+  const counted = () => groups.map(({ id }) => countDeadLetters(store, topic, id));
   return { store, groups, woken, counted };
 }
 
@@ -80,7 +80,8 @@ test("readDeadLetters() and countDeadLetters() keep to the group and the ids", (
   assert.equal(read({ groupId: 2 }), "2:0 2:1");
   assert.equal(read({ ids: new Set(["e1", "e2", "x"]) }), "1:1 1:2 2:1");
   assert.equal(read({ groupId: 1, ids: new Set(["e0"]) }), "1:0");
-  assert.equal(read({ topicId: 2 }), "");
+  assert.equal(read({ topic: new Topic("u", { ...topic.row, id: 2 }) }), "");
+  assert.equal(read({ topic: new Topic("t", { ...topic.row, partitions: 2, held: [1] }) }), "");
   assert.deepEqual(counted(), [3, 2]);
 });
 

@@ -14,6 +14,7 @@ import { deadLetterKey, deadLettersPrefix, prefixEnd, readDeadLetterKey } from "
 import { idOf } from "../messages/stored-event.ts";
 import { isUnanswered } from "./unanswered.ts";
 import type { Notes } from "../topics/note.ts";
+import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { DeadLetterAt } from "./dead-index.ts";
 
@@ -33,7 +34,7 @@ export interface StoredDeadLetter {
 
 /** Which dead letters; ids undefined: all. */
 export interface DeadLetterFilter {
-  readonly topicId: number;
+  readonly topic: Topic;
   readonly groupId: number | undefined;
   readonly ids: ReadonlySet<string> | undefined;
 }
@@ -50,7 +51,7 @@ export function readDeadLetters(
   filter: DeadLetterFilter,
   page: { readonly after: Key | undefined; readonly limit: number },
 ): DeadLetterPart {
-  const prefix = deadLettersPrefix(filter.topicId, filter.groupId);
+  const prefix = deadLettersPrefix(filter.topic.id, filter.groupId);
   const behind = `${page.after ?? ""}\x00`;
   const letters: StoredDeadLetter[] = [];
   let rows = 0;
@@ -62,6 +63,7 @@ export function readDeadLetters(
     }
     rows++;
     last = key;
+    if (!isHeld(filter.topic, key)) continue;
     const failed = decodeFailed(value);
     if (filter.ids !== undefined && !filter.ids.has(idOf(failed.event))) continue;
     letters.push({ key, ...readDeadLetterKey(key), failed });
@@ -71,11 +73,16 @@ export function readDeadLetters(
 }
 
 /** Counts the dead letters of a group. */
-export function countDeadLetters(view: ReadView, topicId: number, groupId: number): number {
-  const prefix = deadLettersPrefix(topicId, groupId);
+export function countDeadLetters(view: ReadView, topic: Topic, groupId: number): number {
+  const prefix = deadLettersPrefix(topic.id, groupId);
   let count = 0;
-  for (const _ of view.range(prefix, prefixEnd(prefix))) count++;
+  for (const [key] of view.range(prefix, prefixEnd(prefix))) if (isHeld(topic, key)) count++;
   return count;
+}
+
+/** Those of a partition that is being copied to this shard do not count yet. */
+function isHeld(topic: Topic, key: Key): boolean {
+  return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;
 }
 
 /** One operation on dead letters. */

@@ -14,7 +14,8 @@
  *   28  8   SipHash of all that, with the key of the database
  *
  * Little-endian, as base64url. A delivery of several events has no such place, and is known only
- * to the process that made it. Its id has the topic id, 12 bytes that were drawn, and the hash.
+ * to the process that made it. Its id has the topic id, 6 bytes that were drawn, the partition of
+ * one of its events, 4 more drawn bytes, and the hash.
  */
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
@@ -38,6 +39,8 @@ export interface DeliveryPlace {
   readonly attempt: number;
   readonly serial: number;
 }
+
+export type DeliveryOrigin = Pick<DeliveryPlace, "topicId" | "partition">;
 
 /** Used by one call at a time. */
 const bytes = Buffer.alloc(ID_BYTES);
@@ -71,9 +74,10 @@ export function decodeDeliveryId(key: Buffer, id: string): DeliveryPlace | undef
   };
 }
 
-export function encodeBatchId(key: Buffer, topicId: number, drawn: Uint8Array): string {
-  bytes.writeUInt32LE(topicId, 0);
+export function encodeBatchId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array): string {
+  bytes.writeUInt32LE(of.topicId, 0);
   bytes.set(drawn, 4);
+  bytes.writeUInt16LE(of.partition, 10);
   writeSipHash(key, bytes, { start: 0, end: DRAWN_END, into: DRAWN_END });
   return bytes.toString("base64url", 0, DRAWN_END + SIP_HASH_BYTES);
 }
@@ -81,6 +85,12 @@ export function encodeBatchId(key: Buffer, topicId: number, drawn: Uint8Array): 
 /** Of an id of either kind; undefined unless it was made with this key. */
 export function topicIdOf(key: Buffer, id: string): number | undefined {
   return (signedBytes(key, id, PLACE_BYTES) ?? signedBytes(key, id, DRAWN_END))?.readUInt32LE(0);
+}
+
+/** What an id of either kind says, to find its shard. Only that can tell whether it is real. */
+export function claimedOrigin(id: string): DeliveryOrigin | undefined {
+  if (typeof id !== "string" || bytes.write(id.slice(0, 16), "base64url") !== 12) return undefined;
+  return { topicId: bytes.readUInt32LE(0), partition: bytes.readUInt16LE(10) };
 }
 
 /** `end`: where the hash begins. */

@@ -72,6 +72,8 @@ export interface Subscriber {
    * with a subscriber that lacks this stays where it is.
    */
   moved?(member: MovedMember): void;
+  /** The member does not hold the delivery any more, for whichever reason. */
+  dropped?(delivery: Delivery): void;
   /** The delivery was settled without an answer: in a transaction, or because it only looks. */
   settled?(delivery: Delivery): void;
 }
@@ -176,6 +178,11 @@ export class Member {
       .filter((at) => numbers.has(at.partition.number))
       .sort((a, b) => b.partition.priority - a.partition.priority);
     return this.#partitions;
+  }
+
+  /** A subscription to a divided topic has a member on each shard, and counts on one. */
+  get isCounted(): boolean {
+    return this.partition !== undefined || this.group.topic.partitionAt(0) !== undefined;
   }
 
   /** Events delivered to it that are neither settled nor returned. */

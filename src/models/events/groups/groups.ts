@@ -35,6 +35,7 @@ import {
 } from "../topics/rows.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
+import { movedAway } from "../topics/topic.ts";
 
 /** Longest group name, in characters. */
 export const GROUP_CHARACTERS_MAX = 255;
@@ -48,12 +49,16 @@ export type SeekTarget =
   /** Behind what was sent, by partition number; all of a partition that is not named. */
   | { readonly resume: ReadonlyMap<number, SentPlace> };
 
+interface PartitionEnd extends Pick<Partition, "number" | "nextOffset"> {
+  readonly topic: { readonly name: string };
+}
+
 /** Throws OUT_OF_RANGE when the target is an offset that none of the partitions has reached. */
-export function checkReached(target: SeekTarget, partitions: readonly Partition[]): void {
+export function checkReached(target: SeekTarget, partitions: readonly PartitionEnd[]): void {
   if (typeof target === "string" || !("offset" in target)) return;
   const end = partitions.reduce((most, { nextOffset }) => Math.max(most, nextOffset), 0);
   if (target.offset <= end) return;
-  const { name } = (partitions[0] as Partition).topic;
+  const { name } = (partitions[0] as PartitionEnd).topic;
   const one = partitions.length === 1 ? `partition ${partitions[0]?.number} of ` : "";
   throw new CronosError(
     "OUT_OF_RANGE",
@@ -101,13 +106,18 @@ export class Groups {
     throw new CronosError("NOT_FOUND", `Group ${name} does not exist in topic ${topic.name}`);
   }
 
-  /** The group, created if it is new. */
-  ensure(tx: Transaction, topic: Topic, options: { name: string; ephemeral: boolean }): Group {
+  /** The group, created if it is new. In a divided topic it must have the same `id` everywhere. */
+  ensure(
+    tx: Transaction,
+    topic: Topic,
+    options: { name: string; ephemeral: boolean; id?: number | undefined },
+  ): Group {
     const { name, ephemeral } = options;
     const known = this.of(topic).get(name);
     if (known !== undefined) return known;
     checkGroupName(name);
-    const id = this.#catalog.nextGroupId(tx);
+    if (topic.isDivided && options.id === undefined) throw movedAway(topic.name);
+    const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
     tx.put(groupKey(topic.id, name), jsonValue(row));
     // Deliveries continue when the disk is full, to new groups, too: what is done can be removed.
@@ -162,8 +172,14 @@ export class Groups {
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
     this.#store(tx, at, startPosition(tx, at.partition, target));
-    group.moves++;
-    tx.onUndone(() => group.moves--);
+    this.setMoves(tx, group, group.moves + 1);
+  }
+
+  /** Makes ids of deliveries void that have another count. */
+  setMoves(tx: Transaction, group: Group, moves: number): void {
+    const before = group.moves;
+    group.moves = moves;
+    tx.onUndone(() => (group.moves = before));
     this.#put(tx, group);
   }
 
@@ -191,6 +207,7 @@ export class Groups {
 
   /** Changes the limits of the group; Dispatcher.limit() holds it to them. */
   setLimits(tx: Transaction, group: Group, limits: GroupLimits): void {
+    if (group.topic.isDivided && Object.keys(limits).length > 0) throw movedAway(group.topic.name);
     const before = group.limits;
     group.limits = limits;
     tx.onUndone(() => {
@@ -207,6 +224,14 @@ export class Groups {
     tx.onUndone(() => {
       group.isIndexed = false;
     });
+    this.#put(tx, group);
+  }
+
+  /** Its partitions on this shard are others now: the index of dead letters is to be made anew. */
+  dropIndex(tx: Transaction, group: Group): void {
+    const prefix = deadTimesPrefix(group.topic.id, group.id);
+    tx.deleteRange(prefix, prefixEnd(prefix));
+    group.isIndexed = group.deadLetters === 0;
     this.#put(tx, group);
   }
 
@@ -258,7 +283,7 @@ export class Groups {
       const { limits = {} } = row;
       // The same object as long as they are the same: see Dispatcher.limit().
       if (JSON.stringify(group.limits) !== JSON.stringify(limits)) group.limits = limits;
-      group.deadLetters = countDeadLetters(view, topic.id, group.id);
+      group.deadLetters = countDeadLetters(view, topic, group.id);
       this.#loadPositions(view, group);
     }
     for (const gone of known.values()) {

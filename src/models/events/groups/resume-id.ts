@@ -99,3 +99,14 @@ function bytesOf(value: number): number {
   while (bytes < NUMBER_BYTES_MAX && value >= 2 ** (8 * bytes)) bytes++;
   return bytes;
 }
+
+/** Behind both: each is that of a shard with a part of the topic. */
+export function joinResumeIds(key: Buffer, first: string, second: string): string {
+  const [one, other] = [decodeResumeId(key, first), decodeResumeId(key, second)];
+  if (one === undefined || other === undefined) return second;
+  const partitions = other.partitions.map(({ sequence, offsetMin }, at) => ({
+    sequence: Math.max(sequence, one.partitions[at]?.sequence ?? 0),
+    offsetMin: Math.max(offsetMin, one.partitions[at]?.offsetMin ?? 0),
+  }));
+  return encodeResumeId(key, { ...other, partitions });
+}

@@ -4,7 +4,7 @@
  * nothing is held but a cursor.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU48Max } from "../../../base/key.ts";
+import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { FiredStates } from "../changes/fired-states.ts";
@@ -72,7 +72,7 @@ export interface SliceRequest {
   readonly open: Iterable<Delivery>;
   readonly cursor: ScanCursor;
   /** False: no room for this one, with which the next slice begins. */
-  readonly take: (found: Found) => boolean;
+  readonly take: (found: Found, behind: ScanCursor) => boolean;
 }
 
 export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest): Slice {
@@ -93,7 +93,7 @@ export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest)
     })) {
       const { event, readBytes } = step;
       const found = event && judge.find(name, event);
-      if (found !== undefined && !request.take(found))
+      if (found !== undefined && !request.take(found, [number, step.place]))
         return { scanned, next: cursorOf(number, after) };
       after = step.place;
       if (event !== undefined) scanned++;
@@ -102,6 +102,17 @@ export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest)
     }
   }
   return { scanned, next: undefined };
+}
+
+/** Ranks of cursors are in the order of the scan, as texts. */
+export function rankOf(scan: EventScan, [number, place]: ScanCursor): string {
+  if (typeof place !== "object") return keyU8(number) + (place ?? "");
+  const isBlocks = walksOf(scan)[number] === "blocks";
+  const isReverse = scan.order === "newest" && !isBlocks;
+  const parts = place.map((value, at) => {
+    return keyU48(isReverse || (isBlocks && at === 2) ? keyU48Max - value : value);
+  });
+  return keyU8(number) + parts.join("");
 }
 
 function cursorOf(number: number, after: WalkPlace | undefined): ScanCursor {

@@ -127,7 +127,8 @@ function* runSteps(
 /** The time of a place is 0 here. */
 function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): Generator<Step> {
   const [, number, seen] = after ?? [0, 0, keyU48Max];
-  for (const partition of how.topic.partitions.slice(Math.max(0, number))) {
+  for (const partition of how.topic.partitions) {
+    if (partition.number < number) continue;
     const before = partition.number === number ? Math.max(0, seen) : keyU48Max;
     const end = partition.blocksPrefix + keyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
@@ -159,7 +160,7 @@ function* rowSteps(
   for (const [key, value] of view.range(start, prefixEnd(prefix))) {
     const { due, createdAt, event } = decodeFailed(value);
     // Behind the group in all three, and at the end.
-    const partition = topic.partitions[readKeyU16(key, prefix.length + 4)];
+    const partition = topic.partitionAt(readKeyU16(key, prefix.length + 4));
     const offset = readKeyU48(key, key.length - 6);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
     const met = partition && {

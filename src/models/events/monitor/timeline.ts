@@ -36,7 +36,7 @@ export interface TimelineSource {
   readonly groups: readonly Group[];
   readonly edges: readonly number[];
   /** By partition: the sequence of the fired log at each edge. */
-  readonly sequences: readonly (readonly number[])[];
+  readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
 export function timelineOf(tip: ReadView, source: TimelineSource): TopicTimeline {
@@ -57,7 +57,7 @@ class TimelineReader {
   read(): TopicTimeline {
     const { groups, sequences } = this.#source;
     const fired = this.#bins();
-    for (const atEdges of sequences) {
+    for (const atEdges of sequences.values()) {
       fired.forEach((count, bin) => (fired[bin] = count + difference(atEdges, bin)));
     }
     const each = groups.map((group) => {
@@ -116,7 +116,7 @@ class TimelineReader {
   }
 
   #addUnsettled(at: GroupPartition, bins: number[]): void {
-    const atEdges = this.#source.sequences[at.partition.number] ?? [];
+    const atEdges = this.#source.sequences.get(at.partition.number) ?? [];
     const parts = [...at.unsettled()];
     // Where cancelled events are is not known before their turn: they are taken from the front.
     let cancelled = parts.reduce((sum, { count }) => sum + count, 0) - (at.lag - rowCount(at));

@@ -246,7 +246,8 @@ export class Publisher {
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
     const number = first + ((list.placement[i] as number) % topic.settings.partitions);
-    const partition = topic.partitions[number] as Partition;
+    const partition = topic.partition(number);
+    if (topic.isKeyless && list.placement[i] !== list.hash1[i]) this.#catalog.setKeyed(tx, topic);
     let share = this.#shares.get(partition);
     if (share === undefined) {
       share = this.#spareShares.pop() ?? new Share();
@@ -271,7 +272,7 @@ export class Publisher {
     const { outcome } = this;
     this.#expiredPartition = -1;
     const isDuplicate = this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
-      const partition = topic.partitions[number];
+      const partition = topic.partitionAt(number);
       if (partition === undefined) return false;
       if (!this.#isSame(tx, list, { i, topic, partition, offset })) return false;
       outcome.partition[i] = number;

@@ -211,7 +211,7 @@ export class RetentionRunner implements Sleeper {
       bytesMax:
         bytes === 0 && options.maxBytes === undefined
           ? Number.POSITIVE_INFINITY
-          : bytes / topic.partitions.length,
+          : bytes / topic.partitionCount,
       offsetMax: options.minOffset ?? Number.POSITIVE_INFINITY,
     };
   }

@@ -23,7 +23,7 @@ import { globalTopics, nameOf } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
 import type { AwaitedTopic, TopicRow, TopicSettings } from "./topic.ts";
-import { TOPICS_MAX, Topic, checkTopicSettings, settingsOf } from "./topic.ts";
+import { checkTopicSettings, movedAway, settingsOf, Topic, TOPICS_MAX } from "./topic.ts";
 
 interface Counters {
   nextTopicId: number;
@@ -112,6 +112,14 @@ export class Catalog {
     throw movedAway(nameOf(ref));
   }
 
+  /** The same, but also if another shard has a part of it. */
+  findWhole(ref: TopicRef): Topic | undefined {
+    const topic = this.findOpen(ref);
+    if (topic?.isDivided !== true) return topic;
+    this.onAway(topic);
+    throw movedAway(topic.name);
+  }
+
   /** The topic, created if it is new. */
   ensure(tx: Transaction, ref: TopicRef): Topic {
     const topic = this.findOpen(ref);
@@ -155,6 +163,7 @@ export class Catalog {
   ensurePriority(tx: Transaction, topic: Topic, priority: number): number {
     const first = topic.firstPartition(priority);
     if (first >= 0) return first;
+    if (topic.isDivided) throw movedAway(topic.name);
     const before = [...topic.priorities];
     const { length } = topic.partitions;
     topic.setPriorities([...before, priority]);
@@ -162,6 +171,21 @@ export class Catalog {
     this.#onPartitions(tx, topic, topic.partitions.slice(length));
     this.#put(tx, topic);
     return length;
+  }
+
+  /** Partitions of an open topic have moved between two other shards. */
+  setHomes(tx: Transaction, topic: Topic, homes: Topic["homes"]): void {
+    const before = topic.homes;
+    topic.homes = homes;
+    tx.onUndone(() => (topic.homes = before));
+    this.#put(tx, topic);
+  }
+
+  /** The topic gets an event with a partition_key. */
+  setKeyed(tx: Transaction, topic: Topic): void {
+    topic.isKeyless = false;
+    tx.onUndone(() => (topic.isKeyless = true));
+    this.#put(tx, topic);
   }
 
   /** Pauses or resumes deliveries of the topic. */
@@ -226,11 +250,13 @@ export class Catalog {
       for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
         const row = readJson<TopicRow>(value);
         const same = known.get(row.id);
-        const before = same?.away === row.away ? same : undefined;
+        const before = same !== undefined && isInPlace(same, row) ? same : undefined;
         if (before !== undefined) {
           before.settings = settingsOf(row);
           before.isPaused = row.paused ?? false;
           before.awaited = row.awaited;
+          before.homes = row.homes;
+          before.isKeyless = row.keyless ?? false;
           before.setPriorities(row.priorities ?? []);
         }
         this.#remember(before ?? new Topic(readTopicKey(key), row));
@@ -281,6 +307,7 @@ export class Catalog {
     tx.put(countersKey, jsonValue({ ...counters, nextTopicId: counters.nextTopicId + 1 }));
     const topic = new Topic(ref, { ...settings, id: counters.nextTopicId, createdAt: tx.now });
     topic.awaited = awaited;
+    topic.isKeyless = settings.partitions > 1;
     this.#remember(topic);
     tx.onUndone(() => this.#forget(topic));
     tx.onApplied(() => this.#onCreated(topic));
@@ -293,17 +320,16 @@ export class Catalog {
   }
 }
 
+function isInPlace({ away, held }: Topic, row: TopicRow): boolean {
+  return away === row.away && String(held) === String(row.held);
+}
+
 /** All but the topic's own row. */
 export function deleteTopicRows(tx: Transaction, topicId: number): void {
   for (const prefix of perTopicPrefixes) {
     const start = prefix + keyU32(topicId);
     tx.deleteRange(start, prefixEnd(start));
   }
-}
-
-export function movedAway(name: string): CronosError {
-  const text = `Topic ${name} is moving between shards: nothing was done, send it again`;
-  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false, isMoving: true } });
 }
 
 /** Throws INVALID_ARGUMENT unless `name` can be a topic's. */

@@ -81,7 +81,7 @@ const leftOutKind = kind(17);
 const parkedKind = kind(18);
 const ratePrefix = kind(19);
 const deadTimePrefix = kind(20);
-const notePrefix = kind(21);
+export const notePrefix = kind(21);
 export const jobPrefix: Key = kind(22);
 export const webhookPrefix: Key = kind(23);
 const pastRunsKind = kind(24);
@@ -107,6 +107,16 @@ export const perTopicPrefixes: readonly Key[] = [
   webhookPrefix,
   pastRunsKind,
 ];
+
+/** Of these, the kinds that belong to a partition: with where its number is in their keys. */
+export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
+  ...[partitionPrefix, blockPrefix, duePrefix, dedupReachPrefix, firedPrefix].map((each) => {
+    return [each, 6] as const;
+  }),
+  ...[positionPrefix, retryPrefix, deadLetterPrefix, leasePrefix, leftOutKind, parkedKind].map(
+    (each) => [each, 10] as const,
+  ),
+]);
 
 /** Where a partition's rows of one kind start: prefix + topic id + partition. */
 const PARTITION_KEY_LENGTH = 2 + 4 + 2;

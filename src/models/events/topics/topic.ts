@@ -68,6 +68,10 @@ export interface TopicRow extends TopicSettings {
   readonly awaited?: AwaitedTopic;
   /** See Topic.away. */
   readonly away?: number | undefined;
+  /** These three: see Topic. */
+  readonly homes?: readonly number[] | undefined;
+  readonly held?: readonly number[] | undefined;
+  readonly keyless?: boolean | undefined;
 }
 
 /**
@@ -99,6 +103,8 @@ export class Topic {
   readonly createdAt: number;
   readonly priorities: number[] = [];
   readonly #partitions: Partition[] = [];
+  /** The same by their numbers. */
+  readonly #numbered: (Partition | undefined)[] = [];
   settings: TopicSettings;
   /** Its events are not delivered. */
   isPaused: boolean;
@@ -108,6 +114,12 @@ export class Topic {
    * shard this is the shard that has its events. See docs/design/shards.md.
    */
   readonly away: number | undefined;
+  /** On the meta shard, if the topic is divided among shards: the shard of each partition. */
+  homes: readonly number[] | undefined;
+  /** If it is divided: the numbers of the partitions that this shard has, ascending. */
+  readonly held: readonly number[] | undefined;
+  /** It has several partitions, and each event is in that of its id: none had a partition_key. */
+  isKeyless: boolean;
   /** It was opened after a move: its counters did not begin here. */
   hasArrived = false;
   /** Nothing is delivered, since it is about to move. */
@@ -122,13 +134,36 @@ export class Topic {
     this.isPaused = row.paused ?? false;
     this.awaited = row.awaited;
     this.away = row.away;
+    this.homes = row.homes;
+    this.held = row.held;
+    this.isKeyless = row.keyless ?? false;
     this.#addPartitions(0);
     this.setPriorities(row.priorities ?? []);
   }
 
-  /** Those of all priorities. */
+  /** Those of all priorities that this shard has, ascending. */
   get partitions(): readonly Partition[] {
     return this.#partitions;
+  }
+
+  /** On all shards. */
+  get partitionCount(): number {
+    return (this.priorities.length + 1) * this.settings.partitions;
+  }
+
+  /** Other shards have some of its partitions. Such a topic has no priorities or limits. */
+  get isDivided(): boolean {
+    return this.held !== undefined;
+  }
+
+  /** All of it is open on this shard. */
+  get isWhole(): boolean {
+    return this.away === undefined && this.held === undefined;
+  }
+
+  /** Undefined: there is none, or not on this shard. */
+  partitionAt(number: number): Partition | undefined {
+    return this.#numbered[number];
   }
 
   /** The first partition for events with this priority; -1 when there are none yet. */
@@ -149,7 +184,7 @@ export class Topic {
   setPriorities(priorities: readonly number[]): void {
     const known = Math.min(this.priorities.length, priorities.length);
     this.priorities.length = known;
-    if (this.away === undefined) this.#partitions.length = (known + 1) * this.settings.partitions;
+    if (this.isWhole) this.#partitions.length = this.#numbered.length = this.partitionCount;
     for (const priority of priorities.slice(known)) {
       this.priorities.push(priority);
       this.#addPartitions(priority);
@@ -166,13 +201,18 @@ export class Topic {
       ...(priorities.length > 0 ? { priorities } : {}),
       ...(awaited === undefined ? {} : { awaited }),
       ...(away === undefined ? {} : { away }),
+      ...(this.homes === undefined ? {} : { homes: this.homes }),
+      ...(this.held === undefined ? {} : { held: this.held }),
+      ...(this.isKeyless ? { keyless: true } : {}),
     };
   }
 
   #addPartitions(priority: number): void {
     if (this.away !== undefined) return;
-    for (let k = 0; k < this.settings.partitions; k++) {
-      this.#partitions.push(new Partition(this, this.#partitions.length, priority));
+    const first = this.#numbered.length;
+    const all = Array.from({ length: this.settings.partitions }, (_, k) => first + k);
+    for (const number of this.held ?? all) {
+      this.#partitions.push((this.#numbered[number] = new Partition(this, number, priority)));
     }
   }
 
@@ -183,11 +223,13 @@ export class Topic {
 
   /** The partition, or INVALID_ARGUMENT when the topic has no such one. */
   partition(number: number): Partition {
-    const partition = this.partitions[number];
+    const partition = this.#numbered[number];
     if (partition !== undefined) return partition;
+    const isKnown = Number.isInteger(number) && number >= 0 && number < this.partitionCount;
+    if (isKnown) throw movedAway(this.name);
     throw new CronosError(
       "INVALID_ARGUMENT",
-      `Partition of ${this.name} must be from 0 to ${this.partitions.length - 1}: got ${number}`,
+      `Partition of ${this.name} must be from 0 to ${this.partitionCount - 1}: got ${number}`,
     );
   }
 
@@ -196,4 +238,9 @@ export class Topic {
     for (const partition of this.partitions) pending += partition.pending;
     return pending;
   }
+}
+
+export function movedAway(name: string): CronosError {
+  const text = `Topic ${name} is moving between shards: nothing was done, send it again`;
+  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false, isMoving: true } });
 }

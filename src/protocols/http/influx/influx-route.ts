@@ -8,7 +8,9 @@ import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-acc
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
-import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
+import type { WriteLines } from "../../../engine/series/results/write-service.ts";
+import type { WriteSender } from "../../../engine/series/spread/passed-writes.ts";
+import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
 
@@ -24,9 +26,11 @@ export interface InfluxBackend {
     SeriesAccess,
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
   >;
-  readonly writes: Pick<SeriesWriteService, "write">;
+  readonly writes: {
+    write(request: WriteLines, sender: WriteSender): Promise<Pick<WriteReport, "message">>;
+  };
   readonly queries: Pick<QueryService, "run" | "registry">;
-  readonly requests: RequestTracker;
+  readonly requests: Pick<RequestTracker, "count" | "watch">;
   /** Absent: nothing is limited. */
   readonly limits?: Limits | undefined;
   /** Streaming queries, and their clock. */

@@ -114,7 +114,8 @@ export async function writeLines(
   access.authorizeWrite(caller, { database, lines, client });
   if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
   try {
-    const { message } = await writes.write({ ...target, isStrict: true, isUnordered: true });
+    const wanted = { ...target, isStrict: true, isUnordered: true };
+    const { message } = await writes.write(wanted, { caller, client });
     return message === undefined ? noContent : influxError(400, message);
   } catch (error) {
     return writeError(error, database);

@@ -23,7 +23,10 @@ const backlogFields = {
 export const topicStandingFields = {
   ...backlogFields,
   nextDueAt: at("When the next pending event is due"),
-  shard: count("With several shards: the one that has the topic"),
+  shard: count("With several shards: the one that has the topic, or its first partition"),
+  partitionShards: optional(
+    array(integer(), { description: "If it is divided among shards: that of each partition" }),
+  ),
   published: count("Events since the topic was created"),
   fired: count("Of them, those that have become due"),
   groups: optional(

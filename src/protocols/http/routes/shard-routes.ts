@@ -4,7 +4,8 @@ import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/gate.ts";
-import type { ShardChange, TopicMove } from "../../../engine/shards/shard-control.ts";
+import type { ShardChange, TopicChange } from "../../../engine/shards/shard-control.ts";
+import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
 import { json, ok, route } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
@@ -99,6 +100,7 @@ const move = route({
     slots: optional(string({ description: "One, or first-last: 0-4095", maxLength: 32 })),
     node: optional(node),
     topic: optional(string({ maxLength: 1024 })),
+    partitions: optional(string({ description: "Of the topic: 0-3. Default: all", maxLength: 32 })),
     namespace: optional(string({ description: "Of the topic. Default: global", maxLength: 1024 })),
   }),
   responses,
@@ -107,10 +109,17 @@ const move = route({
       const { topic, namespace = "global" } = body;
       const given = [body.slots, topic, body.node].filter((each) => each !== undefined);
       if (given.length !== 1) return oneOf("slots, topic", "node");
-      if (topic !== undefined) return { kind: "move topic", shard: body.shard, namespace, topic };
+      if (topic !== undefined) {
+        const partitions =
+          body.partitions === undefined ? undefined : partitionsOf(body.partitions);
+        return { kind: "move topic", shard: body.shard, namespace, topic, partitions };
+      }
+      if (body.partitions !== undefined) {
+        throw new CronosError("INVALID_ARGUMENT", "Partitions must be given with their topic");
+      }
       if (body.node !== undefined)
         return { kind: "move shard", shard: body.shard, node: body.node };
-      return { kind: "move slots", shard: body.shard, slots: slotsOf(body.slots ?? "") };
+      return { kind: "move slots", shard: body.shard, slots: rangeOf("Slots", body.slots ?? "") };
     });
   },
 });
@@ -129,7 +138,7 @@ export const shardRoutes: readonly Route[] = [list, add, drain, move, rebalance]
 
 async function change(
   { caller, shards }: HttpBackend,
-  wanted: () => ShardChange | TopicMove,
+  wanted: () => ShardChange | TopicChange,
 ): Promise<RouteAnswer> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
   if (shards === undefined) {
@@ -144,9 +153,18 @@ function oneOf(one: string, other: string): never {
   throw new CronosError("INVALID_ARGUMENT", `Exactly one of ${one} and ${other} must be given`);
 }
 
-function slotsOf(text: string): [number, number] {
+function partitionsOf(text: string): number[] {
+  const [first, last] = rangeOf("Partitions", text);
+  if (first <= last && last < PARTITIONS_MAX) {
+    return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  }
+  const expected = `from 0 to ${PARTITIONS_MAX - 1}, the lower one first`;
+  throw new CronosError("INVALID_ARGUMENT", `Partitions must be ${expected}: got ${text}`);
+}
+
+function rangeOf(what: string, text: string): [number, number] {
   const [, first, last = first] = /^\s*(\d+)(?:\s*-\s*(\d+))?\s*$/.exec(text) ?? [];
   if (first !== undefined) return [Number(first), Number(last)];
   const got = JSON.stringify(text);
-  throw new CronosError("INVALID_ARGUMENT", `Slots must be a number, or first-last: got ${got}`);
+  throw new CronosError("INVALID_ARGUMENT", `${what} must be a number, or first-last: got ${got}`);
 }

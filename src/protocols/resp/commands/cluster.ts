@@ -73,7 +73,7 @@ export const clusterCommands: readonly CommandSpec[] = [
   accepted("readwrite", "Ends READONLY", (client) => {
     client.readsOld = false;
   }),
-  accepted("asking", "Follows a redirection: a no-op, no slots are moved", () => {}),
+  accepted("asking", "Follows a redirection: a no-op, a new owner serves at once", () => {}),
 ];
 
 /** A command that says OK. */

@@ -1,5 +1,6 @@
 /** The answers of Redis Cluster, on the port that each shard has for its clients. */
 import { keySlot } from "../../../base/crc16.ts";
+import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { address } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -10,7 +11,7 @@ export function routesItself({ server, attributes }: RespClient): boolean {
   return server.redirects && attributes.routing !== "server";
 }
 
-/** Throws CROSSSLOT or MOVED unless all keys of the commands are in one slot of this shard. */
+/** Throws CROSSSLOT, MOVED or ASK unless all keys of the commands are in one slot of this shard. */
 export function checkSlots(client: RespClient, commands: readonly SentCommand[]): void {
   const { routing } = client.server;
   let slot = -1;
@@ -30,5 +31,15 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   const place = routing.portOf(owner);
   // A shard that has never listened is reached as from any other port.
   if (owner === links.own || place === undefined) return;
-  throw new ReplyError(`MOVED ${slot} ${place.host ?? address(client).host}:${place.port}`);
+  const word = isPassing(routes.map, slot, links.own) ? "ASK" : "MOVED";
+  throw new ReplyError(`${word} ${slot} ${place.host ?? address(client).host}:${place.port}`);
+}
+
+/**
+ * Whether the slot is still moving away from this shard. Some clients follow ASK only to nodes that
+ * they know, so it is not said of a shard that gets its first slots.
+ */
+function isPassing(map: SlotMap, slot: number, own: number): boolean {
+  if (map.sourceOf(slot) !== own) return false;
+  return map.ranges.some(([, , owner, source = owner]) => source === map.ownerOf(slot));
 }

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { runCommand } from "../../../test/support/server-process.ts";
+
+test("cronosdb bench shards prints each load for each count, and leaves nothing", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-compare-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const flags = ["--processes", "1,2", "--duration", "100ms", "--data-dir", folder];
+  const { code, stdout, stderr } = await runCommand(["bench", "shards", ...flags]);
+  assert.equal(code, 0, stderr);
+  const [titles, ...lines] = stdout.trim().split("\n");
+  assert.match(titles ?? "", /^PROCESSES +1 +2$/);
+  assert.equal(lines.length, 5);
+  for (const line of lines) assert.match(line, /\/s.* [\d,.]*[1-9][\d,.]* +[\d,.]+ \(\d+\.\d ×\)$/);
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test("it names what is wrong with its flags", async () => {
+  const wrong = await runCommand(["bench", "shards", "--processes", "1,many"]);
+  assert.match(wrong.stderr, /Use numbers from 1 to 64/);
+  const missing = await runCommand(["bench", "shards", "--data-dir", "/no/such/folder"]);
+  assert.match(missing.stderr, /^cronosdb: .*\/no\/such\/folder/);
+});

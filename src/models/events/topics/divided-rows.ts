@@ -1,0 +1,25 @@
+/** The rows of a topic that is divided among shards, when this one gets or loses partitions. */
+import { keyU32, readKeyU16 } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { perPartitionPrefixes, prefixEnd } from "./rows.ts";
+
+/** Deletes the rows of all partitions but these. */
+export function deleteOtherPartitions(
+  tx: Transaction,
+  topicId: number,
+  held: readonly number[],
+): void {
+  const kept = new Set(held);
+  for (const [kind, numberAt] of perPartitionPrefixes) {
+    const end = prefixEnd(kind + keyU32(topicId));
+    for (let start = kind + keyU32(topicId); start < end;) {
+      const [row] = tx.range(start, end, { limit: 1 });
+      if (row === undefined) break;
+      const prefix = row[0].slice(0, numberAt + 2);
+      start = prefixEnd(prefix);
+      if (kept.has(readKeyU16(prefix, numberAt))) continue;
+      if (prefix === row[0]) tx.delete(prefix);
+      else tx.deleteRange(prefix, start);
+    }
+  }
+}

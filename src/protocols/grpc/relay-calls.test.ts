@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect as connectSocket } from "node:net";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { status } from "@grpc/grpc-js";
+import type { ServiceError } from "@grpc/grpc-js";
+import { GrpcCaller, nextOf } from "../../../test/support/grpc-caller.ts";
+import { open } from "../../engine/open.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { CronosError } from "../../base/errors.ts";
+import { listenGrpc } from "./listen.ts";
+
+/** Two databases, so that it shows which one has answered. */
+async function served(t: TestContext) {
+  const [own, other, clock] = [await open(":memory:"), await open(":memory:"), new RealClock()];
+  const at = { address: "127.0.0.1:0", clock };
+  const meta = await listenGrpc({ ...at, engine: other });
+  const state = { isDown: false };
+  const front = await listenGrpc({
+    ...at,
+    engine: own,
+    front: {
+      connect: async () => {
+        if (state.isDown) throw new CronosError("UNAVAILABLE", "Shard 0 is not running: 100 %");
+        return connectSocket(Number(meta.address.split(":")[1]), "127.0.0.1");
+      },
+    },
+  });
+  const caller = new GrpcCaller(front.address);
+  t.after(async () => {
+    caller.close();
+    await Promise.all([front.close(), meta.close()]);
+    await Promise.all([own.close(), other.close()]);
+  });
+  return { own, other, meta, front, caller, state };
+}
+
+test("publishes are answered here, and other calls there, with errors and streams", async (t) => {
+  const { own, other, caller } = await served(t);
+  const event = { topic: "here", message_id: "1", schedule_ts: 1, payload: Buffer.from("x") };
+  await caller.call("EventService", "Publish", { event });
+  assert.equal((await own.events.listTopics())[0]?.topic, "here");
+  const payload = Buffer.alloc(1_000_000, 7);
+  for (const id of "abcdefgh") await other.events.publish({ topic: "there", id, payload });
+  const replay = caller.read("EventService", "Replay", { topic: "there", partition_id: -1 });
+  const replayed = (await replay.toArray()) as { event: { payload: Buffer } }[];
+  assert.equal(replayed.filter((each) => payload.equals(each.event.payload)).length, 8);
+  const listed = caller.call("EventService", "ListPending", { topic: "ä 100%" });
+  await assert.rejects(listed, ({ code, details, metadata }: ServiceError) => {
+    assert.deepEqual([code, details], [status.NOT_FOUND, "Topic ä 100% does not exist"]);
+    return String(metadata.get("cronos-code")) === "NOT_FOUND";
+  });
+  const ids = Array.from({ length: 20_000 }, (_, n) => `${n}`.repeat(20));
+  const cancel = { topic: "there", message_ids: [...ids, "a"] };
+  assert.equal((await caller.call("EventService", "Cancel", cancel))["cancelled_count"], 1);
+});
+
+test("calls fail as unavailable when either end stops", async (t) => {
+  const { other, meta, front, caller, state } = await served(t);
+  for (const n of [0, 1])
+    await other.events.publish({ topic: "t", id: `${n}`, payload: "x", in: n * 1e9 });
+  const replay = async () => {
+    const stream = caller.read("EventService", "Replay", {
+      topic: "t",
+      partition_id: -1,
+      speed: 1,
+    });
+    const failed = once(stream, "error");
+    await nextOf(stream);
+    return { failed };
+  };
+  const first = await replay();
+  await Promise.all([meta.close(), first.failed]);
+  assert.equal((await first.failed)[0].code, status.UNAVAILABLE);
+  state.isDown = true;
+  await assert.rejects(caller.call("TopicService", "ListTopics"), {
+    code: status.UNAVAILABLE,
+    details: "Shard 0 is not running: 100 %",
+  });
+  await front.drain();
+});

@@ -1,0 +1,159 @@
+/**
+ * In a process of a shard other than the meta shard: answered here are the calls that programs make
+ * all the time. The others go on to the meta shard, message by message, and are not decoded here.
+ *
+ * forward-calls.ts passes on streams of HTTP/2 instead, so all that it answers is parsed twice.
+ */
+import { connect, constants } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import { Metadata, status } from "@grpc/grpc-js";
+import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
+import { toCronosError } from "../../base/errors.ts";
+import type { MetaRoute } from "../leader-route.ts";
+import type { ClientSocket } from "../open-port.ts";
+import { notRun, settings, unavailable } from "./forward-calls.ts";
+import { failCall } from "./services/live-calls.ts";
+import type { LiveCalls } from "./services/live-calls.ts";
+
+const answeredHere = /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Stream)?|Subscribe|Ack)$/;
+/** Whether it is compressed, and its length. */
+const HEADER_BYTES = 5;
+/** Those of the protocol, which each end sets itself. */
+const ofProtocol = /^(?::|content-type$|date$|te$|grpc-(?:status|message|timeout|.*encoding)$)/;
+
+type Call = ServerDuplexStream<Buffer, Buffer>;
+
+interface Peer {
+  readonly socket: ClientSocket;
+  session?: Promise<ClientHttp2Session> | undefined;
+}
+
+export function isRelayed(path: string): boolean {
+  return !answeredHere.test(path);
+}
+
+export class RelayedCalls {
+  readonly #route: MetaRoute;
+  readonly #live: LiveCalls;
+  /** Each connection of a client goes on as one of its own. */
+  readonly #peers = new Map<string, Peer>();
+
+  constructor(route: MetaRoute, live: LiveCalls) {
+    [this.#route, this.#live] = [route, live];
+  }
+
+  /** To be told each connection before its first call. */
+  connected(socket: ClientSocket): void {
+    const [name, peer] = [`${socket.remoteAddress}:${socket.remotePort}`, { socket } as Peer];
+    this.#peers.set(name, peer);
+    socket.once("close", () => {
+      if (this.#peers.get(name) === peer) this.#peers.delete(name);
+      peer.session?.then((session) => session.destroy()).catch(() => {});
+    });
+  }
+
+  /** Serves the rpcs that are not answered here, and returns the others. */
+  addTo(server: Server, service: ServiceDefinition): ServiceDefinition {
+    const asIs = (bytes: Buffer): Buffer => bytes;
+    for (const { path, responseStream } of Object.values(service)) {
+      const relay = (call: Call): void => void this.#relay(call, path, responseStream);
+      if (isRelayed(path)) server.register(path, relay, asIs, asIs, "bidi");
+    }
+    return Object.fromEntries(Object.entries(service).filter(([, { path }]) => !isRelayed(path)));
+  }
+
+  async #relay(call: Call, path: string, isEndless: boolean): Promise<void> {
+    let request: ClientHttp2Stream;
+    try {
+      const session = await this.#sessionOf(call.getPeer());
+      const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
+      request = session.request({ ...call.metadata.toHttp2Headers(), ...own, te: "trailers" });
+    } catch (error) {
+      return end(call, { ...unavailable(toCronosError(error).message), ...notRun });
+    }
+    const cancel = (): void => request.close(constants.NGHTTP2_CANCEL);
+    call.once("cancelled", cancel);
+    passAnswers(request, call);
+    if (call.cancelled) return cancel();
+    const stop = (details: string): void => {
+      failCall(call, { code: status.UNAVAILABLE, details });
+      cancel();
+    };
+    if (isEndless) request.once("close", this.#live.add(stop));
+    return passRequests(call, request);
+  }
+
+  #sessionOf(name: string): Promise<ClientHttp2Session> {
+    const peer = this.#peers.get(name);
+    if (peer === undefined) throw new Error("The client is gone");
+    const forget = (): void => void (peer.session === opening && (peer.session = undefined));
+    const opening = (peer.session ??= this.#route.connect(peer.socket).then((connection) => {
+      const session = connect("http://cronosdb", { createConnection: () => connection, settings });
+      return session.on("error", forget).once("close", forget).once("goaway", forget);
+    }));
+    opening.catch(forget);
+    return opening;
+  }
+}
+
+function passRequests(call: Call, request: ClientHttp2Stream): void {
+  call.on("data", (message: Buffer) => {
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUInt32BE(message.length, 1);
+    if (request.writable && !request.write(Buffer.concat([header, message]))) call.pause();
+  });
+  request.on("drain", () => call.resume());
+  call.once("end", () => request.end());
+}
+
+function passAnswers(request: ClientHttp2Stream, call: Call): void {
+  let trailers: IncomingHttpHeaders | undefined;
+  request.on("response", (headers) => {
+    if (headers["grpc-status"] !== undefined) trailers = headers;
+    else call.sendMetadata(metadataOf(headers));
+  });
+  request.on("trailers", (received) => (trailers = received));
+  const take = messageReader((message) => {
+    if (!call.writableEnded && !call.write(message)) request.pause();
+  });
+  request.on("data", take).on("error", () => {});
+  call.on("drain", () => request.resume());
+  const finish = (): void => {
+    const isRefused = request.rstCode === constants.NGHTTP2_REFUSED_STREAM;
+    const gone = { ...unavailable("The process of shard 0 is gone"), ...(isRefused && notRun) };
+    end(call, trailers ?? gone);
+    // The client may still be sending.
+    request.close();
+  };
+  request.once("end", finish).once("close", finish);
+}
+
+function end(call: Call, trailers: Readonly<Record<string, unknown>>): void {
+  if (call.cancelled || call.writableEnded) return;
+  const [code, metadata] = [Number(trailers["grpc-status"]), metadataOf(trailers)];
+  if (code === status.OK) return void call.end(metadata);
+  const failure = { code, details: decodeURI(String(trailers["grpc-message"] ?? "")), metadata };
+  return failCall(call, failure);
+}
+
+function metadataOf(headers: Readonly<Record<string, unknown>>): Metadata {
+  const own = Object.entries(headers).filter(([name]) => !ofProtocol.test(name));
+  return Metadata.fromHttp2Headers(Object.fromEntries(own) as IncomingHttpHeaders);
+}
+
+/** Returns what takes the bytes of a stream, in any pieces. */
+function messageReader(onMessage: (message: Buffer) => void): (piece: Buffer) => void {
+  let [pieces, length, needed] = [[] as Buffer[], 0, HEADER_BYTES];
+  return (piece) => {
+    pieces.push(piece);
+    if ((length += piece.length) < needed) return;
+    let bytes = pieces.length === 1 ? piece : Buffer.concat(pieces);
+    for (;;) {
+      needed = HEADER_BYTES + (bytes.length < HEADER_BYTES ? 0 : bytes.readUInt32BE(1));
+      if (bytes.length < needed) break;
+      onMessage(bytes.subarray(HEADER_BYTES, needed));
+      bytes = bytes.subarray(needed);
+    }
+    [pieces, length] = [bytes.length === 0 ? [] : [bytes], bytes.length];
+  };
+}

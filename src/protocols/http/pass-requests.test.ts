@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { connect } from "node:net";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { frontRequests } from "./front-requests.ts";
+
+/** It answers with its name and what it has got; /gone ends the connection. */
+async function named(t: TestContext, name: string) {
+  const server = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray());
+    if (request.url === "/gone") request.socket.destroy();
+    else response.end(`${name} ${body}`);
+  });
+  t.after(() => server.close().closeAllConnections());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return { server, port: (server.address() as AddressInfo).port };
+}
+
+test("a front answers what programs send all the time, and passes on the rest", async (t) => {
+  const [meta, front] = [await named(t, "meta"), await named(t, "front")];
+  let takesPoints = true;
+  const route = { connect: async () => connect(meta.port), takesPoints: () => takesPoints };
+  frontRequests(front.server, route, undefined);
+  const post = async (path: string, headers = {}): Promise<string> => {
+    const url = `http://127.0.0.1:${front.port}${path}`;
+    return (await fetch(url, { method: "POST", body: "x", headers })).text();
+  };
+  for (const path of ["/write?db=a", "/api/v1/topics/t/events/batch", "/api/v1/deliveries/ack"]) {
+    assert.equal(await post(path), "front x");
+    assert.equal(await post(path, { cookie: "a=b" }), "meta x");
+    assert.equal(await post(path, { authorization: "Token key" }), "meta x");
+  }
+  takesPoints = false;
+  for (const path of ["/write", "/query", "/api/v1/topics/t/events/cancel"]) {
+    assert.equal(await post(path), "meta x");
+  }
+  assert.match(await post("/gone"), /The process of shard 0 is gone: the request may have been/);
+});

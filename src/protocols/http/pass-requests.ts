@@ -1,0 +1,138 @@
+/**
+ * Passes requests on to another server, and its answers back, streams too. Each connection of a
+ * client goes on as one of its own, so that the other server knows its clients.
+ */
+import { Agent, request as openRequest } from "node:http";
+import type { ClientRequest, IncomingMessage, RequestListener } from "node:http";
+import type { Server, ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { MetaRoute } from "../leader-route.ts";
+import { readOnlyHeader } from "./console/visits.ts";
+import { withoutPrefix } from "./console/web-settings.ts";
+import type { WebSettings } from "./console/web-settings.ts";
+import { httpError, retryAfterSeconds } from "./http-errors.ts";
+
+/** About one connection, and not about the request. */
+const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade", "expect"]);
+
+export interface OtherServer {
+  readonly route: MetaRoute;
+  /** For errors. */
+  readonly name: string;
+  readonly web: WebSettings | undefined;
+}
+
+/** False: the request is to be passed on. `url` is without the prefix. */
+type TakeHere = (request: IncomingMessage, url: string, answer: () => void) => boolean;
+
+/** Takes over the requests of a server. */
+export function passRequests(server: Server, to: OtherServer, takeHere: TakeHere): void {
+  const { route, name, web } = to;
+  // The first listener answers; those behind it only count.
+  const [answer, ...others] = server.listeners("request") as RequestListener[];
+  const agents = new WeakMap<Duplex, Agent>();
+  server.removeAllListeners("request");
+  server.on("request", (request, response) => {
+    const url = withoutPrefix(request.url ?? "", web?.prefix ?? "");
+    if (takeHere(request, url, () => answer?.(request, response))) return;
+    const { socket } = request;
+    const agent = agents.get(socket) ?? agentOf(socket, route);
+    agents.set(socket, agent);
+    forward({ request, response, agent, name, url, added: addedHeaders(request, web) });
+  });
+  for (const each of others) server.on("request", each);
+}
+
+/** What the other server cannot see for itself. */
+function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined): string[] {
+  return [
+    ...(socket instanceof TLSSocket ? ["x-forwarded-proto", "https"] : []),
+    ...(web?.mode() === "read-only" ? [readOnlyHeader, "1"] : []),
+  ];
+}
+
+/** Opens one connection at a time, for one client. */
+function agentOf(client: IncomingMessage["socket"], route: MetaRoute): Agent {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  agent.createConnection = (_options, done) => {
+    const connecting = route.connect(client);
+    // An agent takes any stream that a request can be written to.
+    const opened = done as (error: Error | null, connection?: Duplex) => void;
+    connecting.then(
+      (connection) => opened(null, connection),
+      (error: Error) => opened(error),
+    );
+    return undefined;
+  };
+  client.once("close", () => agent.destroy());
+  return agent;
+}
+
+interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly agent: Agent;
+  readonly name: string;
+  /** Without the prefix. */
+  readonly url: string;
+  /** Names and values of headers. */
+  readonly added: readonly string[];
+}
+
+function forward(exchange: Exchange, isAgain = false): void {
+  const { request, response, agent, url: path, added } = exchange;
+  const { method = "GET", headers } = request;
+  const hasBody = "transfer-encoding" in headers || Number(headers["content-length"] ?? 0) > 0;
+  const forwarded: ClientRequest = openRequest({
+    agent,
+    method,
+    path,
+    headers: [...passedOn(request.rawHeaders), ...added],
+  });
+  response.once("close", () => forwarded.destroy());
+  forwarded.once("response", (answer) => {
+    response.writeHead(
+      answer.statusCode ?? 502,
+      answer.statusMessage ?? "",
+      passedOn(answer.rawHeaders),
+    );
+    // A stream may send nothing for long.
+    response.flushHeaders();
+    answer.pipe(response);
+    answer.once("error", () => response.destroy());
+  });
+  forwarded.on("error", (error) => {
+    if (response.headersSent || response.destroyed) return void response.destroy();
+    // The other server has closed an idle connection just then.
+    const isUnread = forwarded.reusedSocket && !hasBody && !isAgain;
+    if (isUnread) forward(exchange, true);
+    else fail(exchange, error);
+  });
+  if (hasBody) request.pipe(forwarded);
+  else forwarded.end();
+}
+
+function passedOn(rawHeaders: readonly string[]): string[] {
+  const headers: string[] = [];
+  for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
+    const [name = "", value = ""] = rawHeaders.slice(at, at + 2);
+    if (!ofConnection.has(name.toLowerCase())) headers.push(name, value);
+  }
+  return headers;
+}
+
+function fail({ url, response, name }: Exchange, thrown: Error): void {
+  const text = `${name} is gone: the request may have been done or not`;
+  const error = isCronosError(thrown) ? thrown : new CronosError("UNAVAILABLE", text);
+  const { status, body } = httpError(error);
+  const isInflux = !url.startsWith("/api/") && !url.startsWith("/session");
+  response.writeHead(status, {
+    "content-type": "application/json; charset=utf-8",
+    "retry-after": String(retryAfterSeconds),
+    // What the client still sends is read by nobody.
+    connection: "close",
+  });
+  response.end(JSON.stringify(isInflux ? { error: body.error.message } : body));
+}

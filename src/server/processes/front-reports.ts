@@ -1,0 +1,110 @@
+/** What other processes have served of gRPC and HTTP, for the metrics of the meta shard. */
+import type { Links, Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
+import type { HttpObservation } from "../../protocols/http/http-server.ts";
+import type { RequestTracker } from "../../protocols/http/influx/request-tracker.ts";
+import type { ServerMetrics } from "../metrics/server-metrics.ts";
+
+const REPORT_MS = 100;
+const ANSWER_MS_MAX = 1_000;
+
+/** By the name of the listener: those that do not go on to the meta shard. */
+export type ConnectionCounts = Readonly<Record<string, number>>;
+
+/** The durations of the calls and requests that are alike otherwise. */
+type Durations<Seen> = Map<string, { readonly seen: Seen; readonly durationsMs: number[] }>;
+
+interface Report {
+  readonly calls: Durations<CallObservation>;
+  readonly requests: Durations<HttpObservation>;
+  /** The senders of points. */
+  readonly writers: string[];
+}
+
+interface Calls {
+  served(report: Report): void;
+  /** Sends the report first. */
+  connections(): ConnectionCounts;
+}
+
+interface Receivers {
+  readonly metrics: Pick<ServerMetrics, "grpcCall" | "httpRequest">;
+  readonly requests: Pick<RequestTracker, "count">;
+}
+
+export class FrontReports {
+  connections: () => ConnectionCounts = () => ({});
+  readonly #links: Links;
+  readonly #clock: Clock;
+  readonly #service: Service<Calls>;
+  #receivers: Receivers | undefined;
+  #report: Report | undefined;
+  #timer: Timer | undefined;
+
+  constructor(links: Links, clock: Clock) {
+    [this.#links, this.#clock] = [links, clock];
+    this.#service = links.offer<Calls>("fronts", {
+      served: (_from, report) => this.#receivers && replay(report, this.#receivers),
+      connections: () => {
+        this.#send();
+        return this.connections();
+      },
+    });
+  }
+
+  /** This and the next are for the meta shard. */
+  sendTo(receivers: Receivers): void {
+    this.#receivers = receivers;
+  }
+
+  /** Resolves when what the others have served until now is counted. */
+  async collect(): Promise<ConnectionCounts[]> {
+    const asked = this.#links.others.map((other) => {
+      const counts = this.#service.call(other, "connections").catch(() => undefined);
+      return within(this.#clock, ANSWER_MS_MAX, counts);
+    });
+    return (await Promise.all(asked)).filter((counts) => counts !== undefined);
+  }
+
+  grpcCall(seen: CallObservation): void {
+    add(this.#open.calls, `${seen.method} ${seen.code}`, seen);
+  }
+
+  httpRequest(seen: HttpObservation): void {
+    add(this.#open.requests, `${seen.method} ${seen.path} ${seen.status}`, seen);
+  }
+
+  pointsFrom(sender: string): void {
+    this.#open.writers.push(sender);
+  }
+
+  get #open(): Report {
+    this.#timer ??= this.#clock.after(REPORT_MS, () => this.#send());
+    return (this.#report ??= { calls: new Map(), requests: new Map(), writers: [] });
+  }
+
+  #send(): void {
+    if (this.#report !== undefined) this.#service.tell(META, "served", this.#report);
+    this.#timer?.cancel();
+    this.#report = this.#timer = undefined;
+  }
+}
+
+function add<Seen extends { durationMs: number }>(all: Durations<Seen>, key: string, seen: Seen) {
+  const alike = all.get(key);
+  if (alike === undefined) all.set(key, { seen, durationsMs: [seen.durationMs] });
+  else alike.durationsMs.push(seen.durationMs);
+}
+
+function replay({ calls, requests, writers }: Report, to: Receivers): void {
+  for (const { seen, durationsMs } of calls.values()) {
+    for (const durationMs of durationsMs) to.metrics.grpcCall({ ...seen, durationMs });
+  }
+  for (const { seen, durationsMs } of requests.values()) {
+    for (const durationMs of durationsMs) to.metrics.httpRequest({ ...seen, durationMs });
+  }
+  for (const sender of writers) to.requests.count("writes", sender);
+}

@@ -1,0 +1,95 @@
+/**
+ * The *front* of a process other than that of the meta shard: its listeners for gRPC and HTTP. They
+ * take events, acknowledgements and points, and pass other requests on to the meta shard.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { formatListenAddress } from "../config/listen-address.ts";
+import type { ListenAddress } from "../config/listen-address.ts";
+import { logFaults } from "../listeners.ts";
+import type { ListenContext } from "../server.ts";
+import { webSettings } from "../web-settings.ts";
+import type { ServedShard } from "./serve-shard.ts";
+import type { SharedPorts } from "./shared-ports.ts";
+
+export interface FrontParts
+  extends
+    Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls">,
+    Pick<ServedShard, "shards" | "reports"> {
+  readonly engine: Engine;
+  readonly ports: SharedPorts;
+}
+
+interface FrontListener {
+  connections(): number;
+  close(): Promise<void>;
+}
+
+/** Resolves with what closes them. */
+export async function startFront(parts: FrontParts): Promise<() => Promise<unknown>> {
+  const { config, reports } = parts;
+  const grpc = config.grpc && (await startGrpc(config.grpc, parts));
+  const http = config.http && (await startHttp(config.http, parts));
+  reports.connections = () => ({
+    grpc: (grpc?.connections() ?? 0) - parts.ports.continued("grpc"),
+    http: (http?.connections() ?? 0) - parts.ports.continued("http"),
+  });
+  return () => Promise.all([grpc?.close(), http?.close()]);
+}
+
+async function startGrpc(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {
+  const { listenGrpc } = await import("../../protocols/grpc/listen.ts");
+  const { engine, clock, clients, tls, ports, reports, log } = parts;
+  const listener = await listenGrpc({
+    engine,
+    clock,
+    clients,
+    tls,
+    address: formatListenAddress(address),
+    openPort: ports.opener("grpc"),
+    front: ports.routeToMeta("grpc"),
+    onCall: logFaults(log, (call) => reports.grpcCall(call)),
+  });
+  return { connections: listener.connections, close: () => listener.drain().then(listener.close) };
+}
+
+function passedOn(): never {
+  throw new CronosError("INTERNAL", "Request should have been passed on to shard 0");
+}
+
+async function startHttp(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {
+  const [{ listenHttp }, { publishRoutes }, { subscribeRoutes }, { influxWriteRoutes }] =
+    await Promise.all([
+      import("../../protocols/http/http-server.ts"),
+      import("../../protocols/http/routes/publish-routes.ts"),
+      import("../../protocols/http/routes/subscribe-routes.ts"),
+      import("../../protocols/http/influx/write-routes.ts"),
+    ]);
+  const { engine, clock, clients, tls, ports, reports, log, shards, configNow } = parts;
+  const { events, encoded, users, limits, queries, seriesAccess: access } = engine;
+  if (parts.config.requiresAuth) access.requireCredentials();
+  const requests = {
+    count: (_: string, sender: string) => reports.pointsFrom(sender),
+    watch: passedOn,
+  };
+  const takesPoints = (): boolean => !limits.isOn && shards.behind === undefined;
+  const eventsOf = (namespace: string) => engine.eventsOf(namespace);
+  const unasked = { stats: engine, notReady: passedOn, metrics: passedOn };
+  return listenHttp({
+    ...address,
+    routes: [...publishRoutes, ...subscribeRoutes],
+    backend: { events, encoded, eventsOf, users, limits, seriesAccess: access, clock, ...unasked },
+    influx: {
+      routes: influxWriteRoutes,
+      backend: { writes: shards.writes, access, queries, requests },
+    },
+    tls,
+    clients,
+    openPort: ports.opener("http"),
+    front: { ...ports.routeToMeta("http"), takesPoints },
+    web: webSettings(configNow),
+    corsOrigins: () => configNow().httpCorsOrigins,
+    onFault: (fault, request) => log.error({ err: fault, ...request }, "A request failed"),
+    onResponse: (observation) => reports.httpRequest(observation),
+  });
+}

@@ -1,0 +1,120 @@
+/**
+ * The ports of the supervisor, as the process of a shard has them. Connections come from the
+ * supervisor. In the process of the meta shard they also come from the other processes, which
+ * continue those of their clients there:
+ *
+ *   other ── Unix socket: a line of JSON with the port and the client's ends ──▶ meta
+ *         ◀── one byte, when a listener has taken it; then the port's own protocol
+ */
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import type { Socket } from "node:net";
+import { CronosError } from "../../base/errors.ts";
+import { RESTART_MS_MAX } from "../../cluster/links.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { removeSocket } from "../../ports/real-network.ts";
+import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
+import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
+import { isShared, stopReading, tell } from "./messages.ts";
+import type { ShardPlace, SharedPortName } from "./messages.ts";
+
+const AGAIN_MS = 50;
+
+interface Request {
+  readonly port: SharedPortName;
+  readonly ends: ConnectionEnds;
+}
+
+export class SharedPorts {
+  readonly #place: Pick<ShardPlace, "linksDir" | "ports">;
+  readonly #clock: Clock;
+  readonly #acceptors = new Map<SharedPortName, Acceptor>();
+  readonly #continued = { grpc: 0, http: 0, resp: 0 };
+
+  constructor(place: Pick<ShardPlace, "linksDir" | "ports">, clock: Clock) {
+    [this.#place, this.#clock] = [place, clock];
+  }
+
+  /** Undefined: the listener is to have a port of its own. */
+  readonly opener = (name: string): OpenPort | undefined => {
+    if (!isShared(name)) return undefined;
+    return async (address, acceptor) => {
+      this.#acceptors.set(name, acceptor);
+      const close = async (): Promise<void> => {
+        if (this.#acceptors.get(name) === acceptor) this.#acceptors.delete(name);
+      };
+      return { ...(this.#place.ports[name] ?? address), close };
+    };
+  };
+
+  /** From the supervisor. */
+  accept(port: SharedPortName, socket: Socket): void {
+    const acceptor = this.#acceptors.get(port);
+    socket.allowHalfOpen = true;
+    if (acceptor !== undefined) return acceptor.accept(socket.setNoDelay());
+    stopReading(socket);
+    return void tell({ kind: "returned", port }, socket);
+  }
+
+  /** In the process of the meta shard. It keeps no process alive. */
+  async listen(): Promise<{ close(): void }> {
+    const server = createServer({ allowHalfOpen: true }, (socket) => void this.#take(socket));
+    await removeSocket(this.#path);
+    await once(server.listen(this.#path).unref(), "listening");
+    return server;
+  }
+
+  /** In the others. */
+  routeToMeta(port: SharedPortName): MetaRoute {
+    return { connect: (ends) => this.#connect(port, ends) };
+  }
+
+  /** How many connections of this process the meta shard has now, too. */
+  continued(port: SharedPortName): number {
+    return this.#continued[port];
+  }
+
+  get #path(): string {
+    return `${this.#place.linksDir}/clients`;
+  }
+
+  async #take(socket: Socket): Promise<void> {
+    const line = await firstBytes(socket);
+    const { port, ends } = line?.endsWith("\n") === true ? (JSON.parse(line) as Request) : {};
+    const acceptor = port && this.#acceptors.get(port);
+    if (acceptor === undefined) return void socket.destroy();
+    for (const [name, value] of Object.entries(ends ?? {})) {
+      Object.defineProperty(socket, name, { value });
+    }
+    // Nothing is being written when the listener takes the socket over.
+    return void socket.write("\n", () => socket.destroyed || acceptor.acceptRelayed(socket));
+  }
+
+  async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
+    const { remoteAddress, remotePort, localAddress, localPort } = client;
+    const request: Request = { port, ends: { remoteAddress, remotePort, localAddress, localPort } };
+    const until = this.#clock.monotonic() + RESTART_MS_MAX;
+    for (; this.#clock.monotonic() < until; await sleep(this.#clock, AGAIN_MS)) {
+      const socket = connect(this.#path);
+      socket.write(`${JSON.stringify(request)}\n`);
+      if ((await firstBytes(socket, 1)) === undefined) continue;
+      this.#continued[port]++;
+      return socket.once("close", () => this.#continued[port]--);
+    }
+    throw new CronosError("UNAVAILABLE", "Shard 0 is not running: the server's log says why");
+  }
+}
+
+/** Undefined: the socket has ended. */
+function firstBytes(socket: Socket, count?: number): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const read = (): void => {
+      const bytes = socket.read(count) as Buffer | null;
+      if (bytes === null) socket.destroy();
+      resolve(bytes?.toString());
+    };
+    socket.on("error", () => {});
+    socket.once("readable", read).once("close", () => resolve(undefined));
+  });
+}

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RealClock } from "../ports/real-clock.ts";
+import { serverStatus } from "./server-status.ts";
+import type { StatusParts } from "./server-status.ts";
+
+test("the status has the connections of all processes, also without a disk", async () => {
+  const address = { host: "::1", port: 1 };
+  const status = await serverStatus({
+    config: { dataDir: "/no/such/folder", engine: { nodeId: "n" } },
+    clock: new RealClock(),
+    backups: {},
+    damagedReads: 0,
+    listeners: new Map([
+      ["http", { address, connections: () => 1 }],
+      ["udp", { address }],
+    ]),
+    others: [{ http: 2, grpc: 0 }, { http: 3 }],
+  } as unknown as StatusParts);
+  assert.deepEqual([status.connections, status.disk], [{ http: 6 }, undefined]);
+  assert.deepEqual(status.addresses, { http: "[::1]:1", udp: "[::1]:1" });
+});
