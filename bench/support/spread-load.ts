@@ -3,6 +3,7 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { must } from "../../src/base/assert.ts";
 import { benchOptions } from "../../src/cli/bench/bench-options.ts";
 import { runBench } from "../../src/cli/bench/run-bench.ts";
+import { spreadTopics } from "../../src/cli/bench/shard-loads.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
 import type { Figures } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
@@ -30,7 +31,7 @@ export interface SpreadLoad {
 /** Events a second; with "Busiest", in a second of the process that has worked most. */
 export async function publishLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const cpu = (): number[] => load.pids.map(cpuMs);
-  // Meanwhile code is compiled, and the topics find their shards.
+  // Meanwhile code is compiled, and the topics get their shards.
   const warmingS = Math.ceil(PUBLISH_S.warming * load.scale);
   const measuredS = Math.ceil(PUBLISH_S.measured * load.scale);
   const marks: { stored: number; elapsedMs: number; used: number[] }[] = [];
@@ -38,12 +39,13 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
   const clients = { publishers: 48, connections: 12, subscribers: 0 };
   const options = { address: must(server.ready.grpc), topics: 12, ...clients };
   const times = { delayMs: 3_600_000, durationMs: (warmingS + measuredS + 1.5) * 1_000 };
-  await runBench(benchOptions("harness", { ...options, ...times }), {
+  const running = runBench(benchOptions("harness", { ...options, ...times }), {
     progress: (progress) => {
       if (++seconds === warmingS) isLimited = load.limit();
       if (seconds > warmingS) marks.push({ ...progress, used: cpu() });
     },
   });
+  await Promise.all([running, spreadTopics({ http: must(server.ready.http) }, 12, running)]);
   const [first, last] = [marks[0], marks[measuredS] ?? marks.at(-1)];
   if (!isLimited || first === undefined || last === undefined) return {};
   const busiest = Math.max(1, ...last.used.map((ms, at) => ms - (first.used[at] ?? 0)));

@@ -42,7 +42,7 @@ export function shownComparison(all: readonly ShardFigures[]): string {
   const lines = rows.map(([name, title]) => {
     const cells = all.map((figures, at) => {
       const ratio = figures[name] / (all[0]?.[name] ?? 1);
-      return rounded(figures[name]) + (at === 0 ? "" : ` (${ratio.toFixed(1)} ×)`);
+      return rounded(figures[name]) + (at === 0 ? "" : ` (${ratio.toFixed(2)} ×)`);
     });
     return [title, ...cells];
   });

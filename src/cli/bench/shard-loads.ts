@@ -1,5 +1,6 @@
 /** The loads of `cronosdb bench shards`. Each resolves with a figure per second. */
 import { performance } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import { RespError, RespLink } from "../transfer/resp-link.ts";
 import type { RespCommand } from "../transfer/resp-link.ts";
@@ -33,14 +34,16 @@ export const transactions: Load = (server, ms) => {
   return commands(server, { ms, clients: TRANSACTION_CLIENTS, pipeline });
 };
 
-/** Of the second half: before that, the topics find their shards. */
-export const events: Load = async ({ grpc: address }, ms) => {
+/** Of the second half: before that, the topics get their shards. */
+export const events: Load = async (server, ms) => {
+  const address = server.grpc;
   const load = { topics: 12, publishers: 48, connections: CONNECTIONS, subscribers: 0 };
   const times = { delayMs: 3_600_000, durationMs: 2 * ms };
   let half = { stored: 0, elapsedMs: 0 };
-  const result = await runBench(benchOptions("harness", { address, ...load, ...times }), {
+  const running = runBench(benchOptions("harness", { address, ...load, ...times }), {
     progress: (progress) => void (progress.elapsedMs <= ms && (half = progress)),
   });
+  const [result] = await Promise.all([running, spreadTopics(server, load.topics, running)]);
   if (!isClean(result)) throw new CronosError("UNAVAILABLE", "The server has refused events");
   const { published } = result;
   return ((published.events - half.stored) * 1_000) / (published.ms - half.elapsedMs);
@@ -72,6 +75,32 @@ export const queries: Load = async (server, ms) => {
   const ask = () => post(server, path).then(() => 1);
   return perSecond(ms, [ask, ask, ask, ask]);
 };
+
+/** Once there are so many, unless their load has ended. By itself a server takes longer. */
+export async function spreadTopics(
+  server: Pick<Addresses, "http">,
+  count: number,
+  load: Promise<unknown>,
+): Promise<void> {
+  const state = { isOver: false };
+  const read = async <Answer>(name: string): Promise<Answer> => {
+    return (await fetch(`http://${server.http}/api/v1/${name}`)).json() as Promise<Answer>;
+  };
+  void Promise.allSettled([load]).then(() => (state.isOver = true));
+  const { shards = [] } = await read<{ shards?: unknown[] }>("shards");
+  while (shards.length > 1 && !state.isOver) {
+    const { topics } = await read<{ topics: { topic: string }[] }>("topics");
+    if (topics.length < count) await sleep(20);
+    else {
+      const headers = { "content-type": "application/json" };
+      for (const [at, { topic }] of topics.entries()) {
+        const body = JSON.stringify({ topic, shard: at % shards.length });
+        await fetch(`http://${server.http}/api/v1/shards/move`, { method: "POST", headers, body });
+      }
+      return;
+    }
+  }
+}
 
 async function commands(
   { resp }: Addresses,
