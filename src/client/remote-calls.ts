@@ -100,6 +100,8 @@ export class RemoteCalls {
         "grpc.initial_reconnect_backoff_ms": reconnectMsMin,
         "grpc.max_reconnect_backoff_ms": reconnectMsMax,
         "grpc.enable_channelz": 0,
+        // A connection of its own, which a server with several processes gives to the next one.
+        "grpc.use_local_subchannel_pool": 1,
         "grpc-node.flow_control_window": receiveWindowBytes,
         ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
       });

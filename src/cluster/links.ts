@@ -199,7 +199,7 @@ export class Links {
     const hello = (): void => link.tell("hello", [this.own, this.doorman?.greeting(shard)]);
     const link: Link = new Link(channel, {
       ...this.#parts,
-      describe: (error) => this.describe(error),
+      describe: (error) => withShard(this.describe(error), this.own),
       failed: this.#parts.onFault,
       serve: (name, args) => {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
@@ -252,6 +252,13 @@ export class Links {
     });
     this.#gaps[shard] = gap;
   }
+}
+
+/** Shards can be on several disks. */
+function withShard(error: CronosError, shard: number): CronosError {
+  const { code, message, details } = error;
+  if (code !== "DISK_FULL" || /shard \d/i.test(message)) return error;
+  return new CronosError(code, `${message} (shard ${shard})`, { details });
 }
 
 /** One for each process that there may be. */

@@ -14,7 +14,8 @@ test("cronosdb bench shards prints each load for each count, and leaves nothing"
   const [titles, ...lines] = stdout.trim().split("\n");
   assert.match(titles ?? "", /^PROCESSES +1 +2$/);
   assert.equal(lines.length, 5);
-  for (const line of lines) assert.match(line, /\/s.* [\d,.]*[1-9][\d,.]* +[\d,.]+ \(\d+\.\d+ ×\)$/);
+  for (const line of lines)
+    assert.match(line, /\/s.* [\d,.]*[1-9][\d,.]* +[\d,.]+ \(\d+\.\d+ ×\)$/);
   assert.deepEqual(readdirSync(folder), []);
 });
 

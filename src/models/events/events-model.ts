@@ -228,6 +228,7 @@ export class EventsModel implements DerivedState {
   #dispatchListener(listener: EventsListener): DispatchListener {
     return {
       started: (delivery) => this.leases.started(delivery),
+      stopped: (delivery) => this.leases.stopped(delivery),
       delivered: (events) => listener.delivered(events),
       fired: (due, count) => listener.fireLag(Math.max(0, this.#clock.now() - due), count),
       timedOut: (delivery) => {

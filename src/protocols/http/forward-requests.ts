@@ -25,21 +25,19 @@ export function withoutStale(url: string): string {
 /** Takes over the requests of a server. */
 export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSettings): void {
   const to = { route: leader, name: "The node that leads", web };
-  passRequests(server, to, (request, url, answer) => {
+  passRequests(server, to, (request, url, { answer, pass }) => {
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
     if (isSession && request.headers.cookie !== undefined) {
       // It may have logged in or out just now, which the leader has stored.
-      void leader.catchUp().then(() => {
+      return void leader.catchUp().then(() => {
         leader.refresh("logins");
         answer();
       });
-      return true;
     }
     const isPage = isSession || ofConsole.test(url);
-    if (!isPage && !isAnsweredHere(url, request, leader)) return false;
+    if (!isPage && !isAnsweredHere(url, request, leader)) return pass();
     leader.refresh(isPage ? "keys" : "all");
-    answer();
-    return true;
+    return answer();
   });
 }
 

@@ -1,6 +1,7 @@
 /**
  * In a process of a shard other than the meta shard: answered here are the requests that programs
- * send all the time, with events, acknowledgements and points. The meta shard answers the rest.
+ * send all the time, with events, acknowledgements and points, and probes. The meta shard answers
+ * the rest.
  */
 import type { IncomingMessage, Server } from "node:http";
 import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
@@ -15,14 +16,20 @@ const noParameters = new Map<string, string>();
 export interface FrontRoute extends MetaRoute {
   /** False: the meta shard must see all lines, or knows more than this process. */
   takesPoints(): boolean;
+  /** Whether the meta shard's process answers now. Probes must not wait for it. */
+  isAwake(): Promise<boolean>;
 }
 
 export function frontRequests(server: Server, route: FrontRoute, web: OtherServer["web"]): void {
-  passRequests(server, { route, name: "The process of shard 0", web }, (request, url, answer) => {
-    const isHere =
-      isOfProgram(request) && (ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints()));
-    if (isHere) answer();
-    return isHere;
+  const to = { route, name: "The process of shard 0", web };
+  passRequests(server, to, (request, url, { answer, pass }) => {
+    const [path] = url.split("?", 1);
+    if (path === "/health" || path === "/ping") return answer();
+    // Here the answer is no.
+    if (path === "/health/ready")
+      return void route.isAwake().then((is) => (is ? pass() : answer()));
+    const isFrequent = ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints());
+    return isFrequent && isOfProgram(request) ? answer() : pass();
   });
 }
 

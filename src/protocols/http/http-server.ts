@@ -157,6 +157,8 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
     sockets.set(socket, closed.then(() => sockets.delete(socket)));
   };
   await server.ready();
+  // Node ends requests that take too long only from then on.
+  server.server.emit("listening");
   const port = await openPort(options, {
     accept: (socket) => {
       add(socket);
@@ -175,6 +177,7 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
     });
     await server.close();
     await Promise.all([closed, ...sockets.values()]);
+    server.server.close();
     patience.cancel();
   };
   return { host: port.host, port: port.port, close, connections: () => sockets.size };

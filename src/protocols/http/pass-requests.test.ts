@@ -22,7 +22,11 @@ async function named(t: TestContext, name: string) {
 test("a front answers what programs send all the time, and passes on the rest", async (t) => {
   const [meta, front] = [await named(t, "meta"), await named(t, "front")];
   let takesPoints = true;
-  const route = { connect: async () => connect(meta.port), takesPoints: () => takesPoints };
+  const route = {
+    connect: async () => connect(meta.port),
+    takesPoints: () => takesPoints,
+    isAwake: async () => takesPoints,
+  };
   frontRequests(front.server, route, undefined);
   const post = async (path: string, headers = {}): Promise<string> => {
     const url = `http://127.0.0.1:${front.port}${path}`;
@@ -33,7 +37,9 @@ test("a front answers what programs send all the time, and passes on the rest", 
     assert.equal(await post(path, { cookie: "a=b" }), "meta x");
     assert.equal(await post(path, { authorization: "Token key" }), "meta x");
   }
+  assert.deepEqual([await post("/health"), await post("/health/ready")], ["front x", "meta x"]);
   takesPoints = false;
+  assert.equal(await post("/health/ready"), "front x");
   for (const path of ["/write", "/query", "/api/v1/topics/t/events/cancel"]) {
     assert.equal(await post(path), "meta x");
   }

@@ -15,7 +15,7 @@ import type { WebSettings } from "./console/web-settings.ts";
 import { httpError, retryAfterSeconds } from "./http-errors.ts";
 
 /** About one connection, and not about the request. */
-const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade", "expect"]);
+const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface OtherServer {
   readonly route: MetaRoute;
@@ -24,11 +24,15 @@ export interface OtherServer {
   readonly web: WebSettings | undefined;
 }
 
-/** False: the request is to be passed on. `url` is without the prefix. */
-type TakeHere = (request: IncomingMessage, url: string, answer: () => void) => boolean;
+/** Calls one of the two. `url` is without the prefix. */
+type Decide = (
+  request: IncomingMessage,
+  url: string,
+  ways: Record<"answer" | "pass", () => void>,
+) => void;
 
 /** Takes over the requests of a server. */
-export function passRequests(server: Server, to: OtherServer, takeHere: TakeHere): void {
+export function passRequests(server: Server, to: OtherServer, decide: Decide): void {
   const { route, name, web } = to;
   // The first listener answers; those behind it only count.
   const [answer, ...others] = server.listeners("request") as RequestListener[];
@@ -36,11 +40,13 @@ export function passRequests(server: Server, to: OtherServer, takeHere: TakeHere
   server.removeAllListeners("request");
   server.on("request", (request, response) => {
     const url = withoutPrefix(request.url ?? "", web?.prefix ?? "");
-    if (takeHere(request, url, () => answer?.(request, response))) return;
-    const { socket } = request;
-    const agent = agents.get(socket) ?? agentOf(socket, route);
-    agents.set(socket, agent);
-    forward({ request, response, agent, name, url, added: addedHeaders(request, web) });
+    const pass = (): void => {
+      const { socket } = request;
+      const agent = agents.get(socket) ?? agentOf(socket, route);
+      agents.set(socket, agent);
+      forward({ request, response, agent, name, url, added: addedHeaders(request, web) });
+    };
+    decide(request, url, { answer: () => answer?.(request, response), pass });
   });
   for (const each of others) server.on("request", each);
 }
@@ -92,6 +98,7 @@ function forward(exchange: Exchange, isAgain = false): void {
     headers: [...passedOn(request.rawHeaders), ...added],
   });
   response.once("close", () => forwarded.destroy());
+  forwarded.once("continue", () => response.writeContinue());
   forwarded.once("response", (answer) => {
     response.writeHead(
       answer.statusCode ?? 502,

@@ -43,6 +43,8 @@ function untilBodyEnds(
   { clock, endless }: UnreadBodyOptions,
 ): Readable {
   const answer = new Readable({ read() {} });
+  // First: a server that is closing ends it at once.
+  answer.push(text);
   let rest = restBytesMax;
   const end = (): void => {
     // Whatever comes first ends it, once.
@@ -57,7 +59,6 @@ function untilBodyEnds(
     if (rest < 0) end();
   });
   for (const event of ["end", "close", "error"]) body.once(event, end);
-  answer.push(text);
   return answer;
 }
 

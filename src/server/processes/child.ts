@@ -21,17 +21,17 @@ export class Child {
   #hasEnded = false;
 
   /** Starts this program again, with the same arguments. */
-  constructor(start: Start, onMessage: (message: ShardMessage, socket?: Socket) => void) {
+  constructor(start: Start, onMessage: (message: ShardMessage) => void) {
     const [, program = "", ...args] = process.argv;
     const env = { ...process.env, [shardVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
     child.send(start, () => {});
     this.#process = child;
-    child.on("message", (message: ShardMessage, socket?: Socket) => {
+    child.on("message", (message: ShardMessage) => {
       this.#heard.set(message.kind, message);
       this.unanswered = 0;
-      onMessage(message, socket);
+      onMessage(message);
     });
     this.ended = new Promise((resolve) => {
       const end = (how: string): void => {
@@ -78,9 +78,9 @@ export class Child {
     });
   }
 
-  /** A socket is the child's from now on. */
+  /** A socket stays open here, too: see ClientPorts. */
   order(order: Order, socket?: Socket): void {
-    this.#process.send(order, socket, (error) => error !== null && socket?.destroy());
+    this.#process.send(order, socket, { keepOpen: true }, () => {});
   }
 
   ping(): void {

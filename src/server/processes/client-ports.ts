@@ -1,4 +1,9 @@
-/** The supervisor's ports. They stay open while processes end and start, and their clients wait. */
+/**
+ * The supervisor's ports. They stay open while processes end and start, and their clients wait.
+ *
+ * A socket stays here, unread, until a process says that it has taken it. So one that a process
+ * refuses, or that is on its way when the process ends, goes to another.
+ */
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
@@ -11,17 +16,22 @@ import type { ShardPlace, SharedPortName } from "./messages.ts";
 /** Clients that wait while no process is ready. */
 const WAITING_MAX = 511;
 
+type Taker = Pick<Child, "order">;
+type Client = readonly [port: SharedPortName, socket: Socket];
+
 export class ClientPorts {
   readonly addresses: ShardPlace["ports"] = {};
-  readonly #takers: () => readonly Pick<Child, "order">[];
+  readonly #takers: () => readonly Taker[];
   readonly #listeners: Server[] = [];
-  readonly #waiting: (readonly [SharedPortName, Socket])[] = [];
+  readonly #waiting: Client[] = [];
+  /** Those whose turn a process has. It is offered the first one. */
+  readonly #assigned = new Map<Taker, Client[]>();
   /** Each port has its own, so that the connections of one program are spread evenly. */
   readonly #turns = { grpc: 0, http: 0, resp: 0 };
   #isClosed = false;
 
   /** `takers`: the processes that serve clients now. */
-  constructor(takers: () => readonly Pick<Child, "order">[]) {
+  constructor(takers: () => readonly Taker[]) {
     this.#takers = takers;
   }
 
@@ -29,7 +39,9 @@ export class ClientPorts {
     for (const name of sharedPortNames) {
       const address = config[name];
       if (address === undefined) continue;
-      const listener = createServer({ pauseOnConnect: true }, (socket) => this.take(name, socket));
+      const listener = createServer({ pauseOnConnect: true }, (socket) =>
+        this.#take([name, socket.on("error", () => {})]),
+      );
       this.#listeners.push(listener.listen({ ...address, backlog: 511 }));
       await once(listener, "listening").catch((error: unknown) => {
         throw listenError(name, address, error);
@@ -39,24 +51,46 @@ export class ClientPorts {
     }
   }
 
-  take(port: SharedPortName, socket: Socket): void {
-    socket.on("error", () => {});
-    if (this.#isClosed) return void socket.destroy();
-    if (this.#waiting.push([port, socket]) > WAITING_MAX) this.#waiting.shift()?.[1].destroy();
-    return this.handOut();
+  /** To be called whenever the takers may have changed. */
+  handOut(): void {
+    const takers = this.#takers();
+    for (const [taker, clients] of this.#assigned) {
+      if (!takers.includes(taker)) this.#waiting.push(...clients.splice(1));
+    }
+    for (const client of takers.length === 0 ? [] : this.#waiting.splice(0)) {
+      const taker = takers[this.#turns[client[0]]++ % takers.length] as Taker;
+      const clients = this.#assigned.get(taker) ?? [];
+      this.#assigned.set(taker, clients);
+      if (clients.push(client) === 1) taker.order(...client);
+    }
+    while (this.#waiting.length > WAITING_MAX) this.#waiting.shift()?.[1].destroy();
   }
 
-  handOut(): void {
-    const takers = this.#waiting.length === 0 ? [] : this.#takers();
-    if (takers.length === 0) return;
-    for (const [port, socket] of this.#waiting.splice(0)) {
-      takers[this.#turns[port]++ % takers.length]?.order(port, socket);
-    }
+  /** The answer of a process to an offer. */
+  offered(taker: Taker, isTaken: boolean): void {
+    const clients = this.#assigned.get(taker) ?? [];
+    const client = clients.shift();
+    if (clients[0] !== undefined) taker.order(...clients[0]);
+    if (isTaken) client?.[1].destroy();
+    else if (client !== undefined) this.#take(client);
+  }
+
+  ended(taker: Taker): void {
+    const clients = this.#assigned.get(taker) ?? [];
+    this.#assigned.delete(taker);
+    for (const client of clients) this.#take(client);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const listener of this.#listeners) listener.close();
-    for (const [, socket] of this.#waiting.splice(0)) socket.destroy();
+    const unoffered = [...this.#assigned.values()].flatMap((clients) => clients.splice(1));
+    for (const [, socket] of [...this.#waiting.splice(0), ...unoffered]) socket.destroy();
+  }
+
+  #take(client: Client): void {
+    if (this.#isClosed) return void client[1].destroy();
+    this.#waiting.push(client);
+    return this.handOut();
   }
 }

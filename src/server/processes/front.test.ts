@@ -1,6 +1,8 @@
 /** Each connection goes to the next process, so one of two in a row is served by a front. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { Agent, request } from "node:http";
+import { connect } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { ServerProcess } from "../../../test/support/server-process.ts";
@@ -22,7 +24,9 @@ function httpClient(t: TestContext, server: ServerProcess) {
       const sent = request(server.url(path), options, async (answer) => {
         resolve(`${answer.statusCode} ${Buffer.concat(await answer.toArray())}`);
       });
-      sent.on("error", reject).end(typeof body === "object" ? JSON.stringify(body) : body);
+      const end = () => sent.end(typeof body === "object" ? JSON.stringify(body) : body);
+      sent.on("error", reject).on("continue", end);
+      if (headers["expect"] === undefined) end();
     });
   };
 }
@@ -36,7 +40,8 @@ test("all processes serve HTTP alike, with one set of users, keys and metrics", 
   const asAnn = { authorization: `Basic ${btoa("ann:secret")}` };
   for (const [n, ask] of clients.entries()) {
     const event = { id: `e${n}`, payload: "x" };
-    assert.match(await ask("/query?q=CREATE+DATABASE+db", ""), /^200/);
+    const form = { "content-type": "application/x-www-form-urlencoded", expect: "100-continue" };
+    assert.match(await ask("/query", "q=CREATE+DATABASE+db", form), /^200/);
     assert.match(await ask("/write?db=db", `m v=1 ${n}`), /^204/);
     assert.match(await ask("/write?db=db", "m v="), /^400 .*unable to parse/);
     assert.match(await ask("/write?db=none", "m v=1"), /^404 .*database not found/);
@@ -54,16 +59,25 @@ test("all processes serve HTTP alike, with one set of users, keys and metrics", 
     assert.match(await ask("/api/v1/server"), /"connections":{"grpc":0,"http":2,/);
   }
 
-  // Only the connection to the meta shard ends with it.
+  const meta = must(server.shards[0]).pid;
+  process.kill(meta, "SIGSTOP");
+  const pair = [httpClient(t, server), httpClient(t, server)];
+  const front = await Promise.race(pair.map((ask) => ask("/health").then(() => ask)));
+  const late = [0, 1, 2, 3].map(() => httpClient(t, server)("/api/v1/topics/t"));
+  assert.match(await front("/health"), /^200 OK/);
+  assert.match(await front("/health/ready"), /^503 .*Shard 0 does not answer/);
   const ready = server.logged('"shard":0,"process"');
-  process.kill(must(server.shards[0]).pid, "SIGKILL");
-  await server.logged("It is started again", "ever");
-  const late = httpClient(t, server);
-  const answers = [
-    late("/health"),
-    must(clients[1])("/api/v1/topics/t/events", { id: "e0", payload: "x" }),
-  ];
-  assert.match((await Promise.all(answers)).join(), /^200 OK.*,200 .*"duplicate":true/s);
+  process.kill(meta, "SIGKILL");
+  for (const answer of await Promise.all(late)) assert.match(answer, /^200 /);
+  assert.match(await front("/api/v1/topics/t/events", { id: "e0", payload: "x" }), /^200 /);
   await ready;
+  assert.match(await front("/health/ready"), /^200 /);
+
+  // Its body never ends.
+  const stalled = connect(Number(new URL(server.url("")).port)).on("error", () => {});
+  t.after(() => stalled.destroy());
+  const head = "content-type: application/json\r\ncontent-length: 99\r\nexpect: 100-continue";
+  stalled.write(`POST /api/v1/topics/t/events HTTP/1.1\r\nhost: localhost\r\n${head}\r\n\r\n{`);
+  await once(stalled, "data");
   assert.equal((await server.stop()).code, 0);
 });

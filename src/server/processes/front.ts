@@ -58,13 +58,19 @@ function passedOn(): never {
 }
 
 async function startHttp(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {
-  const [{ listenHttp }, { publishRoutes }, { subscribeRoutes }, { influxWriteRoutes }] =
-    await Promise.all([
-      import("../../protocols/http/http-server.ts"),
-      import("../../protocols/http/routes/publish-routes.ts"),
-      import("../../protocols/http/routes/subscribe-routes.ts"),
-      import("../../protocols/http/influx/write-routes.ts"),
-    ]);
+  const [
+    { listenHttp },
+    { publishRoutes },
+    { subscribeRoutes },
+    { probeRoutes },
+    { influxWriteRoutes },
+  ] = await Promise.all([
+    import("../../protocols/http/http-server.ts"),
+    import("../../protocols/http/routes/publish-routes.ts"),
+    import("../../protocols/http/routes/subscribe-routes.ts"),
+    import("../../protocols/http/routes/operation-routes.ts"),
+    import("../../protocols/http/influx/write-routes.ts"),
+  ]);
   const { engine, clock, clients, tls, ports, reports, log, shards, configNow } = parts;
   const { events, encoded, users, limits, queries, seriesAccess: access } = engine;
   if (parts.config.requiresAuth) access.requireCredentials();
@@ -74,11 +80,11 @@ async function startHttp(address: ListenAddress, parts: FrontParts): Promise<Fro
   };
   const takesPoints = (): boolean => !limits.isOn && shards.behind === undefined;
   const eventsOf = (namespace: string) => engine.eventsOf(namespace);
-  const unasked = { stats: engine, notReady: passedOn, metrics: passedOn };
+  const own = { stats: engine, notReady: () => "Shard 0 does not answer", metrics: passedOn };
   return listenHttp({
     ...address,
-    routes: [...publishRoutes, ...subscribeRoutes],
-    backend: { events, encoded, eventsOf, users, limits, seriesAccess: access, clock, ...unasked },
+    routes: [...publishRoutes, ...subscribeRoutes, ...probeRoutes],
+    backend: { events, encoded, eventsOf, users, limits, seriesAccess: access, clock, ...own },
     influx: {
       routes: influxWriteRoutes,
       backend: { writes: shards.writes, access, queries, requests },
@@ -86,7 +92,7 @@ async function startHttp(address: ListenAddress, parts: FrontParts): Promise<Fro
     tls,
     clients,
     openPort: ports.opener("http"),
-    front: { ...ports.routeToMeta("http"), takesPoints },
+    front: { ...ports.routeToMeta("http"), takesPoints, isAwake: () => ports.isMetaAwake() },
     web: webSettings(configNow),
     corsOrigins: () => configNow().httpCorsOrigins,
     onFault: (fault, request) => log.error({ err: fault, ...request }, "A request failed"),

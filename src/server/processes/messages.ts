@@ -1,5 +1,4 @@
 /** What the supervisor and the processes of the shards tell each other. */
-import type { Socket } from "node:net";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ReadyLine } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
@@ -58,8 +57,8 @@ export type ShardMessage =
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   /** Whether its shard is open for clients: in a cluster, while it leads. */
   | { readonly kind: "serving"; readonly isOn: boolean }
-  /** With the socket of a client that it does not serve. */
-  | { readonly kind: "returned"; readonly port: SharedPortName }
+  /** Answers the order with a socket, before anything is read from that. */
+  | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
   /** Its clients are answered; it still serves those of the others. */
@@ -76,14 +75,6 @@ export type Order =
   | SettingValues;
 
 /** Resolves when it is on its way, or the supervisor is gone. */
-export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
-  return new Promise((resolve) => void process.send?.(message, socket, () => resolve()));
-}
-
-/**
- * For a socket that has just come, and is to be sent on. Node starts to read it, and throws away
- * what arrives before the other process has it; pause() does not stop that.
- */
-export function stopReading(socket: Socket & { readonly _handle?: { readStop(): void } }): void {
-  socket._handle?.readStop();
+export function tell(message: ShardMessage): Promise<void> {
+  return new Promise((resolve) => void process.send?.(message, undefined, () => resolve()));
 }

@@ -81,7 +81,7 @@ export class ShardProcess {
       if (typeof order === "object") reload(order);
       else if (order === "reload") reload();
       else if (order === "ping") void tell({ kind: "pong" });
-      else if (isShared(order)) void (socket && this.#ports.accept(order, socket));
+      else if (isShared(order)) this.#ports.accept(order, socket);
       else if (order === "followed") this.#planner.followed();
       else this.#ordered(order).resolve();
     });
@@ -165,7 +165,7 @@ export class ShardProcess {
     const { shards, reports } = served;
     reports.sendTo(context);
     context.metrics.observeShards(() => shards.report());
-    shards.topics.onMoved = (topic, to) => context.log.info({ topic, to }, "Topic has moved");
+    shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");
     await this.#planner.lead(engine, shards);
     const control = new ShardControl({
       shards,

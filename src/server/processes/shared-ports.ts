@@ -11,15 +11,16 @@ import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
+import { sleep, within } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket } from "../../ports/real-network.ts";
 import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
 import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
-import { isShared, stopReading, tell } from "./messages.ts";
+import { isShared, tell } from "./messages.ts";
 import type { ShardPlace, SharedPortName } from "./messages.ts";
 
 const AGAIN_MS = 50;
+const AWAKE_MS_MAX = 2_000;
 
 interface Request {
   readonly port: SharedPortName;
@@ -48,13 +49,13 @@ export class SharedPorts {
     };
   };
 
-  /** From the supervisor. */
-  accept(port: SharedPortName, socket: Socket): void {
+  /** From the supervisor, which has the socket, too, until it hears whether that was taken. */
+  accept(port: SharedPortName, socket: Socket | undefined): void {
     const acceptor = this.#acceptors.get(port);
+    void tell({ kind: "offered", isTaken: acceptor !== undefined || socket === undefined });
+    if (socket === undefined || acceptor === undefined) return void socket?.destroy();
     socket.allowHalfOpen = true;
-    if (acceptor !== undefined) return acceptor.accept(socket.setNoDelay());
-    stopReading(socket);
-    return void tell({ kind: "returned", port }, socket);
+    return acceptor.accept(socket.setNoDelay());
   }
 
   /** In the process of the meta shard. It keeps no process alive. */
@@ -68,6 +69,14 @@ export class SharedPorts {
   /** In the others. */
   routeToMeta(port: SharedPortName): MetaRoute {
     return { connect: (ends) => this.#connect(port, ends) };
+  }
+
+  /** Whether the meta shard takes a connection of HTTP soon. */
+  async isMetaAwake(): Promise<boolean> {
+    const socket = this.#open({ port: "http", ends: {} });
+    const taken = await within(this.#clock, AWAKE_MS_MAX, firstBytes(socket, 1));
+    socket.destroy();
+    return taken !== undefined;
   }
 
   /** How many connections of this process the meta shard has now, too. */
@@ -91,13 +100,18 @@ export class SharedPorts {
     return void socket.write("\n", () => socket.destroyed || acceptor.acceptRelayed(socket));
   }
 
+  #open(request: Request): Socket {
+    const socket = connect(this.#path);
+    socket.write(`${JSON.stringify(request)}\n`);
+    return socket;
+  }
+
   async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
     const { remoteAddress, remotePort, localAddress, localPort } = client;
     const request: Request = { port, ends: { remoteAddress, remotePort, localAddress, localPort } };
     const until = this.#clock.monotonic() + RESTART_MS_MAX;
     for (; this.#clock.monotonic() < until; await sleep(this.#clock, AGAIN_MS)) {
-      const socket = connect(this.#path);
-      socket.write(`${JSON.stringify(request)}\n`);
+      const socket = this.#open(request);
       if ((await firstBytes(socket, 1)) === undefined) continue;
       this.#continued[port]++;
       return socket.once("close", () => this.#continued[port]--);

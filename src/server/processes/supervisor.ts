@@ -23,7 +23,6 @@ import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
 import { ClientPorts } from "./client-ports.ts";
-import { stopReading } from "./messages.ts";
 import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
@@ -135,14 +134,13 @@ export class Supervisor {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
     const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
-    const child = new Child(start, (message, socket) => {
-      if (message.kind !== "returned") return this.#hear(shard, message);
-      if (socket === undefined) return;
-      stopReading(socket);
-      this.#ports.take(message.port, socket);
+    const child: Child = new Child(start, (message) => {
+      if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
+      else this.#hear(shard, message);
     });
     this.#children.set(shard, child);
     void child.ended.then(({ message }) => {
+      this.#ports.ended(child);
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
       const hasRun = child.heard("ready") !== undefined;
       const afterMs = hasRun ? RESTART_MS_MIN : Math.min(2 * restartMs, RESTART_MS_MAX);

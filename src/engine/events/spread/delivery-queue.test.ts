@@ -78,3 +78,23 @@ test("a private subscription goes on through moves, and another where it has end
     await world.move("t", 1);
   }
 });
+
+test("a restart fails no event that only waited for the consumer's handler", async (t) => {
+  const world = await TopicShards.start(t, { delayMsMax: 2 });
+  await world.done(world.events.configureTopic("t", { partitions: 3, maxAttempts: 1 }));
+  await world.publish("t", 12);
+  const options = { topic: "t", group: "g", credits: 12, batchSize: 1, subscriptionId: "me" };
+  await world.divide("t", [0, 1, 1]);
+  const { inbox, subscription } = await world.subscribe({ ...options, heldIds: [] });
+  const [first = "", second = ""] = inbox.deliveries.map(({ deliveryId }) => deliveryId);
+  await world.divide("t", [0, 1, 2]);
+  await world.pass(300);
+  await world.done(subscription.ack(first));
+  await world.pass(300);
+  await world.done(subscription.release());
+  for (const shard of [0, 1, 2]) await world.all.restart(shard);
+  const again = await world.subscribe({ ...options, heldIds: [second] });
+  await world.pass(15_000);
+  assert.deepEqual((await world.done(world.events.listDeadLetters({ topic: "t" }))).items, []);
+  assert.equal(again.inbox.ids.length, 10);
+});

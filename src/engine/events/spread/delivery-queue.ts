@@ -134,6 +134,8 @@ export class DeliveryQueue {
   }
 
   close(): void {
+    // What fails or stays with a consumer that leaves is what its handlers have.
+    this.shareHandlers();
     this.#isClosed = true;
     this.#timer?.cancel();
     this.clear();

@@ -36,7 +36,7 @@ export class SpreadTopics {
   readonly events: EventsService;
   /** On the meta shard. */
   readonly placer: TopicPlacer | undefined;
-  onMoved: (topic: string, to: number) => void = () => {};
+  onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
   readonly #calls: TopicCalls;
@@ -64,7 +64,7 @@ export class SpreadTopics {
       return;
     }
     const mover = new TopicMover({ ...shared, copies });
-    mover.onMoved = ({ name }, to) => this.onMoved(name, to);
+    mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
     this.events = streams.routed = new RoutedEvents(routing, parts.events.scope);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TopicShards } from "../../../../test/support/spread-topics.ts";
 import { KeptMetrics } from "./topic-loads.ts";
 
 test("KeptMetrics keeps those of events until they are taken, and lags in few classes", () => {
@@ -19,4 +20,25 @@ test("KeptMetrics keeps those of events until they are taken, and lags in few cl
     ],
   );
   assert.equal(metrics.take().counts.size, 0);
+});
+
+test("a topic too busy for one shard is divided, unless it has partition keys", async (t) => {
+  const world = await TopicShards.start(t, { count: 2 });
+  for (const [topic, meta] of [
+    ["keyed", { partition_key: "k" }],
+    ["plain", {}],
+  ] as const) {
+    await world.done(world.events.configureTopic(topic, { partitions: 4 }));
+    for (let second = 0; second < 3; second++) {
+      await world.publish(topic, 6_000, { from: 6_000 * second, meta });
+      await world.pass(1_000);
+    }
+  }
+  assert.deepEqual(
+    [world.homesOf("keyed"), world.homesOf("plain")],
+    [
+      [0, 0, 0, 0],
+      [0, 0, 1, 1],
+    ],
+  );
 });

@@ -60,7 +60,9 @@ export class TopicLoads {
         const report = {
           published: Array.from(published, ([topicId, events]) => {
             const topic = model.catalog.byId(topicId);
-            return { topicId, events, isDivisible: topic !== undefined && !whyWhole(model, topic) };
+            // With partition keys, the checks of ids cost the meta shard what a division saves.
+            const isDivisible = topic?.isKeyless === true && whyWhole(model, topic) === undefined;
+            return { topicId, events, isDivisible };
           }),
           kept: metrics instanceof KeptMetrics ? metrics.take() : undefined,
         };

@@ -39,8 +39,16 @@ export interface Move {
 /** The partitions of a move that one shard has. */
 interface Leg extends Move {
   readonly from: number;
+  readonly moving: readonly number[];
   /** Of all partitions, afterwards. */
   readonly homes: readonly number[];
+}
+
+export interface MovedTopic {
+  readonly topic: string;
+  /** Absent: all. */
+  readonly partitions?: readonly number[];
+  readonly to: number;
 }
 
 export interface MoverParts extends TopicParts {
@@ -50,7 +58,7 @@ export interface MoverParts extends TopicParts {
 }
 
 export class TopicMover {
-  onMoved: (topic: Topic, to: number) => void = () => {};
+  onMoved: (moved: MovedTopic) => void = () => {};
   readonly #parts: MoverParts;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
@@ -101,13 +109,14 @@ export class TopicMover {
       const from = before.find((home, partition) => home !== move.to && wanted.has(partition));
       if (from === undefined) return;
       const homes = before.map((home, at) => (home === from && wanted.has(at) ? move.to : home));
-      await this.#moveLeg(topic, { ...move, from, homes });
+      const moving = partitionsOn(before, from).filter((partition) => wanted.has(partition));
+      await this.#moveLeg(topic, { ...move, from, moving, homes });
       if (this.#parts.links.isClosed) return;
     }
   }
 
   async #moveLeg(topic: Topic, leg: Leg): Promise<void> {
-    const { topicId, from, to } = leg;
+    const { topicId, from, to, moving } = leg;
     leg.check();
     this.#moving = topicId;
     try {
@@ -115,7 +124,8 @@ export class TopicMover {
       leg.check();
       // Nobody knows what became of a write that has failed, so there is no way back from here.
       await this.#persist(() => this.#commit(leg, row));
-      this.onMoved(topic, to);
+      const some = moving.length < leg.homes.length ? { partitions: moving } : {};
+      this.onMoved({ topic: topic.name, ...some, to });
     } finally {
       this.#moving = undefined;
       await Promise.all([this.#tidyUp(topicId), this.#tell(from), this.#tell(to)]);
@@ -137,14 +147,13 @@ export class TopicMover {
   /** Resolves with the topic's row when the source has closed it, and the target has all of it. */
   async #copy(topic: Topic, leg: Leg): Promise<TopicRow> {
     const { model, places, copies } = this.#parts;
-    const [{ topicId, from, to, homes }, { service }] = [leg, copies];
+    const [{ topicId, from, to, homes, moving: partitions }, { service }] = [leg, copies];
     const copyPage = async (): Promise<TopicPage> => {
       leg.check();
       const page = await service.call(from, "page", topicId);
       await service.call(to, "write", page);
       return page;
     };
-    const partitions = partitionsOn(homesOf(topic), from).filter((each) => homes[each] === to);
     const isWhole = partitions.length === homes.length;
     const part = isWhole ? undefined : { partitions, isLast: !homes.includes(from) };
     const hasOthers = shardsOf(topic).includes(to);

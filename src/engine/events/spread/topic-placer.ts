@@ -85,9 +85,9 @@ export class TopicPlacer {
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
-    const { mover, clock, routes, warn } = this.#parts;
+    const { mover, clock, routes, model, warn } = this.#parts;
     const [{ id: topicId }, homes] = [topic, homesOf(topic)];
-    const wrong = partitions?.find((each) => homes[each] === undefined);
+    const wrong = partitions?.findLast((each) => homes[each] === undefined);
     if (wrong !== undefined) {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
@@ -105,7 +105,10 @@ export class TopicPlacer {
       .catch((error: unknown) => {
         const { message, details } = toCronosError(error);
         const why = details["isAnswerLost"] === true ? "a process has ended meanwhile" : message;
-        this.problem = `Topic ${topic.name} was not moved: ${why}`;
+        const now = model.catalog.byId(topicId)?.homes;
+        const left = now && (partitions ?? [...now.keys()]).filter((each) => now[each] !== to);
+        const which = left === undefined ? "" : ` (partitions ${left.join(", ")})`;
+        this.problem = `Topic ${topic.name}${which} was not moved: ${why}`;
         warn(this.problem);
       })
       .finally(() => this.#asked--);

@@ -32,6 +32,8 @@ const DELIVERIES_PER_PUMP = 64;
 export interface DispatchListener {
   /** A handler got the delivery. */
   started(delivery: Delivery): void;
+  /** That was wrongly assumed. */
+  stopped(delivery: Delivery): void;
   delivered(events: number): void;
   /** `count` events due at `due` are delivered for the first time. */
   fired(due: number, count: number): void;
@@ -119,6 +121,7 @@ export class Dispatcher {
       delivery.startedAt = undefined;
       member.inWork--;
       this.#timeouts.cancel(delivery);
+      this.#listener.stopped(delivery);
     }
     member.refill([...waiting, ...buffered]);
     this.#startNext(member);

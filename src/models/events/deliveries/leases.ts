@@ -49,6 +49,18 @@ export class Leases {
     this.#timer ??= this.#clock.after(LEASE_AFTER_MS, () => this.#store());
   }
 
+  /** No handler has the delivery after all, so it must not fail if its consumer stays away. */
+  stopped(delivery: Delivery): void {
+    const key = delivery.leaseKey;
+    if (key === undefined) return;
+    try {
+      this.#shard.run((tx) => tx.delete(key));
+      delivery.leaseKey = undefined;
+    } catch {
+      // A shard that takes no writes now: the row goes when the event is settled.
+    }
+  }
+
   /** Writes a lease for everything that is in work: the database is closing. */
   storeAll(): void {
     this.#timer?.cancel();
@@ -85,7 +97,9 @@ export class Leases {
   }
 
   #write(deliveries: readonly Delivery[]): void {
-    const inWork = deliveries.filter(({ isOut, isSettling }) => isOut && !isSettling);
+    const inWork = deliveries.filter(({ isOut, isSettling, startedAt }) => {
+      return isOut && !isSettling && startedAt !== undefined;
+    });
     if (inWork.length === 0) return;
     try {
       this.#shard.run((tx) => inWork.forEach((delivery) => putLease(tx, delivery)));

@@ -313,6 +313,8 @@ const backup = route({
   },
 });
 
+export const probeRoutes: readonly Route[] = [health, readiness];
+
 export const operationRoutes: readonly Route[] = [
   health,
   readiness,

@@ -114,8 +114,8 @@ const move = route({
           body.partitions === undefined ? undefined : partitionsOf(body.partitions);
         return { kind: "move topic", shard: body.shard, namespace, topic, partitions };
       }
-      if (body.partitions !== undefined) {
-        throw new CronosError("INVALID_ARGUMENT", "Partitions must be given with their topic");
+      if (body.partitions !== undefined || body.namespace !== undefined) {
+        throw new CronosError("INVALID_ARGUMENT", "Partitions and namespace need a topic");
       }
       if (body.node !== undefined)
         return { kind: "move shard", shard: body.shard, node: body.node };

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import type { Socket } from "node:net";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ClientPorts } from "./client-ports.ts";
+
+function taker() {
+  const sockets: Socket[] = [];
+  return { sockets, order: (_: unknown, socket?: Socket) => void sockets.push(socket as Socket) };
+}
+
+test("a client that a process refuses, ignores or takes to its end goes to another", async (t) => {
+  const [frozen, awake] = [taker(), taker()];
+  let [takers, asked] = [[frozen, awake], 0];
+  const ports = new ClientPorts(() => (asked++, takers));
+  await ports.listen({ http: { host: "127.0.0.1", port: 0 } });
+  t.after(() => ports.close());
+  const clients = [0, 1, 2, 3].map(() => connect(ports.addresses.http?.port ?? 0, "127.0.0.1"));
+  const closed = Promise.all(clients.map((client) => once(client.resume(), "close")));
+  const isAccepting = (): boolean => asked < clients.length;
+  while (isAccepting()) await sleep(1);
+  assert.deepEqual([frozen.sockets.length, awake.sockets.length], [1, 1]);
+  takers = [awake];
+  ports.offered(awake, false);
+  for (let n = 0; n < 3; n++) ports.offered(awake, true);
+  assert.equal(new Set(awake.sockets).size, 3);
+  ports.ended(frozen);
+  assert.equal(awake.sockets.at(-1), frozen.sockets[0]);
+  ports.offered(awake, true);
+  await closed;
+});
