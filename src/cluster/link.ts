@@ -16,7 +16,7 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel } from "../ports/network.ts";
 
-export const LINK_VERSION = 3;
+export const LINK_VERSION = 4;
 
 /** Not taken by the other process, above which it counts as gone. */
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;

@@ -28,6 +28,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { everything } from "../../shard/turns.ts";
 import type { Footprint, Turn } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { liveNamespace } from "../keys/assumed-namespace.ts";
+import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { KeysShared } from "../keys/keys-shared.ts";
 import type { EngineMetrics } from "../metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
@@ -74,6 +76,8 @@ export class Session {
   owner = "A session";
   /** With several shards: throws unless the ordered map of the namespace can be used here. */
   checkMap: ((namespaceId: number) => void) | undefined;
+  /** With several shards: counts in the place of the tree. */
+  assumed: AssumedNamespace | undefined;
   #namespace: SessionNamespace = globalNamespace;
   /** What was known about namespaces, and the transaction, when it was last looked up. */
   #namespaceVersion = 0;
@@ -117,7 +121,9 @@ export class Session {
    * meanwhile.
    */
   get namespace(): SessionNamespace {
-    if (this.#namespace !== globalNamespace) this.#checkNamespace();
+    if (this.#namespace === globalNamespace) return globalNamespace;
+    if (this.assumed?.name === this.#namespace.name) return liveNamespace(this.assumed);
+    this.#checkNamespace();
     return this.#namespace;
   }
 
@@ -135,6 +141,7 @@ export class Session {
 
   /** Throws as useNamespace() does. */
   findNamespace(name: string): SessionNamespace {
+    if (this.assumed?.name === name) return liveNamespace(this.assumed);
     return this.namespaces.find(this.#shard.tip, name);
   }
 
@@ -486,6 +493,7 @@ export class Session {
     this.transaction?.rollback();
     this.transaction = undefined;
     this.unwatch();
+    this.assumed = undefined;
     this.#namespace = globalNamespace;
   }
 

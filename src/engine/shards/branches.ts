@@ -2,16 +2,19 @@
 import type { Service } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { byProcess } from "../../cluster/links.ts";
+import { namespaceIn } from "../keys/assumed-namespace.ts";
+import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { Branch } from "./branch.ts";
 import type { BeginRequest, BranchHost, ClaimedStamp, CommitRequest } from "./branch.ts";
 import type { Committed, KeyNeed } from "./branch.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
-import { slotsMoved, voided } from "./own-shard.ts";
+import { namespacesChanged, processGone, slotsMoved, voided } from "./own-shard.ts";
 
 export interface OperationRequest extends KeyNeed {
   readonly namespace: string;
+  readonly assumed: AssumedNamespace | undefined;
   readonly name: KeyOperation;
   readonly args: readonly unknown[];
 }
@@ -27,6 +30,8 @@ export interface BranchCalls {
   operate(client: number, request: OperationRequest): unknown;
   /** Ends when an entry of an ordered map has changed, or the client is gone. */
   watch(client: number, request: WatchRequest): void;
+  /** Lets the commit fail unless that is true behind what runs at commit so far. */
+  assume(client: number, namespaces: readonly AssumedNamespace[]): void;
   prepare(client: number, decider: number): ClaimedStamp | undefined;
   commit(client: number, request: CommitRequest): Committed;
   rollback(client: number): void;
@@ -59,6 +64,7 @@ export class Branches {
       keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
       operate: (from, client, request) => operate(host, this.of(from, client), request),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
+      assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
       prepare: (from, client, decider) => this.of(from, client).prepare(decider),
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),
@@ -122,11 +128,20 @@ async function operate(
   const ready = routes.reached(request.version) ?? (request.isWrite ? session.room() : undefined);
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
+  session.assumed = request.assumed;
   const result: unknown = await branch.admit(request, (): unknown => {
     return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
   });
   await session.settled();
   return result;
+}
+
+function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
+  if (session.transaction === undefined) throw voided(processGone);
+  session.transaction.atCommit((tx) => {
+    const isTrue = namespaces.every(({ name, id }) => namespaceIn(tx, name).id === id);
+    if (!isTrue) throw voided(namespacesChanged);
+  });
 }
 
 async function watch(

@@ -23,6 +23,8 @@ import { META } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
 import type { BeginRequest, Branch, ClaimedStamp, Committed } from "./branch.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
@@ -32,9 +34,11 @@ import type { Entries } from "./lock-names.ts";
 import { notRun, processGone, slotsMoved, voided } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import type { Placement } from "./placement.ts";
+import { Trials } from "./prepared-writes.ts";
 
 /** How often shards hear that a transaction is not idle. */
 const KEEP_ALIVE_MS = 250;
+const trials = new Trials();
 
 export interface CoordinatorHost extends OwnShard {
   readonly branches: Branches;
@@ -171,7 +175,8 @@ export class Coordinator implements Transactions {
     const starting = this.isOpen ? undefined : this.#host.links.whenUp(shard);
     if (starting !== undefined) await starting;
     this.use(shard, use.isWrite);
-    const request = { ...use, version: this.map.version, name, args };
+    const { assumed } = this.branch.session;
+    const request = { ...use, assumed, version: this.map.version, name, args };
     return (await this.#service.call(shard, "operate", this.client, request)) as ResultOf<Name>;
   }
 
@@ -215,6 +220,18 @@ export class Coordinator implements Transactions {
       }
     });
     return hasChanged;
+  }
+
+  /** Runs an operation on the shard of this process, and forgets what it writes. */
+  tryOut(change: (tx: Transaction) => void): void {
+    const { now, tip } = this.#host.shard;
+    trials.run(now, tip, change);
+  }
+
+  /** See BranchCalls.assume(). */
+  async assume(namespaces: readonly AssumedNamespace[]): Promise<void> {
+    this.use(META, true);
+    await this.#service.call(META, "assume", this.client, namespaces);
   }
 
   /** Resolves when keys of slots that move are with their owner. */

@@ -28,6 +28,7 @@ import { persist, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import { identityKey, mapKey, placementIn, readIdentity, rowsOf } from "./rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedMaps } from "./drop-maps.ts";
 
 /** How long the meta shard waits for a process, and with it all its writes. */
@@ -212,9 +213,12 @@ export class MetaCopy {
     void persist(this.#own, () => {
       return shard.execute((tx) => {
         const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
+        const nextId = nextNamespaceId(tx);
         for (const [tail] of rowsOf(tx, countPrefix)) {
           const id = readKeyU32(tail, 0);
-          if (id === globalId || known.has(id) || this.behind !== undefined) continue;
+          // A transaction can bring the keys of a new one before its row is here.
+          if (id === globalId || id >= nextId || known.has(id)) continue;
+          if (this.behind !== undefined) return;
           removeAllKeys(tx, new Keyspace(id));
         }
       });

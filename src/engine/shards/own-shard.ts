@@ -84,9 +84,10 @@ export function voided(reason: string): CronosError {
 export function notRun(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;
-  const details = { wasRun: false };
+  const details = { wasRun: false, why };
   return new CronosError("UNAVAILABLE", `Nothing was done, send it again: ${why}`, { details });
 }
 
 export const processGone = "a process of the database has ended or does not answer";
 export const slotsMoved = "slots were given to other shards";
+export const namespacesChanged = "namespaces were changed meanwhile";

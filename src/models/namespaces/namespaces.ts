@@ -37,6 +37,14 @@ export function findNamespace(view: ReadView, path: string): number {
   return found.id;
 }
 
+/** The id of a live namespace, or why there is none. */
+export type NamespaceState = number | "missing" | "removed";
+
+export function namespaceState(view: ReadView, path: string): NamespaceState {
+  const { row, isRemoved } = walk(view, parsePath(path));
+  return isRemoved ? "removed" : (row?.id ?? "missing");
+}
+
 /** Throws NOT_FOUND if it is being removed. */
 export function namespaceExistsIn(view: ReadView, path: string): boolean {
   return lookup(view, path, parsePath(path)) !== undefined;

@@ -35,6 +35,17 @@ async function ofOneShard({ time: clock }: SimulatedShards): Promise<PipeClient>
   return client;
 }
 
+/** A MULTI that changes the tree of namespaces between its other commands. */
+function changingTree(words: RandomWords, round: number, draw: () => readonly string[]) {
+  const path = (): string => `r${round}` + words.of(["a", "b", "a.x", "b.x", "a..x"]);
+  const queue = Array.from({ length: 16 }, () => {
+    const changes = [["CREATE", path()], ["MOVE", path(), path()], ["REMOVE", path()]];
+    const ofTree = words.of([...changes, ["CREATE", path()], ["USE", path()], ["USE", path()]]);
+    return words.below(2) === 0 ? ["NAMESPACE", ...ofTree] : draw();
+  });
+  return [["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ["DBSIZE"], ["ZGETRANGE", "*", "*"]];
+}
+
 for (const seed of seeds(1, 20)) {
   test(`Router answers as one shard does, seed ${seed}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 3, seed });
@@ -46,7 +57,7 @@ for (const seed of seeds(1, 20)) {
     await replayable(seed, async () => {
       for (let round = 0; round < rounds(120, 1_000); round++) {
         const draw = () => (words.below(3) === 0 ? randomMapCommand : randomRedisCommand)(words);
-        const drawn = Array.from({ length: 80 }, draw);
+        const drawn = [...Array.from({ length: 70 }, draw), ...changingTree(words, round, draw)];
         const isMoving = round % 4 === 3;
         // A change of the map counts as one of the keys that are watched.
         const left = isMoving ? /^WATCH$/i : /^$/;

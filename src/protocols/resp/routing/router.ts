@@ -5,9 +5,11 @@
  * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
  * on other data. Any other change of places waits until all before it is answered.
  */
+import { isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { isAnswerLost } from "../../../engine/shards/coordinator.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
+import { namespacesChanged } from "../../../engine/shards/own-shard.ts";
 import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
@@ -32,6 +34,8 @@ export type RouterHost = PartsHost;
 type Done = void | Promise<void>;
 type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Promise<void>;
 
+/** Each try fails only because another client has succeeded. */
+const EXEC_TRIES_MAX = 100;
 const subscribing = /^(?:EVENT\.SUBSCRIBE|SERIES\.STREAM)$/;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
@@ -254,9 +258,25 @@ export class Router implements CommandRouter {
       const run: Spread =
         isOne && spread.isOfData
           ? async () => reply.raw(await this.#execOn(shard, queue.commands))
-          : () => spread.run(reply);
+          : () => this.#execInSteps(spread, queue.commands, reply);
       return this.#routed(() => this.#spread(command, reply, run));
     });
+  }
+
+  /** An EXEC must not fail because others have changed namespaces. */
+  async #execInSteps(first: SpreadExec, commands: readonly CountedCommand[], reply: ReplyWriter) {
+    const made = this.#state;
+    for (let [spread, tries] = [first, 1]; ; tries++) {
+      try {
+        return await spread.run(reply);
+      } catch (error) {
+        const isOvertaken = isCronosError(error) && error.details["why"] === namespacesChanged;
+        if (!isOvertaken || tries === EXEC_TRIES_MAX || this.#made !== made) throw error;
+      }
+      if (made.watches.areLost) return reply.nullArray();
+      spread = new SpreadExec(made.parts, commands);
+      made.watches.addTo(spread.plan);
+    }
   }
 
   async #execOn(shard: number, commands: readonly CountedCommand[]): Promise<Buffer> {

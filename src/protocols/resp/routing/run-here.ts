@@ -1,5 +1,6 @@
 /** Commands on the shard of this process, for its own clients and for guests. */
 import { must } from "../../../base/assert.ts";
+import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch, KeyNeed } from "../../../engine/shards/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { runQueued } from "../multi-queue.ts";
@@ -18,14 +19,15 @@ export interface ClientContext {
   readonly user: string;
   readonly name: string;
   readonly namespace: string;
+  readonly assumed: AssumedNamespace | undefined;
   readonly version: RespVersion;
   readonly attributes: SessionAttributes;
 }
 
 export function contextOf(client: RespClient): ClientContext {
   const { account, name, session, version, attributes } = client;
-  const namespace = session.namespaceName;
-  return { user: account.name, name, namespace, version, attributes: { ...attributes } };
+  const { namespaceName: namespace, assumed } = session;
+  return { user: account.name, name, namespace, assumed, version, attributes: { ...attributes } };
 }
 
 export function enterContext(client: RespClient, context: ClientContext): void {
@@ -38,6 +40,7 @@ export function enterContext(client: RespClient, context: ClientContext): void {
   Object.assign(client.attributes, context.attributes);
   const { session } = client;
   if (session.namespaceName !== context.namespace) session.enterNamespace(context.namespace);
+  session.assumed = context.assumed;
 }
 
 /** A client on this shard. `version` is that of the map which its commands were routed by. */

@@ -35,14 +35,6 @@ test("EXEC does and publishes nothing if a key of another shard has changed", as
   assert.deepEqual(listener.pushes, [["message", "news", "done"]]);
 });
 
-test("a namespace cannot be made and used in one MULTI", async (t) => {
-  const all = await SimulatedShards.start(t, { count: 3 });
-  const queue = ["NAMESPACE CREATE shop", "NAMESPACE USE shop", "SET k 1"];
-  const answers = await all.connect(1).pipeline("MULTI", ...queue, "EXEC", "NAMESPACE EXISTS shop");
-  assert.match(String(answers.at(-2)), /^-EXECABORT .*with several shards/);
-  assert.equal(answers.at(-1), "0");
-});
-
 test("an EXEC that fails leaves its client in the namespace where it began", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [[, b, c], client] = [all.keys(), all.connect(0)];

@@ -6,8 +6,12 @@
  *   those on the connection       run in order, at once
  *   PUBLISH, and those on all     run when the transaction is committed
  *   processes
+ *
+ * Behind a change of the tree of namespaces, see foresee-namespaces.ts.
  */
 import { META } from "../../../cluster/slot-map.ts";
+import { notDone } from "../../../engine/shards/coordinator.ts";
+import { notRun, voided } from "../../../engine/shards/own-shard.ts";
 import { KeyPlan } from "../../../engine/shards/several-keys.ts";
 import { checkAccess } from "../access.ts";
 import type { CountedCommand } from "../command.ts";
@@ -15,18 +19,16 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
+import { changesTree, foreseeNamespaces, isUse } from "./foresee-namespaces.ts";
+import type { Foreseen } from "./foresee-namespaces.ts";
 import { SEVERAL } from "./parts.ts";
 import type { Parts } from "./parts.ts";
-import { entriesOf, isWrite, keyNames, nameOf, placeOf } from "./places.ts";
+import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { firstError } from "./read-reply.ts";
 import { routesItself } from "./redirects.ts";
 import { admitted, errorReply, replyOf, runAtCommit } from "./run-here.ts";
 import { runSplit } from "./split-commands.ts";
-import { notDone } from "../../../engine/shards/coordinator.ts";
-import { notRun } from "../../../engine/shards/own-shard.ts";
-
-const changeNamespaces = /^namespace\|(?:create|move|remove)$/;
 
 export class SpreadExec {
   readonly plan: KeyPlan;
@@ -36,29 +38,30 @@ export class SpreadExec {
   needsSteps = false;
   readonly #parts: Parts;
   readonly #commands: readonly CountedCommand[];
+  readonly #foreseen: ReadonlyMap<number, Foreseen>;
 
   constructor(parts: Parts, commands: readonly CountedCommand[]) {
     const { client, coordinator } = parts;
     this.#parts = parts;
     this.#commands = commands;
     this.plan = new KeyPlan(coordinator);
-    let namespace = client.session.namespaceName;
-    for (const command of commands) {
+    this.#foreseen = coordinator.isOpen ? new Map() : foreseeNamespaces(parts, commands);
+    // Undefined: there is no such namespace, and commands on it fail.
+    let id = coordinator.idOf(client.session.namespaceName);
+    for (const [at, command] of commands.entries()) {
       const place = this.#placeOf(command);
-      const isUse = nameOf(command) === "namespace|use";
-      if (isUse && coordinator.idOf(String(command.args[1])) !== undefined) {
-        namespace = String(command.args[1]);
-      }
-      // In a namespace that does not exist the command fails.
-      if (place === "keys") this.plan.addKeys(coordinator.idOf(namespace) ?? 0, keyNames(command));
-      if (place === "map") this.#addEntries(namespace, command);
+      const assumed = this.#foreseen.get(at)?.[0].id;
+      if (assumed !== undefined) id = typeof assumed === "number" ? assumed : undefined;
+      else if (isUse(command)) id = coordinator.idOf(String(command.args[1])) ?? id;
+      if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command));
+      if (place === "map") this.#addEntries(id, command);
       if (place === "keyspace")
         this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
       if (place === "meta") this.plan.addShard(META);
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
-      this.isOfData &&= isData;
-      this.needsSteps ||= isUse || place === "all" || place === "shared";
+      this.isOfData &&= isData && assumed === undefined;
+      this.needsSteps ||= isUse(command) || assumed !== undefined || place === "all" || place === "shared";
     }
   }
 
@@ -72,15 +75,16 @@ export class SpreadExec {
       // Otherwise the client would send it again, and go on, in one that it has only passed.
       const hasLeft = client.session.namespaceName !== namespaceName;
       if (hasLeft && client.session.resets === resets) client.session.enterNamespace(namespaceName);
-      forwarder.context++;
       throw error;
+    } finally {
+      client.session.assumed = undefined;
+      forwarder.context++;
     }
   }
 
   async #run(reply: ReplyWriter): Promise<void> {
     const { coordinator, client, links } = this.#parts;
     const isOwn = !coordinator.isOpen;
-    this.#checkNamespaces();
     const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
     const atCommit: number[] = [];
     try {
@@ -90,11 +94,15 @@ export class SpreadExec {
       }
       for (const [at, command] of this.#commands.entries()) {
         if (this.#isLater(command)) continue;
-        const isDeferred = isOwn && this.#placeOf(command) === "meta";
+        const foreseen = this.#foreseen.get(at);
+        const isDeferred = foreseen !== undefined || (isOwn && this.#placeOf(command) === "meta");
         if (isDeferred) atCommit.push(at);
         if (!this.#isSimple(command)) await Promise.all(replies);
         const own = isDeferred ? this.#defer(command) : this.#step(command);
         replies[at] = this.#isSimple(command) ? heard(own) : await own;
+        if (foreseen !== undefined) await this.#assume(foreseen);
+        // In BEGIN … COMMIT it is done at once, and all shards have it when it is durable.
+        else if (changesTree(command)) await client.session.settled();
       }
       await Promise.all(replies);
     } catch (error) {
@@ -151,6 +159,17 @@ export class SpreadExec {
     throw new ReplyError(answer.toString("utf8", 1, answer.length - 2));
   }
 
+  /** The commands from here on run as if the tree were changed already. */
+  async #assume(foreseen: Foreseen): Promise<void> {
+    const { client, coordinator, forwarder } = this.#parts;
+    const [current] = foreseen;
+    await coordinator.assume(foreseen);
+    if (!coordinator.isOpen) throw voided("its client is gone");
+    client.session.enterNamespace(current.name);
+    client.session.assumed = current;
+    forwarder.context++;
+  }
+
   /** Undefined: it uses no data. */
   #shardOf(command: CountedCommand): number | undefined {
     const { client, links } = this.#parts;
@@ -165,6 +184,7 @@ export class SpreadExec {
   #isSimple(command: CountedCommand): boolean {
     const shard = this.#shardOf(command) ?? SEVERAL;
     const { links, coordinator } = this.#parts;
+    if (changesTree(command)) return false;
     return shard !== SEVERAL && (shard !== links.own || !coordinator.map.isMoving);
   }
 
@@ -178,24 +198,9 @@ export class SpreadExec {
   }
 
   /** In a namespace that does not exist the command fails, on the shard of this process. */
-  #addEntries(namespace: string, command: CountedCommand): void {
-    const id = this.#parts.coordinator.idOf(namespace);
+  #addEntries(id: number | undefined, command: CountedCommand): void {
     if (id === undefined) this.plan.addShard(this.#parts.links.own);
     else this.plan.addEntries(id, entriesOf(command));
-  }
-
-  /** Other shards hear of a new namespace only when it is committed. */
-  #checkNamespaces(): void {
-    const names = this.#commands.map(nameOf);
-    const at = names.findIndex((name) => changeNamespaces.test(name));
-    const isAffected = (command: CountedCommand): boolean => {
-      return nameOf(command) === "namespace|use" || /^(?:key|map)/.test(placeOf(command));
-    };
-    if (at < 0 || !this.#commands.slice(at).some(isAffected)) return;
-    throw new ReplyError(
-      "EXECABORT Transaction discarded because of: with several shards, namespaces must be " +
-        "changed before MULTI, or behind its commands on keys or ordered maps and NAMESPACE USE",
-    );
   }
 }
 
