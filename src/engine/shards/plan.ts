@@ -40,6 +40,11 @@ export function spreadOver(plan: Plan, count: number): Plan {
   return isSo ? plan : { ...plan, map: plan.map.evenlyOver(firstShards(count)) };
 }
 
+/** For a database that has left its cluster, or is restored from one: drained shards can go. */
+export function withoutCluster(plan: Plan): Plan {
+  return plan.kept === 1 ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
+}
+
 /** Those without slots come first. */
 export function addShards(plan: Plan, count: number): Plan {
   const { owners } = plan.map;

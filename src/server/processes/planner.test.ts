@@ -52,3 +52,10 @@ test("Planner goes by the settings of a node only while the cluster has no plan"
   for (const processes of ["last", 2, 3] as const) await lead({ processes, isNode: true });
   assert.deepEqual(all.shards(0).routes.map.owners, [0, 1]);
 });
+
+test("Planner lets the drained shards of a cluster go once the database is alone", async (t) => {
+  const { lead, take } = await planned(t);
+  await lead({ processes: 3, isNode: true });
+  await lead({ processes: 1, isNode: false });
+  assert.deepEqual(take().at(-1), [1, true]);
+});

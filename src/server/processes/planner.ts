@@ -4,7 +4,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { firstMap } from "../../engine/shards/drop-maps.ts";
-import { planIn, processesNeeded, spreadOver } from "../../engine/shards/plan.ts";
+import { planIn, processesNeeded, spreadOver, withoutCluster } from "../../engine/shards/plan.ts";
 import type { Plan } from "../../engine/shards/plan.ts";
 import { planKey, storedShards } from "../../engine/shards/rows.ts";
 import { keepingShards } from "../../engine/shards/shard-control.ts";
@@ -90,8 +90,9 @@ export class Planner {
   #wanted({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
     const { processes, isNode, log } = this.#parts;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
-    if (count === "last") return undefined;
-    if (!isNode) return (plan) => spreadOver(plan, count);
+    const hasLeft = !isNode && planIn(shard.tip).kept > 1;
+    if (count === "last") return hasLeft ? withoutCluster : undefined;
+    if (!isNode) return (plan) => spreadOver(withoutCluster(plan), count);
     const { length } = planIn(shard.tip).map.owners;
     if (length === 1 && shard.tip.get(planKey) === undefined) {
       return (plan) => keepingShards(spreadOver(plan, count), plan);
