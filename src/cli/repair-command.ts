@@ -21,8 +21,9 @@ export function repairCommand(): Command {
 }
 
 async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
-  const [{ repairData }, { openFileTree }, verify, rebuild, ports] = await Promise.all([
+  const [{ repairData }, node, { openFileTree }, verify, rebuild, ports] = await Promise.all([
     import("./repair/repair-data.ts"),
+    import("./repair/repair-node.ts"),
     import("../engine/open-file-tree.ts"),
     import("../store/lmdb/verify-lmdb-tree.ts"),
     import("../store/lmdb/rebuild-lmdb-tree.ts"),
@@ -39,7 +40,8 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   const store = { verifyStore: verify.verifyLmdbTree, rebuildStore: rebuild.rebuildLmdbTree };
   const parts = { disk, clock, random, openStore, ...store };
   try {
-    const report = await repairData(dataDir, parts, { acceptLoss });
+    const run = (await node.isNodeWithShards(disk, dataDir)) ? node.repairNode : repairData;
+    const report = await run(dataDir, parts, { acceptLoss });
     process.stdout.write(reportText(report, acceptLoss));
     return report.lost.length > 0 && !acceptLoss ? exitCodes.fault : exitCodes.ok;
   } catch (error) {

@@ -18,6 +18,11 @@ export interface NodeState {
   readonly log: string;
   /** Absent while the node runs, and after it was killed: rows may be only in the log then. */
   readonly stopped?: StoppedAt;
+  /**
+   * Only in the file of shard 0, once the shards are aligned: the newest record of each. It counts
+   * while the directory has just these shards, and each store is exactly there.
+   */
+  readonly cut?: readonly number[];
 }
 
 export interface StoppedAt {

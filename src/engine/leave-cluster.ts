@@ -6,6 +6,8 @@
  *                       ──> a new log that begins there ──> no file `node`
  *
  * The log in the stream stays as it is, and so do the other nodes.
+ *
+ * Not here: a node with several shards (shards/detach-shards.ts).
  */
 import type { NodeConnection } from "../cluster/connect-node.ts";
 import { copyPlaceFile } from "../cluster/copy-place-file.ts";
@@ -26,11 +28,13 @@ import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { inDirectory } from "./data-directory.ts";
+import { storedShards } from "./shards/rows.ts";
 
 /** How long a node that stops asks where the log is. */
 const ASK_MS = 3_000;
 
 type LogConnection = Pick<NodeConnection, "log" | "logMadeAt">;
+export type OwnConnection = LogConnection & Pick<NodeConnection, "close">;
 
 export interface NodeDirectory {
   readonly disk: Disk;
@@ -78,7 +82,7 @@ export interface DetachOptions extends Omit<NodeDirectory, "path"> {
   readonly memtableBytesMax: number;
   readonly openStore: (directory: string) => Promise<BaseTree>;
   /** Connects to the rest of the log; absent: only what is in the directory counts. */
-  readonly connect?: (() => Promise<LogConnection & Pick<NodeConnection, "close">>) | undefined;
+  readonly connect?: (() => Promise<OwnConnection>) | undefined;
   readonly info: (message: string) => void;
   readonly warn: (message: string) => void;
 }
@@ -88,7 +92,7 @@ export interface DetachOptions extends Omit<NodeDirectory, "path"> {
  * Throws INVALID_ARGUMENT when acknowledged writes would be lost unseen.
  */
 export async function detachNode(path: string, options: DetachOptions): Promise<void> {
-  const { disk, random, warn, info, openStore } = options;
+  const { disk, warn, openStore } = options;
   const file = nodeFile(disk, path);
   if (!(await disk.exists(`${path}/node`))) return;
   const unlock = await inDirectory(path, disk.lockDirectory(path, warn));
@@ -98,10 +102,9 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
       if ((await copyPlaceFile(disk, path).read()) !== undefined) throw notWhole(path);
       const base = await openStore(`${path}/store`);
       try {
-        const { position, newest } = await lastPosition(path, { ...options, base, state });
-        await beginLog(disk, { directory: `${path}/records`, before: position, random });
-        info(`${path} is detached from its cluster, with all records up to ${position.index}`);
-        if (newest !== position.index) warn(missingText(path, position.index, newest));
+        const stopped = await lastPosition(path, { ...options, base, state });
+        if (storedShards(base) > 1) throw lacksShard(path, 1);
+        await beginOwnLog(path, stopped, options);
       } finally {
         await base.close();
       }
@@ -110,6 +113,17 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
   } finally {
     await unlock();
   }
+}
+
+/** From then on the directory stands alone, with or without its file `node`. */
+export async function beginOwnLog(
+  path: string,
+  { position, newest }: StoppedAt,
+  { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
+): Promise<void> {
+  await beginLog(disk, { directory: `${path}/records`, before: position, random });
+  info(`${path} is detached from its cluster, with all records up to ${position.index}`);
+  if (newest !== position.index) warn(missingText(path, position.index, newest));
 }
 
 interface Found extends DetachOptions {
@@ -152,12 +166,26 @@ async function catchUp(
 ): Promise<StoppedAt> {
   if (!isSameLog(logMadeAt, state.log)) throw otherLog(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
+  return applyLog(path, newest, { base, stream, clock, memtableBytesMax });
+}
+
+export interface ApplyParts extends Pick<DetachOptions, "clock" | "memtableBytesMax"> {
+  readonly base: BaseTree;
+  readonly stream: LogConnection["log"];
+  /** Each wait for the servers passes through it, so that it can reject instead. */
+  readonly inTime?: <T>(answer: Promise<T>) => Promise<T>;
+}
+
+/** Brings the rows on disk to the record `to`, and no further. */
+export async function applyLog(path: string, to: number, parts: ApplyParts): Promise<StoppedAt> {
+  const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
   const follower = new Follower({ replica, clock });
   const source = new StreamFollower({ stream, clock, from: logIndex(replica.index + 1) });
   try {
-    while (replica.index < newest) {
-      for (const record of await source.next()) {
+    while (replica.index < to) {
+      for (const record of await inTime(source.next())) {
+        if (record.index > to) break;
         await follower.room();
         follower.apply(record);
       }
@@ -169,7 +197,7 @@ async function catchUp(
     await follower.close();
   }
   await flush(clock, replica);
-  return whereStopped(clock, stream, replica.index);
+  return inTime(whereStopped(clock, stream, replica.index));
 }
 
 function missingText(path: string, index: number, newest: number | undefined): string {
@@ -180,7 +208,16 @@ function missingText(path: string, index: number, newest: number | undefined): s
   return `${missing}. To have them, start the node again with --cluster, and detach it afterwards`;
 }
 
-function notWhole(path: string): CronosError {
+export function lacksShard(path: string, shard: number): CronosError {
+  return new CronosError(
+    "INVALID_ARGUMENT",
+    `Node in ${path} has no copy of shard ${shard}. Start it with --cluster and --processes ` +
+      "until it follows all shards, and detach it afterwards",
+    { details: { path } },
+  );
+}
+
+export function notWhole(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} was still copying the rows of another one: detach that one instead`,
@@ -188,7 +225,7 @@ function notWhole(path: string): CronosError {
   );
 }
 
-function otherLog(path: string): CronosError {
+export function otherLog(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `These servers have another log than that of the node in ${path}: leave --cluster out`,
@@ -196,7 +233,7 @@ function otherLog(path: string): CronosError {
   );
 }
 
-function tooOld(path: string, cause: unknown): CronosError {
+export function tooOld(path: string, cause?: unknown): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The log of the cluster does not reach back to what is in ${path}. Start the node with ` +

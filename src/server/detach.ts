@@ -1,28 +1,54 @@
-/** `cronosdb serve --detach`: what happens before the directory is opened alone. */
+/** `cronosdb serve --detach`, and what a node with several shards prepares for it when it stops. */
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/leave-cluster.ts";
 import { openFileTree } from "../engine/open-file-tree.ts";
+import { alignShards } from "../engine/shards/align-shards.ts";
+import { detachShards } from "../engine/shards/detach-shards.ts";
+import { furtherShards } from "../engine/shards/directories.ts";
+import { withStoppedShards } from "../engine/shards/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { ServerParts } from "./server.ts";
 
-export function detach(
-  config: ServerConfig,
-  { clock, log }: Pick<ServerParts, "clock" | "log">,
-): Promise<void> {
-  const { cluster, dataDir, engine } = config;
+/** How long a node that stops reads the logs. Docker waits for 10 s before it kills. */
+const ALIGN_MS_MAX = 4_000;
+
+type Parts = Pick<ServerParts, "clock" | "log">;
+
+/** What happens before the directory is opened alone. */
+export async function detach(config: ServerConfig, parts: Parts): Promise<void> {
+  const { connect, ...options } = optionsOf(config, parts);
+  const { dataDir } = config;
+  if ((await furtherShards(options.disk, dataDir)).length > 0) {
+    return detachShards(dataDir, { ...options, connect });
+  }
+  return detachNode(dataDir, { ...options, connect: connect && (() => connect(0)) });
+}
+
+/** For a node whose processes have ended. Rejects if the NATS servers are away, or slow. */
+export async function alignAtStop(config: ServerConfig, parts: Parts): Promise<void> {
+  const { connect, ...options } = optionsOf(config, parts);
+  await withStoppedShards(config.dataDir, options, async (shards) => {
+    // One that has a log of its own was stopped on its way into the cluster.
+    if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;
+    await alignShards(shards, { ...options, connect, patienceMs: ALIGN_MS_MAX });
+  });
+}
+
+function optionsOf(config: ServerConfig, { clock, log }: Parts) {
+  const { cluster, engine } = config;
   const disk = new RealDisk();
   const warn = (message: string): void => log.warn({}, message);
-  return detachNode(dataDir, {
+  return {
     disk,
     clock,
     random: new RealRandom(),
     memtableBytesMax: engine.memtableBytes,
-    openStore: (directory) => openFileTree(disk, directory, { warn }),
-    connect: cluster && (() => connectNode(clusterPlace(config, cluster))),
-    info: (message) => log.info({}, message),
+    openStore: (directory: string) => openFileTree(disk, directory, { warn }),
+    connect: cluster && ((shard: number) => connectNode(clusterPlace(config, cluster, shard))),
+    info: (message: string) => log.info({}, message),
     warn,
-  });
+  };
 }

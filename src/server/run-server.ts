@@ -13,7 +13,7 @@ import type { Logger } from "pino";
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { Certificate } from "./certificate.ts";
 import type { SettingValues } from "./config/declaration.ts";
-import { serverConfig } from "./config/server-config.ts";
+import { afterDetach, serverConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
 import { RunningSettings } from "./running-settings.ts";
@@ -106,22 +106,19 @@ async function start(
 ): Promise<Running> {
   const config = serverConfig(values);
   const { cluster, isDetached, processes, dataDir } = config;
-  const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
-  if (isSpread && isDetached) {
-    const state = `Database in ${dataDir} has several shards, each as of another moment`;
-    const way = "make a backup of the cluster while it runs, and restore that";
-    throw new CronosError("INVALID_ARGUMENT", `${state}: ${way}`);
-  }
-  if (isSpread || (processes !== "last" && processes !== 1)) {
-    const { Supervisor } = await import("./processes/supervisor.ts");
-    const supervisor = new Supervisor(config, { ...parts, values, certificate: parts.tls });
-    onReady(await supervisor.start());
-    return supervisor;
-  }
   if (isDetached) {
     const { detach } = await import("./detach.ts");
     await detach(config, parts);
-  } else if (cluster !== undefined) {
+  }
+  const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
+  if (isSpread || (processes !== "last" && processes !== 1)) {
+    const { Supervisor } = await import("./processes/supervisor.ts");
+    const own = { ...parts, values: afterDetach(values), certificate: parts.tls };
+    const supervisor = new Supervisor(serverConfig(own.values), own);
+    onReady(await supervisor.start());
+    return supervisor;
+  }
+  if (cluster !== undefined && !isDetached) {
     const { ClusterServer } = await import("./cluster-server.ts");
     return ClusterServer.start({ config, cluster, parts, onReady });
   }

@@ -28,6 +28,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { mendRuns } from "../../store/runs/mend-runs.ts";
@@ -52,6 +53,12 @@ export interface RepairReport {
   readonly lost: readonly string[];
 }
 
+export interface RepairOptions {
+  readonly acceptLoss?: boolean;
+  /** A change of rows that only the caller knows of; it runs when the others are done. */
+  readonly amend?: ((tx: Transaction) => void) | undefined;
+}
+
 /**
  * Rejects with LOCKED while a server has the directory open, with NOT_FOUND when there is no
  * database, with CORRUPTION when it cannot be read: `cronosdb inspect` shows more then.
@@ -59,7 +66,7 @@ export interface RepairReport {
 export async function repairData(
   dataDir: string,
   parts: RepairParts,
-  { acceptLoss = false }: { readonly acceptLoss?: boolean } = {},
+  options: RepairOptions = {},
 ): Promise<RepairReport> {
   const { disk } = parts;
   await refuseUnfinishedCopy(disk, dataDir);
@@ -69,7 +76,7 @@ export async function repairData(
   }
   const unlock = await disk.lockDirectory(dataDir);
   try {
-    const { repaired, lost } = await new DataRepair(dataDir, parts, acceptLoss).run();
+    const { repaired, lost } = await new DataRepair(dataDir, parts, options).run();
     return { repaired, lost };
   } finally {
     await unlock();
@@ -82,11 +89,13 @@ class DataRepair implements RepairReport {
   readonly #dataDir: string;
   readonly #parts: RepairParts;
   readonly #acceptLoss: boolean;
+  readonly #amend: RepairOptions["amend"];
 
-  constructor(dataDir: string, parts: RepairParts, acceptLoss: boolean) {
+  constructor(dataDir: string, parts: RepairParts, { acceptLoss = false, amend }: RepairOptions) {
     this.#dataDir = dataDir;
     this.#parts = parts;
     this.#acceptLoss = acceptLoss;
+    this.#amend = amend;
   }
 
   async run(): Promise<RepairReport> {
@@ -113,6 +122,7 @@ class DataRepair implements RepairReport {
         try {
           const rows = await findRows(store?.damaged ?? [], log);
           if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
+          if (this.#amend !== undefined) await shard.execute(this.#amend);
           await this.#acceptLogEnd(shard);
           if (isRewound) await shard.flush();
         } finally {

@@ -21,6 +21,7 @@ import { furtherShards } from "../shards/directories.ts";
 import { recordBlocks } from "./record-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
 import { shardBlocks } from "./shard-blocks.ts";
+import { stoppedShardBlocks } from "./stopped-shard-blocks.ts";
 
 export type { BackupParts };
 
@@ -43,7 +44,8 @@ export async function createBackup(
   const directory = await findLogDirectory(parts.disk, dataDir);
   if (further.length > 0) {
     if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
-      throw nodeWithShards(dataDir);
+      if (since !== undefined) throw withoutLog(dataDir);
+      return encodeBackup(await stoppedShardBlocks(dataDir, parts.disk), "shards");
     }
     checkSameShards(further, since);
     return encodeBackup(shardBlocks({ dataDir, further, since }, parts), "shards");
@@ -57,18 +59,14 @@ export async function createBackup(
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
   await whereStopped(parts.disk, dataDir);
-  if (since !== undefined) {
-    const way = "name the HTTP interface of a node that runs";
-    const text = `${dataDir} belongs to a node of a cluster and has no log of its own: ${way}`;
-    throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
-  }
+  if (since !== undefined) throw withoutLog(dataDir);
   return encodeBackup(nodeBlocks(dataDir, parts));
 }
 
-function nodeWithShards(dataDir: string): CronosError {
-  const state = `${dataDir} belongs to a node of a cluster, whose shards are of different moments`;
-  const way = "name the HTTP interface of a node that runs, such as http://localhost:8080";
-  return new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { dataDir } });
+function withoutLog(dataDir: string): CronosError {
+  const way = "name the HTTP interface of a node that runs";
+  const text = `${dataDir} belongs to a node of a cluster and has no log of its own: ${way}`;
+  return new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
 async function* databaseBlocks(

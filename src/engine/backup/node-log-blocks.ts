@@ -33,7 +33,7 @@ export interface LogExtent {
 
 /** Waits until the servers tell a log that reaches `known`. */
 export async function extentOf(
-  { stream }: HeldLog,
+  { stream }: Pick<HeldLog, "stream">,
   clock: Clock,
   known: number,
 ): Promise<LogExtent> {

@@ -6,6 +6,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex, wallTimeMs } from "../../base/ids.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Log } from "../../log/log.ts";
@@ -219,10 +220,10 @@ test("nodeShardBlocks() goes on behind an empty shard, and tells what it cannot 
   await assert.rejects(read(), /wrote more during the backup.*--log-keep\. Shard 1/);
 });
 
-test("createBackup() refuses the directory of a node with several shards", async () => {
+test("createBackup() refuses the directory of a node whose shards are not aligned", async () => {
   const parts = { disk: new SimulatedDisk(new SeededRandom(1)), clock: new SimulatedClock() };
   await parts.disk.makeDirectory("data/shards/1");
-  await (await parts.disk.open("data/node", { mode: "write" })).close();
+  await nodeFile(parts.disk, "data").write({ log: "today" });
   const message = /shards are of different moments: name the HTTP interface of a node that runs/;
   await assert.rejects(createBackup("data", parts), { code: "INVALID_ARGUMENT", message });
 });

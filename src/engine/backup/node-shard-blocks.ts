@@ -2,27 +2,17 @@
  * The blocks of a backup of a cluster with several shards, on any of its nodes that runs: the
  * stores of that node, and the logs behind them from their streams. The leaders have different
  * clocks, so no moment is a cut: causal-cut.ts finds one.
- *
- * That needs the true end of each log, which a NATS server that is behind does not tell. So an end
- * is believed only if it reaches all that the node has heard of, and is the newest of several.
  */
 import { must } from "../../base/assert.ts";
-import { logIndex } from "../../base/ids.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
-import { readRecords } from "../../log/jetstream/read-records.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { blocksOfShards } from "./blocks-of-shards.ts";
 import type { CutLog, HeldShard, ShardLogs, ShardsBackup } from "./blocks-of-shards.ts";
 import { causalCut } from "./causal-cut.ts";
-import type { GrowingLog, TimedRecord } from "./causal-cut.ts";
+import { GrowingStream } from "./growing-stream.ts";
 import { extentOf, nodeLogBlocks, overtaken } from "./node-log-blocks.ts";
-import type { LogExtent } from "./node-log-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
-
-const LOOKS = 4;
-const LOOK_MS = 25;
 
 export interface NodeShard {
   readonly shard: number;
@@ -73,46 +63,30 @@ function numbersOf(shards: readonly NodeShard[]): number[] {
   return shards.map(({ shard }) => shard).sort((a, b) => a - b);
 }
 
-class StreamLog implements GrowingLog {
-  readonly #hold: Hold;
+class StreamLog extends GrowingStream {
+  readonly #held: HeldLog;
   readonly #clock: Clock;
   readonly #after: number;
   readonly #needed: number;
-  #extent: LogExtent | undefined;
 
   constructor({ log, after, needed }: HeldShard<Hold>, clock: Clock, isFull: boolean) {
-    this.#hold = log;
+    const least = isFull ? Math.max(needed, log.held.wholeFrom) : needed;
+    super(log.held.stream, clock, async () => {
+      const heard = await log.again();
+      heard.release();
+      return Math.max(least, heard.newest);
+    });
+    this.#held = log.held;
     this.#clock = clock;
     this.#after = after;
-    this.#needed = isFull ? Math.max(needed, log.held.wholeFrom) : needed;
-  }
-
-  async newest(time: number): Promise<TimedRecord> {
-    const heard = await this.#hold.again();
-    heard.release();
-    for (let looks = 1; ; looks++) {
-      const known = Math.max(this.#needed, heard.newest, this.#extent?.head.index ?? 0);
-      this.#extent = await extentOf(this.#hold.held, this.#clock, known);
-      const { head } = this.#extent;
-      if (head.time > time || looks === LOOKS) return head;
-      await sleep(this.#clock, LOOK_MS);
-    }
-  }
-
-  async timeOf(index: number): Promise<number> {
-    const range = { runs: must(this.#extent?.runs), from: logIndex(index), to: logIndex(index) };
-    let time: number | undefined;
-    for await (const { record } of readRecords(this.#hold.held.stream, this.#clock, range)) {
-      time = record.time;
-    }
-    return must(time);
+    this.#needed = least;
   }
 
   async upTo(to: number, time: number): ReturnType<CutLog> {
-    const extent = { ...(await extentOf(this.#hold.held, this.#clock, to)), time };
+    const extent = { ...(await extentOf(this.#held, this.#clock, to)), time };
     // A log that ends before the other backup is told to be another one by its last record.
     const after = Math.min(this.#after, to);
-    const source = { log: this.#hold.held, clock: this.#clock, extent };
+    const source = { log: this.#held, clock: this.#clock, extent };
     const blocks = nodeLogBlocks(source, { after, needed: this.#needed, to });
     return { first: extent.runs?.first ?? 1, blocks };
   }

@@ -17,3 +17,12 @@ export async function furtherShards(disk: Disk, dataDir: string): Promise<number
     .filter((shard) => shard < SHARDS_MAX)
     .sort((a, b) => a - b);
 }
+
+/** Those with a file `node`, the meta shard among them: they belong to a cluster, or just did. */
+export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[]> {
+  const found: number[] = [];
+  for (const shard of [META, ...(await furtherShards(disk, dataDir))]) {
+    if (await disk.exists(`${shardDirectory(dataDir, shard)}/node`)) found.push(shard);
+  }
+  return found;
+}

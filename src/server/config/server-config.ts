@@ -148,7 +148,8 @@ export function serverConfig(values: SettingValues): ServerConfig {
     ratesIntervalMs: values["rates-interval"],
     webhookHosts: values["webhook-hosts"],
     ...backupSchedule(values),
-    ...shardConfig(values),
+    processes: values.processes,
+    shardPorts: values["shard-ports"],
     ...clusterConfig(values),
     isDetached: values.detach,
   });
@@ -183,11 +184,11 @@ function webConfig(
   };
 }
 
-function shardConfig(values: SettingValues): Pick<ServerConfig, "processes" | "shardPorts"> {
-  const { processes, "shard-ports": shardPorts } = values;
-  const isOne = processes === "last" || processes === 1;
-  if (isOne || !values.detach) return { processes, shardPorts };
-  throw refused("processes", String(processes), "Only a database of one shard can be detached");
+/** For the processes of shards: with --detach, the cluster is only asked before they start. */
+export function afterDetach(values: SettingValues): SettingValues {
+  if (!values.detach) return values;
+  const files = { "cluster-tls-ca": "off", "cluster-tls-cert": "off", "cluster-tls-key": "off" };
+  return { ...values, ...files, cluster: "off" };
 }
 
 function publicAddress(address: string): Pick<ServerConfig, "mongoPublicAddress"> {

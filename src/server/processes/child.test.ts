@@ -10,10 +10,8 @@ test("processes end with their supervisor, and one line says why one cannot star
   await assert.rejects(start(), /: cronosdb: [^\n]*cannot be locked[^\n]*\n$/);
   // It resolves when nobody has its log open any more.
   assert.equal((await server.stop("SIGKILL")).signal, "SIGKILL");
-  await assert.rejects(
-    start(["--cluster", "127.0.0.1:1", "--node-id", "a", "--detach"]),
-    /has several shards, each as of another moment/,
-  );
+  // Flags that were left in a script: it stands alone already, so no process asks the cluster.
+  assert.equal((await (await start(["--cluster", "127.0.0.1:1", "--detach"])).stop()).code, 0);
   renameSync(join(dataDir, "records"), join(dataDir, "away"));
   await assert.rejects(start(), /the log of shard 0 is missing/);
   renameSync(join(dataDir, "away"), join(dataDir, "records"));

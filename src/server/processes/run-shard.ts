@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { META } from "../../cluster/slot-map.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
-import { serverConfig } from "../config/server-config.ts";
+import { afterDetach, serverConfig } from "../config/server-config.ts";
 import { exitOnUncaught, openLog, reloadAtSignal } from "../run-server.ts";
 import type { RunOptions } from "../run-server.ts";
 import { RunningSettings } from "../running-settings.ts";
@@ -31,7 +31,7 @@ export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read
   const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
   let given: SettingValues | undefined;
   const settings = new RunningSettings(pinned(values, place), {
-    read: () => pinned(given ?? read(), place),
+    read: () => pinned(given ?? afterDetach(read()), place),
     reloadTls: (files) => tls?.reload(files),
     onReloaded: (inForce) => void tell({ kind: "reloaded", values: inForce }),
     log: quiet,

@@ -5,9 +5,9 @@
  *
  *   start   the meta shard, which knows how many there are; then all others
  *   change  it starts those that the plan needs, and ends those that are drained
- *   stop    all drain their clients; then all close their shards
+ *   stop    all drain their clients; then all close their shards; those of a node are aligned
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, toCronosError } from "../../base/errors.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
 import { furtherShards, shardDirectory } from "../../engine/shards/directories.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -106,6 +106,18 @@ export class Supervisor {
     await this.#following;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
+    if (this.#config.cluster !== undefined && children.length > 1) await this.#align();
+  }
+
+  /** So that the directory can be detached or backed up without the cluster. */
+  async #align(): Promise<void> {
+    try {
+      const { alignAtStop } = await import("../detach.ts");
+      await alignAtStop(this.#config, this.#parts);
+    } catch (error) {
+      const state = "The shards stay at different moments, so --detach will need --cluster";
+      this.#parts.log.warn({}, `${state}: ${toCronosError(error).message}`);
+    }
   }
 
   async #stopAll(children: readonly Child[], how: "now" | "in order"): Promise<void> {
@@ -217,7 +229,7 @@ export class Supervisor {
     if (this.#highest === META || this.#config.cluster !== undefined) return;
     if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
     if (await disk.exists(`${dataDir}/node`)) {
-      const way = "start it with --cluster, or restore a backup of the cluster";
+      const way = "start it with --cluster, or with --detach to go on alone with its database";
       throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${way}`);
     }
     await refuseUnfinishedCopy(disk, dataDir);

@@ -1,0 +1,111 @@
+/**
+ * `cronosdb repair` on the data directory of a node with several shards, whose NATS servers are
+ * lost: each shard goes on alone with what its store has.
+ *
+ * After a kill these are of moments that may be far apart, and a server refuses shards that do not
+ * fit shard 0. So that one decides: a shard that it needs is made its own, even if nothing of it
+ * was on disk, and one that it has not heard of is put aside. Shard 0 comes last, so an
+ * interrupted repair can be run again.
+ */
+import { nodeFile } from "../../cluster/node-file.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { databaseId } from "../../engine/database-id.ts";
+import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/shards/directories.ts";
+import { identityKey, mapKey, placementIn } from "../../engine/shards/rows.ts";
+import { readIdentity, storedShards } from "../../engine/shards/rows.ts";
+import { jsonValue } from "../../models/events/topics/rows.ts";
+import { countAllKeys } from "../../models/keys/keys.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { repairData } from "./repair-data.ts";
+import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts";
+
+const loss =
+  "Records that are only in the logs of the cluster, and parts of transactions over shards. The " +
+  "directory would no longer belong to the cluster; `cronosdb serve --detach` does the same " +
+  "without a loss";
+
+export async function isNodeWithShards(disk: Disk, dataDir: string): Promise<boolean> {
+  if ((await furtherShards(disk, dataDir)).length === 0) return false;
+  return (await shardsOfNode(disk, dataDir)).length > 0;
+}
+
+/** Without `acceptLoss` nothing is changed. Rejects as repairData() does. */
+export async function repairNode(
+  dataDir: string,
+  parts: RepairParts,
+  { acceptLoss = false }: Pick<RepairOptions, "acceptLoss"> = {},
+): Promise<RepairReport> {
+  const reports: RepairReport[] = [{ repaired: [], lost: [loss] }];
+  const unlock = await parts.disk.lockDirectory(dataDir);
+  try {
+    if (acceptLoss) reports.push(...(await repairFurther(dataDir, parts)));
+  } finally {
+    await unlock();
+  }
+  if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META }, parts));
+  const repaired = reports.flatMap((report) => report.repaired);
+  return { repaired, lost: reports.flatMap(({ lost }) => lost) };
+}
+
+async function repairFurther(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+  const { disk, clock } = parts;
+  const meta = await readStore(dataDir, parts, (view) => {
+    const map = placementIn(view.get(mapKey));
+    return { database: databaseId(view), map, count: storedShards(view) };
+  });
+  const isUnheardOf = (shard: number, view: ReadView): boolean => {
+    if (meta.database === undefined) return readIdentity(view) !== undefined;
+    if (meta.map.shards.includes(shard)) return false;
+    return countAllKeys(view) > 0 || placementIn(view.get(mapKey)).version > meta.map.version;
+  };
+  const reports: RepairReport[] = [];
+  const highest = Math.max(meta.count - 1, ...(await furtherShards(disk, dataDir)));
+  for (let shard = META + 1; shard <= highest; shard++) {
+    const path = shardDirectory(dataDir, shard);
+    await disk.makeDirectory(path);
+    if (await readLocked(path, parts, (view) => isUnheardOf(shard, view))) {
+      const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
+      await disk.rename(path, aside);
+      const text = `All of shard ${shard}: shard 0 is from before it. Its files are in ${aside}`;
+      reports.push({ repaired: [], lost: [text] });
+      await disk.makeDirectory(path);
+      await readLocked(path, parts, () => {});
+      for (const parent of [dataDir, `${dataDir}/shards`]) await disk.syncDirectory(parent);
+    }
+    const amend = (tx: Transaction): void => {
+      if (meta.database === undefined || readIdentity(tx) !== undefined) return;
+      tx.put(identityKey, jsonValue({ database: meta.database, shard }));
+    };
+    reports.push(await repairShard({ dataDir, shard, amend }, parts));
+  }
+  return reports;
+}
+
+async function repairShard(
+  { dataDir, shard, amend }: Pick<RepairOptions, "amend"> & { dataDir: string; shard: number },
+  parts: RepairParts,
+): Promise<RepairReport> {
+  const path = shardDirectory(dataDir, shard);
+  const { repaired, lost } = await repairData(path, parts, { acceptLoss: true, amend });
+  // It is still there if the store was empty: no log had to be cut then.
+  await nodeFile(parts.disk, path).remove();
+  const named = (text: string): string => `Shard ${shard}: ${text}`;
+  return { repaired: repaired.map(named), lost: lost.map(named) };
+}
+
+/** Makes the store if it is missing. */
+async function readStore<T>(path: string, parts: RepairParts, read: (view: ReadView) => T) {
+  const base = await parts.openStore(`${path}/store`);
+  try {
+    return read(base);
+  } finally {
+    await base.close();
+  }
+}
+
+async function readLocked<T>(path: string, parts: RepairParts, read: (view: ReadView) => T) {
+  const unlock = await parts.disk.lockDirectory(path);
+  return readStore(path, parts, read).finally(unlock);
+}

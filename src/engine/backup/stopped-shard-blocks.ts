@@ -1,0 +1,62 @@
+/**
+ * The blocks of a backup of a stopped node with several shards. They were aligned
+ * (shards/align-shards.ts), so their stores are the cut, and no log is needed.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { LogPosition } from "../../log/segments/segment-format.ts";
+import type { Disk } from "../../ports/disk.ts";
+import { furtherShards, shardDirectory } from "../shards/directories.ts";
+import type { BackupBlock } from "./backup-blocks.ts";
+import { blocksOfShards } from "./blocks-of-shards.ts";
+import type { ShardLogs } from "./blocks-of-shards.ts";
+
+/** Rejects with INVALID_ARGUMENT without a recorded cut. */
+export async function stoppedShardBlocks(
+  dataDir: string,
+  disk: Disk,
+): Promise<AsyncGenerator<BackupBlock, void>> {
+  const further = await furtherShards(disk, dataDir);
+  const before = await recordedCut(disk, dataDir, further);
+  const logs: ShardLogs<number> = {
+    hold: async (shard) => shard,
+    release: () => {},
+    async cut(all) {
+      // The node may have been started meanwhile.
+      const now = await recordedCut(disk, dataDir, further);
+      return all.map(({ log: shard, after, needed }) => {
+        const last = must(before[shard]);
+        const indexes = [after, needed, now[shard]?.index];
+        if (indexes.some((index) => index !== last.index)) throw notAligned(dataDir);
+        return async () => ({ first: last.index + 1, blocks: emptyLog(last) });
+      });
+    },
+    further: () => furtherShards(disk, dataDir),
+  };
+  return blocksOfShards({ dataDir, further }, logs, disk);
+}
+
+async function recordedCut(disk: Disk, dataDir: string, further: readonly number[]) {
+  const cut = (await nodeFile(disk, dataDir).read())?.cut ?? [];
+  if (cut.length !== further.length + 1) throw notAligned(dataDir);
+  const positions: LogPosition[] = [];
+  for (const shard of [META, ...further]) {
+    const { stopped } = (await nodeFile(disk, shardDirectory(dataDir, shard)).read()) ?? {};
+    if (stopped === undefined || stopped.position.index !== cut[shard]) throw notAligned(dataDir);
+    positions.push(stopped.position);
+  }
+  return positions;
+}
+
+async function* emptyLog(last: LogPosition): AsyncGenerator<BackupBlock, void> {
+  yield { kind: "log", before: last, needed: last.index };
+  yield { kind: "end", last, time: last.time };
+}
+
+function notAligned(dataDir: string): CronosError {
+  const state = `${dataDir} belongs to a node of a cluster, whose shards are of different moments`;
+  const way = "name the HTTP interface of a node that runs, such as http://localhost:8080";
+  return new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { dataDir } });
+}

@@ -1,0 +1,88 @@
+/** The directory of a stopped node with two shards, and their logs, on simulated parts. */
+import { must } from "../../src/base/assert.ts";
+import { epoch, logIndex } from "../../src/base/ids.ts";
+import { nodeFile } from "../../src/cluster/node-file.ts";
+import type { OwnConnection } from "../../src/engine/leave-cluster.ts";
+import { alignShards } from "../../src/engine/shards/align-shards.ts";
+import type { AlignParts } from "../../src/engine/shards/align-shards.ts";
+import { shardDirectory } from "../../src/engine/shards/directories.ts";
+import { withStoppedShards } from "../../src/engine/shards/stopped-shards.ts";
+import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import type { Log } from "../../src/log/log.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
+import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { noFaults, SimulatedStream, untilSettled } from "./simulated-stream.ts";
+
+export class StoppedNode {
+  readonly clock = new SimulatedClock();
+  readonly random = new SeededRandom(1);
+  readonly disk = new SimulatedDisk(this.random);
+  readonly logs: Log[] = [];
+  readonly said: string[] = [];
+  readonly #streams = [new SimulatedStream(), new SimulatedStream()];
+  readonly #trees = [new MemoryTreeStorage(), new MemoryTreeStorage()];
+
+  /** It was killed before anything was in its stores. */
+  static async make(): Promise<StoppedNode> {
+    const node = new StoppedNode();
+    const { clock, random, disk } = node;
+    for (const shard of [0, 1]) {
+      await disk.makeDirectory(shardDirectory("data", shard));
+      await node.file(shard).write({ log: "today" });
+      const { log: stream } = await node.connect(shard);
+      node.logs.push(await node.until(openStreamLog({ stream, clock, random, epoch: epoch(1) })));
+    }
+    return node;
+  }
+
+  get parts() {
+    const { disk, clock, random } = this;
+    const say = (message: string): void => void this.said.push(message);
+    const openStore = async (path: string) => this.store(path.includes("shards") ? 1 : 0);
+    return { disk, clock, random, openStore, memtableBytesMax: 10_000, info: say, warn: say };
+  }
+
+  /** The newest record in each store. */
+  get applied(): number[] {
+    return [0, 1].map((shard) => this.store(shard).appliedIndex);
+  }
+
+  readonly connect = async (shard: number): Promise<OwnConnection> => {
+    const { clock, random } = this;
+    const log = must(this.#streams[shard]).connect({ clock, random, faults: noFaults });
+    return { log, logMadeAt: "today", close: async () => {} };
+  };
+
+  store(shard: number) {
+    return openMemoryTree(must(this.#trees[shard]));
+  }
+
+  file(shard: number) {
+    return nodeFile(this.disk, shardDirectory("data", shard));
+  }
+
+  /** The leader of a shard writes a record at each of these times. */
+  async write(shard: number, ...times: number[]): Promise<void> {
+    for (const time of times) await this.until(this.append(shard, time));
+  }
+
+  /** The same for one, while something else moves the clock. */
+  append(shard: number, time: number): Promise<unknown> {
+    const log = must(this.logs[shard]);
+    return log.append({ index: logIndex(log.head + 1), time, epoch: epoch(1), chunks: [] });
+  }
+
+  align(given: Partial<AlignParts> = {}): Promise<void> {
+    const parts = { ...this.parts, connect: this.connect, ...given };
+    const aligned = withStoppedShards("data", parts, async (shards) => {
+      await alignShards(shards, parts);
+    });
+    return this.until(aligned);
+  }
+
+  until<T>(work: Promise<T>): Promise<T> {
+    return untilSettled(this.clock, work);
+  }
+}
