@@ -35,9 +35,10 @@ async function transfers(node: NodeProcess) {
   const connect = () => new Redis(node.ports.resp, "127.0.0.1", options).on("error", () => {});
   const clients = Array.from({ length: 4 }, connect);
   await must(clients[0]).mset(accounts.flatMap((account) => [account, BALANCE]));
-  let [done, next, isOver] = [0, 0, false];
+  const state = { isOver: false };
+  let [done, next] = [0, 0];
   const run = async (client: Redis): Promise<void> => {
-    while (!isOver) {
+    while (!state.isOver) {
       const [from = "", to = ""] = [++next, 7 * next + 1].map((n) => accounts[n % accounts.length]);
       const transfer = client.multi().decrby(from, next).incrby(to, next).incr(`count:{${to}}`);
       const replies = await Promise.race([transfer.exec().catch(() => null), sleep(500, null)]);
@@ -53,7 +54,7 @@ async function transfers(node: NodeProcess) {
       return done;
     },
     end(): void {
-      isOver = true;
+      state.isOver = true;
       for (const client of clients) client.disconnect();
     },
   };
