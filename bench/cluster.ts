@@ -9,6 +9,7 @@
  * The table of processes.ts follows, which shows what more cores would do; --nodes leaves it out.
  *
  *   --runs 3  so many rounds      --scale 0.1  shorter, not recorded
+ *   --beside /path/to/a/checkout  a built one, for the rows of one shard in that table
  *
  * Three nats-servers, the nodes and the load share this machine. In each round the single server
  * has its turn before the cluster, and etcd after it; the medians are shown.
@@ -20,13 +21,15 @@ import type { NodeProcess } from "../test/support/node-process.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import type { RespConnection } from "../test/support/resp-connection.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
-import { benchProcesses, formatProcesses } from "./processes.ts";
+import { benchProcesses } from "./processes.ts";
+import { checkoutAt } from "./support/checkout.ts";
 import { loadFigures, runLoad, withServer } from "./support/cronosdb.ts";
 import type { LoadedServer } from "./support/cronosdb.ts";
 import { etcdPuts, withEtcd } from "./support/etcd.ts";
 import { formatFigure, median, medianFigures } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
 import { formatMachine, machine } from "./support/machine.ts";
+import { formatProcesses } from "./support/processes-table.ts";
 import { anyKey, anyValue, clients, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 import { handOverFigures, SHARDS, withShardedCluster } from "./support/sharded-cluster.ts";
@@ -180,13 +183,16 @@ if (process.argv[1] === import.meta.filename) {
       runs: { type: "string", default: "3" },
       scale: { type: "string", default: "1" },
       nodes: { type: "boolean", default: false },
+      beside: { type: "string" },
     },
   });
   const options = { runs: Number(values.runs), scale: Number(values.scale) };
+  const beside = values.beside === undefined ? undefined : checkoutAt(values.beside);
   const result = await benchCluster(options);
   console.log(`${formatMachine(machine())}\n\n${formatClusterBench(result)}`);
   if (options.scale === 1) recordResult("cluster", result);
   if (!values.nodes) {
-    console.log(`\n${formatProcesses(await benchProcesses({ ...options, counts: [1, 2, 4] }))}`);
+    const figures = await benchProcesses({ ...options, counts: [1, 2, 4], beside });
+    console.log(`\n${formatProcesses(figures)}`);
   }
 }

@@ -5,8 +5,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { must } from "../../src/base/assert.ts";
 import type { BenchOptions, BenchProfile } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
+import type { Addresses } from "../../src/cli/bench/own-server.ts";
 import { ServerProcess, runCommand } from "../../test/support/server-process.ts";
 import { serverProgram, thisCheckout } from "./checkout.ts";
 import type { Figures } from "./figures.ts";
@@ -58,6 +60,11 @@ export function withServer<T>(
       await server.stop();
     }
   });
+}
+
+/** For the loads of `cronosdb bench shards`. */
+export function addressesOf({ ready }: ServerProcess): Addresses {
+  return { grpc: must(ready.grpc), http: must(ready.http), resp: must(ready.resp) };
 }
 
 /** A process that serves, be it a node of a cluster. */

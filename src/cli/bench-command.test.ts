@@ -24,6 +24,14 @@ test("benchCommand() refuses workloads and values that make no sense", () => {
   for (const args of cases) assert.throws(() => parse(args), { exitCode: 1 }, args.join(" "));
 });
 
+test("benchCommand() refuses unknown measurements of shards, and an empty move", () => {
+  for (const flag of ["--only=sets,fast", "--move-size=0", "--move-size=big", "--warm-up=soon"]) {
+    const [shards] = benchCommand().commands;
+    shards?.action(() => {}).configureOutput({ writeErr: () => {} });
+    assert.throws(() => shards?.parse([flag], { from: "user" }), { exitCode: 1 }, flag);
+  }
+});
+
 test("benchCommand() names every workload", () => {
   const help = benchCommand().helpInformation();
   for (const profile of Object.keys(benchProfiles)) assert.ok(help.includes(profile), profile);

@@ -8,8 +8,12 @@ import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
 import { benchOptions, benchProfiles } from "./bench/bench-options.ts";
 import { formatProgress, formatResult, isClean } from "./bench/bench-result.ts";
+import { measurements } from "./bench/measurements.ts";
+import type { Measurement } from "./bench/measurements.ts";
 
 const SHARDS_DURATION_MS = 5_000;
+const SHARDS_WARM_UP_MS = 5_000;
+const MOVED_BYTES = 64 * 2 ** 20;
 
 const profiles = Object.keys(benchProfiles) as BenchProfile[];
 
@@ -47,6 +51,9 @@ export function benchCommand(): Command {
 interface ShardsFlags {
   readonly processes: readonly number[];
   readonly dataDir: string;
+  readonly only?: readonly Measurement[];
+  readonly warmUp?: number;
+  readonly moveSize?: number;
   /** These two are flags of `bench`. */
   readonly duration?: number;
   readonly json?: boolean;
@@ -57,6 +64,9 @@ function shardsCommand(): Command {
     .description("Start servers with more and more shards, and compare them")
     .option("--processes <numbers>", "The numbers of shards", countsOf, [1, 2, 4])
     .option("--data-dir <directory>", "Where their temporary data is", tmpdir())
+    .option("--only <names>", `Some of ${measurements.join(", ")}`, measurementsOf)
+    .addOption(option("--warm-up <duration>", "Before measuring (default 5s)", parseDuration))
+    .addOption(option("--move-size <size>", "Of the shard that moves (default 64MB)", movedBytesOf))
     .addHelpText("after", "\nAlso: --duration of each measurement (default 5s), and --json.")
     .exitOverride()
     .action(async (_own: unknown, command: Command) => {
@@ -74,11 +84,14 @@ async function benchShards(flags: ShardsFlags): Promise<number> {
       program: process.argv[1] ?? "",
       parent: flags.dataDir,
       counts: flags.processes,
+      only: flags.only ?? measurements,
+      movedBytes: flags.moveSize ?? MOVED_BYTES,
+      warmUpMs: flags.warmUp ?? SHARDS_WARM_UP_MS,
       durationMs: flags.duration ?? SHARDS_DURATION_MS,
       progress: (line) => void process.stderr.write(`${line}\n`),
     });
     process.stdout.write(`${flags.json === true ? JSON.stringify(all) : shownComparison(all)}\n`);
-    return exitCodes.ok;
+    return (all.move?.failed ?? 0) === 0 ? exitCodes.ok : exitCodes.fault;
   } catch (error) {
     process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
     return exitCodes.fault;
@@ -89,6 +102,19 @@ function countsOf(text: string): number[] {
   const counts = text.split(",").map((each) => (/^\s*\d+\s*$/.test(each) ? Number(each) : 0));
   if (counts.every((count) => count >= 1 && count <= SHARDS_MAX)) return counts;
   throw new InvalidArgumentError(`Use numbers from 1 to ${SHARDS_MAX}, as in 1,2,4.`);
+}
+
+function measurementsOf(text: string): Measurement[] {
+  return text.split(",").map((name) => {
+    const known = measurements.find((each) => each === name.trim());
+    if (known !== undefined) return known;
+    throw new InvalidArgumentError(`Use some of ${measurements.join(",")}.`);
+  });
+}
+
+function movedBytesOf(text: string): number | undefined {
+  const bytes = parseSize(text);
+  return bytes === 0 ? undefined : bytes;
 }
 
 /** The exit status: 0 when nothing was lost, early, doubled or refused. */

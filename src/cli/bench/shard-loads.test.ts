@@ -5,17 +5,28 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 
-test("cronosdb bench shards prints each load for each count, and leaves nothing", async (t) => {
+test("cronosdb bench shards prints each measurement, and leaves nothing", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-compare-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const flags = ["--processes", "1,2", "--duration", "100ms", "--data-dir", folder];
+  const short = ["--duration", "100ms", "--warm-up", "50ms", "--move-size", "1MB"];
+  const flags = ["--processes", "1,2", "--data-dir", folder, ...short];
   const { code, stdout, stderr } = await runCommand(["bench", "shards", ...flags]);
   assert.equal(code, 0, stderr);
-  const [titles, ...lines] = stdout.trim().split("\n");
+  const [throughput = "", ofPair = ""] = stdout.trim().split("\n\n");
+  const [titles, ...lines] = throughput.split("\n");
   assert.match(titles ?? "", /^PROCESSES +1 +2$/);
   assert.equal(lines.length, 5);
   for (const line of lines)
     assert.match(line, /\/s.* [\d,.]*[1-9][\d,.]* +[\d,.]+ \(\d+\.\d+ ×\)$/);
+  for (const row of [
+    /a SET at depth 16 +[\d.]+ µs direct, [\d.]+ µs forwarded \([\d.]+ ×\)/,
+    /a GET at depth 16 +[\d.]+ µs direct/,
+    /moving a shard of 1 MB +[\d.]+ s/,
+    /requests meanwhile +0 of [1-9][\d,]* failed/,
+    /p99 [\d.]+ ms/,
+  ]) {
+    assert.match(ofPair, row);
+  }
   assert.deepEqual(readdirSync(folder), []);
 });
 

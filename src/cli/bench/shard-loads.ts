@@ -1,55 +1,60 @@
 /** The loads of `cronosdb bench shards`. Each resolves with a figure per second. */
-import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
-import { RespError, RespLink } from "../transfer/resp-link.ts";
-import type { RespCommand } from "../transfer/resp-link.ts";
 import { benchOptions } from "./bench-options.ts";
 import { isClean } from "./bench-result.ts";
+import { commandLoops, perSecond, placeOf, withLinks } from "./closed-loops.ts";
+import type { Pipeline, Timing } from "./closed-loops.ts";
 import type { Addresses } from "./own-server.ts";
 import { runBench } from "./run-bench.ts";
 
 const CONNECTIONS = 12;
-const KEYS = 10_000;
-const VALUE = "x".repeat(64);
+/** Few, so that the work of the store, which comes in bursts, does not hide the rest. */
+export const KEYS = 10_000;
+/** Keys with the first are on shard 0 of two; the second is never on the same of several. */
+export const TAGS = ["{b}", "{a}"] as const;
+export const VALUE = "x".repeat(64);
 const DEPTH = 64;
-const TRANSACTION_CLIENTS = 48;
+/** Each waits for several writes to disk, so few clients would show latency, not throughput. */
+const TRANSACTION_CLIENTS = 50;
 const HOSTS = 100;
 const FIELDS = Array.from({ length: 10 }, (_, at) => `usage_${at}`);
 /** Points of each host in a body, 10 s apart; and the bodies of the 12 hours that are queried. */
 const BODY_POINTS = 48;
 const QUERIED_BODIES = 90;
+/** A shorter run only tries the command out, and would spend its time on writing those hours. */
+const ALL_QUERIED_FROM_MS = 1_000;
 const BEGIN_S = Date.UTC(2024, 0, 1) / 1_000;
 
-export type Load = (server: Addresses, ms: number) => Promise<number>;
+export type Load = (server: Addresses, timing: Timing) => Promise<number>;
 
-export const sets: Load = (server, ms) => {
+const sets: Load = (server, timing) => {
   const pipeline = () => Array.from({ length: DEPTH }, () => ["SET", anyKey(), VALUE]);
-  return commands(server, { ms, clients: CONNECTIONS, pipeline });
+  return commands(server, { timing, clients: CONNECTIONS, pipeline });
 };
 
 /** The keys are on two shards if there are several. */
-export const transactions: Load = (server, ms) => {
-  const pipeline = () => [["MSET", `{a}${anyKey()}`, VALUE, `{b}${anyKey()}`, VALUE]];
-  return commands(server, { ms, clients: TRANSACTION_CLIENTS, pipeline });
+export const transactions: Load = (server, timing) => {
+  const pipeline = () => [["MSET", ...TAGS.flatMap((tag) => [tag + anyKey(), VALUE])]];
+  return commands(server, { timing, clients: TRANSACTION_CLIENTS, pipeline });
 };
 
-/** Of the second half: before that, the topics get their shards. */
-export const events: Load = async (server, ms) => {
+/** During the warm-up the topics get their shards. */
+const events: Load = async (server, timing) => {
   const address = server.grpc;
   const load = { topics: 12, publishers: 48, connections: CONNECTIONS, subscribers: 0 };
-  const times = { delayMs: 3_600_000, durationMs: 2 * ms };
-  let half = { stored: 0, elapsedMs: 0 };
+  const times = { delayMs: 3_600_000, durationMs: timing.warmUpMs + timing.durationMs };
+  let warm = { stored: 0, elapsedMs: 0 };
   const running = runBench(benchOptions("harness", { address, ...load, ...times }), {
-    progress: (progress) => void (progress.elapsedMs <= ms && (half = progress)),
+    progress: (progress) => void (progress.elapsedMs <= timing.warmUpMs && (warm = progress)),
   });
   const [result] = await Promise.all([running, spreadTopics(server, load.topics, running)]);
   if (!isClean(result)) throw new CronosError("UNAVAILABLE", "The server has refused events");
   const { published } = result;
-  return ((published.events - half.stored) * 1_000) / (published.ms - half.elapsedMs);
+  return ((published.events - warm.stored) * 1_000) / (published.ms - warm.elapsedMs);
 };
 
-export const values: Load = async (server, ms) => {
+const values: Load = async (server, timing) => {
   await post(server, "/query?q=CREATE DATABASE written");
   let bodies = 0;
   const write = async (): Promise<number> => {
@@ -57,15 +62,16 @@ export const values: Load = async (server, ms) => {
     return BODY_POINTS * HOSTS * FIELDS.length;
   };
   return perSecond(
-    ms,
+    timing,
     Array.from({ length: CONNECTIONS }, () => write),
   );
 };
 
 /** As double-groupby-all of TSBS: the mean of all fields by hour and host. */
-export const queries: Load = async (server, ms) => {
+const queries: Load = async (server, timing) => {
   await post(server, "/query?q=CREATE DATABASE asked");
-  for (let body = 0; body < QUERIED_BODIES; body++) {
+  const share = Math.min(1, timing.durationMs / ALL_QUERIED_FROM_MS);
+  for (let body = 0; body < QUERIED_BODIES * share; body++) {
     await post(server, "/write?db=asked&precision=s", bodyOf(body));
   }
   const [means, end] = [FIELDS.map((name) => `mean(${name})`), QUERIED_BODIES * BODY_POINTS * 10];
@@ -73,8 +79,16 @@ export const queries: Load = async (server, ms) => {
   const text = `SELECT ${means.join()} FROM cpu WHERE ${range} GROUP BY time(1h), host`;
   const path = `/query?db=asked&q=${encodeURIComponent(text)}`;
   const ask = () => post(server, path).then(() => 1);
-  return perSecond(ms, [ask, ask, ask, ask]);
+  return perSecond(timing, [ask, ask, ask, ask]);
 };
+
+export const shardLoads = [
+  { name: "sets", title: "SET/s", load: sets },
+  { name: "transactions", title: "MSET/s of two keys", load: transactions },
+  { name: "events", title: "events/s published", load: events },
+  { name: "values", title: "values/s written", load: values },
+  { name: "queries", title: "double-groupby-all/s", load: queries },
+] as const;
 
 /** Once there are so many, unless their load has ended. By itself a server takes longer. */
 export async function spreadTopics(
@@ -102,43 +116,13 @@ export async function spreadTopics(
   }
 }
 
-async function commands(
+function commands(
   { resp }: Addresses,
-  load: { readonly ms: number; readonly clients: number; pipeline(): RespCommand[] },
+  load: { readonly timing: Timing; readonly clients: number; readonly pipeline: Pipeline },
 ): Promise<number> {
-  const { hostname: host, port } = new URL(`redis://${resp}`);
-  const links: RespLink[] = [];
-  try {
-    while (links.length < load.clients)
-      links.push(await RespLink.open({ host, port: Number(port) }));
-    const loops = links.map((link) => async (): Promise<number> => {
-      const replies = await link.run(load.pipeline());
-      const refused = replies.find((reply) => reply instanceof RespError);
-      if (refused !== undefined) throw link.refusal(refused);
-      return replies.length;
-    });
-    return await perSecond(load.ms, loops);
-  } finally {
-    for (const link of links) link.close();
-  }
-}
-
-/** Each loop resolves with how much it has done. A first round lets the code be compiled. */
-async function perSecond(ms: number, loops: readonly (() => Promise<number>)[]): Promise<number> {
-  const round = async (roundMs: number): Promise<number> => {
-    let done = 0;
-    const began = performance.now();
-    const running = loops.map(async (loop) => {
-      do {
-        const count = await loop();
-        done += count;
-      } while (performance.now() - began < roundMs);
-    });
-    await Promise.all(running);
-    return (done * 1_000) / (performance.now() - began);
-  };
-  await round(ms / 2);
-  return round(ms);
+  return withLinks(placeOf(resp), load.clients, (links) => {
+    return perSecond(load.timing, commandLoops(links, load.pipeline));
+  });
 }
 
 async function post({ http }: Addresses, path: string, body = ""): Promise<void> {
@@ -151,7 +135,7 @@ async function post({ http }: Addresses, path: string, body = ""): Promise<void>
   );
 }
 
-function anyKey(): string {
+export function anyKey(): string {
   return `key:${Math.floor(Math.random() * KEYS)}`;
 }
 

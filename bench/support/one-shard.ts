@@ -1,0 +1,42 @@
+/** One process with one shard, beside that of another checkout, which may not know shards. */
+import { shardLoads } from "../../src/cli/bench/shard-loads.ts";
+import type { ServerProcess } from "../../test/support/server-process.ts";
+import { thisCheckout } from "./checkout.ts";
+import type { Checkout } from "./checkout.ts";
+import { addressesOf, withServer } from "./cronosdb.ts";
+import { medianFigures } from "./figures.ts";
+import type { Figures } from "./figures.ts";
+import { commitOf } from "./machine.ts";
+
+const MEASURED_MS = 5_000;
+
+/** By the titles of the loads, a second. */
+export interface OneShardFigures {
+  readonly own: Figures;
+  readonly beside: Figures;
+  readonly besideCommit: string;
+}
+
+export async function oneShardBeside(
+  other: Checkout,
+  { runs, scale }: { readonly runs: number; readonly scale: number },
+): Promise<OneShardFigures> {
+  const timing = { warmUpMs: MEASURED_MS * scale, durationMs: MEASURED_MS * scale };
+  const measure = async (server: ServerProcess): Promise<Figures> => {
+    const figures: Record<string, number> = {};
+    for (const { title, load } of shardLoads) {
+      figures[title] = await load(addressesOf(server), timing);
+    }
+    return figures;
+  };
+  const own = { checkout: thisCheckout, rounds: [] as Figures[] };
+  const beside = { checkout: other, rounds: [] as Figures[] };
+  for (let run = 0; run < runs; run++) {
+    // Neither always gets the disk that the other has just left busy.
+    for (const { checkout, rounds } of run % 2 === 0 ? [own, beside] : [beside, own]) {
+      rounds.push(await withServer(measure, checkout));
+    }
+  }
+  const besideCommit = commitOf(other);
+  return { own: medianFigures(own.rounds), beside: medianFigures(beside.rounds), besideCommit };
+}

@@ -1,0 +1,78 @@
+/** The table of bench/processes.ts, with the targets. A row without a figure says what it needs. */
+import { FORWARDED_DEPTH, shownCost } from "../../src/cli/bench/forwarding-cost.ts";
+import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
+import { moveRows } from "../../src/cli/bench/shard-move.ts";
+import type { MoveFigures } from "../../src/cli/bench/shard-move.ts";
+import { formatFigure } from "./figures.ts";
+import type { Figures } from "./figures.ts";
+import type { OneShardFigures } from "./one-shard.ts";
+import { markdownTable } from "./results.ts";
+
+/** Of a core, for each process. */
+export const SHARE = 0.25;
+const scalingTargets: Readonly<Record<string, string>> = { 2: "≥ 1.8 ×", 4: "≥ 3.4 ×" };
+const moveTargets = ["", "none fails", "p99 < 250 ms with 1 GB"];
+
+/** Empty if the processes could not be held to their shares. */
+export type ByProcesses = Readonly<Record<string, Figures>>;
+
+/** What was not asked for is absent. */
+export interface ProcessesFigures {
+  readonly sets?: ByProcesses | undefined;
+  readonly publishing?: ByProcesses | undefined;
+  readonly series?: ByProcesses | undefined;
+  readonly forwarding?: ForwardingCost | undefined;
+  readonly transactions?: number | undefined;
+  readonly moving?: MoveFigures | undefined;
+  /** Null: there is no checkout to compare with. */
+  readonly oneShard?: OneShardFigures | null | undefined;
+}
+
+export function formatProcesses(result: ProcessesFigures): string {
+  const { forwarding, transactions, moving, oneShard } = result;
+  const setTitles = { shared: "SET/s at the shared port", routed: "SET/s as a Redis Cluster" };
+  const costs = Object.entries(forwarding ?? {}).map(([name, cost]) => {
+    return [`processor time of a ${name} at depth ${FORWARDED_DEPTH}`, shownCost(cost), "≤ 1.3 ×"];
+  });
+  const moved = moving === undefined ? [] : moveRows(moving);
+  return markdownTable([
+    ["", "result", "target"],
+    ...shareRows(result.sets, setTitles),
+    ...shareRows(result.publishing, { events: "events/s published" }),
+    ...shareRows(result.series, { values: "values/s written", queries: "double-groupby-all/s" }),
+    ...costs,
+    ...moved.map((row, at) => [...row, moveTargets[at] ?? ""]),
+    ...(transactions === undefined
+      ? []
+      : [["transactions/s over two shards", formatFigure(transactions), "≥ 1,500"]]),
+    ...(oneShard === undefined ? [] : oneShardRows(oneShard)),
+  ]);
+}
+
+function shareRows(all: ByProcesses | undefined, titles: Record<string, string>): string[][] {
+  if (all === undefined) return [];
+  return Object.entries(titles).flatMap(([name, title]) => {
+    const rows = Object.entries(all).map(([count, figures]) => {
+      const shown = [name, `${name}Busiest`].flatMap((each) => {
+        const figure = figures[each];
+        if (figure === undefined) return [];
+        return `${formatFigure(figure)} (${(figure / (all["1"]?.[each] ?? figure)).toFixed(2)} ×)`;
+      });
+      const result = shown.join("; by the busiest process ");
+      return [`${title}, ${count} × ${SHARE} cores`, result, scalingTargets[count] ?? ""];
+    });
+    return rows.length > 0 ? rows : [[title, "no figure: needs the right to make cgroups", ""]];
+  });
+}
+
+function oneShardRows(figures: OneShardFigures | null): string[][] {
+  if (figures === null) {
+    return [["one shard", "no figure: needs --beside with a built earlier checkout", "≥ 1 ×"]];
+  }
+  return Object.entries(figures.own).map(([title, own]) => {
+    const beside = figures.beside[title] ?? 0;
+    const before = `${formatFigure(beside)} at ${figures.besideCommit}`;
+    const result = `${formatFigure(own)} against ${before} (${(own / beside).toFixed(2)} ×)`;
+    return [`one shard, ${title}`, result, "≥ 1 ×"];
+  });
+}

@@ -1,0 +1,41 @@
+/** Where the slots of a measured server are, and when they have come to rest. */
+import { performance } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
+import { keySlot } from "../../base/crc16.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { ShardsStatus } from "../../engine/shards/shard-control.ts";
+import { readShards } from "../cluster/remote-shards.ts";
+import { RespLink } from "../transfer/resp-link.ts";
+import { placeOf } from "./closed-loops.ts";
+import type { Addresses } from "./own-server.ts";
+
+/** The end of a move is seen so much too late at most. */
+const LOOK_MS = 50;
+const REST_MS_MAX = 60_000;
+
+/** A row of CLUSTER SLOTS. */
+type SlotsRow = readonly [first: number, last: number, owner: readonly [Buffer, number]];
+
+/** A new server of several processes is ready before its shards have their slots. */
+export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promise<ShardsStatus> {
+  for (const until = performance.now() + msMax; ; await sleep(LOOK_MS)) {
+    const status = await readShards(`http://${server.http}`);
+    if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return status;
+    if (performance.now() < until) continue;
+    const text = `The shards are not at rest after ${Math.round(msMax / 1_000)} s`;
+    throw new CronosError("UNAVAILABLE", `${text}: ${status.problem ?? "slots are still moving"}`);
+  }
+}
+
+/** Resolves with a function that gives the port of the shard that has a key now. */
+export async function ownerPorts(server: Addresses): Promise<(key: string) => number> {
+  const link = await RespLink.open(placeOf(server.resp));
+  const reply = await link.ask(["CLUSTER", "SLOTS"]).finally(() => link.close());
+  const rows = reply as readonly SlotsRow[];
+  return (key) => {
+    const slot = keySlot(Buffer.from(key));
+    const port = rows.find(([first, last]) => slot >= first && slot <= last)?.[2][1];
+    if (port === undefined) throw new CronosError("UNAVAILABLE", `No shard has slot ${slot}`);
+    return port;
+  };
+}

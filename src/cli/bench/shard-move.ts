@@ -1,0 +1,109 @@
+/** What clients notice while all keys of one shard move to another. */
+import { randomBytes } from "node:crypto";
+import { performance } from "node:perf_hooks";
+import { must } from "../../base/assert.ts";
+import { SLOTS } from "../../base/crc16.ts";
+import { CronosError } from "../../base/errors.ts";
+import { changeShards } from "../cluster/remote-shards.ts";
+import { RespLink } from "../transfer/resp-link.ts";
+import type { RespPlace } from "../transfer/resp-link.ts";
+import { placeOf, withLinks } from "./closed-loops.ts";
+import { Histogram } from "./histogram.ts";
+import type { Addresses } from "./own-server.ts";
+import { ownerPorts, whenAtRest } from "./shard-layout.ts";
+import { TAGS } from "./shard-loads.ts";
+
+const CLIENTS = 8;
+const VALUE_BYTES = 10_240;
+const FILLED_AT_ONCE = 100;
+/** A move that is slower than 1 MB/s after its first minute is taken for stuck. */
+const MOVE_MS_MAX = { least: 60_000, perKey: 10 } as const;
+
+export interface MoveFigures {
+  /** Of the values. */
+  readonly bytes: number;
+  readonly seconds: number;
+  readonly requests: number;
+  /** With an error, a wrong answer or a lost connection. */
+  readonly failed: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** A client that waits sends nothing, so one long pause hardly shows in the percentiles. */
+  readonly maxMs: number;
+}
+
+export interface KeyUse {
+  readonly place: RespPlace;
+  readonly keys: readonly string[];
+  readonly times: Histogram;
+  isOver: boolean;
+  failed: number;
+}
+
+/** Of an empty server with two shards at rest. Afterwards shard 1 has all slots. */
+export async function moveUnderLoad(server: Addresses, bytes: number): Promise<MoveFigures> {
+  const place = placeOf(server.resp);
+  const keys = await keysOfFirstShard(server, Math.ceil(bytes / VALUE_BYTES));
+  await withLinks(place, 1, ([link]) => fill(must(link), keys));
+  const use: KeyUse = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
+  const began = performance.now();
+  const move = async (): Promise<number> => {
+    await changeShards(`http://${server.http}`, "move", { shard: 1, slots: `0-${SLOTS - 1}` });
+    const msMax = MOVE_MS_MAX.least + MOVE_MS_MAX.perKey * keys.length;
+    const { shards } = await whenAtRest(server, msMax);
+    if (shards[1]?.keys === keys.length) return (performance.now() - began) / 1_000;
+    const text = `Shard 1 has ${shards[1]?.keys} keys after the move: expected ${keys.length}`;
+    throw new CronosError("UNAVAILABLE", text);
+  };
+  const moving = move().finally(() => (use.isOver = true));
+  const clients = Array.from({ length: CLIENTS }, () => useKeys(use));
+  const [seconds] = await Promise.all([moving, ...clients]);
+  const { times, failed } = use;
+  const ms = { p50Ms: times.percentile(0.5), p99Ms: times.percentile(0.99), maxMs: times.max };
+  return { bytes: keys.length * VALUE_BYTES, seconds, requests: times.count, failed, ...ms };
+}
+
+/** They are spread over its slots, as the keys of a program are. */
+async function keysOfFirstShard(server: Addresses, count: number): Promise<string[]> {
+  const portOf = await ownerPorts(server);
+  const [port, keys] = [portOf(TAGS[0]), [] as string[]];
+  for (let at = 0; keys.length < count; at++) {
+    if (portOf(`moved:${at}`) === port) keys.push(`moved:${at}`);
+  }
+  return keys;
+}
+
+async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
+  for (let at = 0; at < keys.length; at += FILLED_AT_ONCE) {
+    const some = keys.slice(at, at + FILLED_AT_ONCE);
+    // Random, so that no file system makes less of them.
+    await link.ask(["MSET", ...some.flatMap((key) => [key, randomBytes(VALUE_BYTES)])]);
+  }
+}
+
+/** One client, which reads and writes in turn. Both answers show whether the value is there. */
+export async function useKeys(use: KeyUse): Promise<void> {
+  let link: RespLink | undefined;
+  for (let isWrite = false; !use.isOver; isWrite = !isWrite) {
+    link ??= await RespLink.open(use.place);
+    const key = must(use.keys[Math.floor(Math.random() * use.keys.length)]);
+    const began = performance.now();
+    const command = isWrite ? ["SETRANGE", key, 0, "y"] : ["STRLEN", key];
+    const replies = await link.run([command]).catch(() => undefined);
+    use.times.record(performance.now() - began);
+    if (replies?.[0] !== VALUE_BYTES) use.failed++;
+    if (replies === undefined) link = undefined;
+  }
+  link?.close();
+}
+
+/** Rows of a title and a result. */
+export function moveRows(move: MoveFigures): [string, string][] {
+  const [p50, p99, max] = [move.p50Ms, move.p99Ms, move.maxMs].map((ms) => `${ms.toFixed(1)} ms`);
+  const megabytes = Number((move.bytes / 2 ** 20).toFixed(1));
+  return [
+    [`moving a shard of ${megabytes} MB`, `${move.seconds.toFixed(1)} s`],
+    ["requests meanwhile", `${move.failed} of ${move.requests.toLocaleString("en-US")} failed`],
+    ["their latency", `p50 ${p50}, p99 ${p99}, longest ${max}`],
+  ];
+}
