@@ -26,6 +26,8 @@ export interface LinksParts {
   readonly clock: Clock;
   readonly time: SharedTime;
   readonly onFault: (error: unknown) => void;
+  /** Why this process must not make a call, if so. A notice is dropped then. */
+  readonly refusal?: (name: string, args: readonly unknown[]) => CronosError | undefined;
 }
 
 type Arguments<Call> = Call extends (...args: infer Args) => unknown ? Args : never;
@@ -111,8 +113,10 @@ export class Links {
     return {
       call: (shard, name, ...args) => this.#call(shard, must(names.get(name)), args) as never,
       tell: (shard, name, ...args) => {
-        if (shard === this.own) this.#serve(shard, must(names.get(name)), args);
-        else this.#links[shard]?.tell(must(names.get(name)), args);
+        const full = must(names.get(name));
+        if (this.#parts.refusal?.(full, args) !== undefined) return;
+        if (shard === this.own) this.#serve(shard, full, args);
+        else this.#links[shard]?.tell(full, args);
       },
     };
   }
@@ -182,6 +186,8 @@ export class Links {
   }
 
   async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    const refusal = this.#parts.refusal?.(name, args);
+    if (refusal !== undefined) throw refusal;
     if (shard === this.own) return this.#serve(shard, name, args);
     const link = this.#links[shard];
     if (link === undefined) throw shardDown(shard);

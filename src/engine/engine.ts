@@ -70,7 +70,7 @@ import { Webhooks } from "./events/webhooks/webhooks.ts";
 import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
 import { openQueries } from "./open-queries.ts";
 import { shardFigures } from "./shard-figures.ts";
-import type { ShardEngine, Shards } from "./shards/shards.ts";
+import type { OtherShards, ShardEngine } from "./shards/shards.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
@@ -115,7 +115,7 @@ export class Engine implements Database, StatsSource {
   /** Rates and quotas of users, keys, namespaces and databases. */
   readonly limits: Limits;
   /** Set while this is one of several shards. */
-  shards: Shards | undefined;
+  shards: OtherShards | undefined;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -333,6 +333,11 @@ export class Engine implements Database, StatsSource {
     }
   }
 
+  /** It was opened by follow(). */
+  get follows(): boolean {
+    return this.#shard instanceof FollowingShard;
+  }
+
   /** Takes over the limits of queries and series, and the defaults of topics and subscriptions. */
   changeSettings(settings: EngineSettings): void {
     this.#queryMemory.limitTo(settings.queryMemoryBytes);
@@ -507,9 +512,10 @@ export class Engine implements Database, StatsSource {
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
     const rights = { users: this.users, access: this.seriesAccess };
-    const series = { models, writes, rights, bypass: seriesWork.bypass, memory: this.#queryMemory };
+    const [shard, memory] = [this.#shard, this.#queryMemory];
+    const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
     const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
-    const topics = { model: this.#model, events: this.#events, monitors, metrics, hasQuota };
+    const topics = { shard, model: this.#model, events: this.#events, monitors, metrics, hasQuota };
     return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };
   }
 

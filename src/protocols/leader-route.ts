@@ -28,8 +28,10 @@ export interface LeaderRoute {
   readonly address: string | undefined;
   /** Whether this node has something that can be read. */
   readonly hasRows: boolean;
-  /** Whether that is only a part of the data, which has several shards: no use for old reads. */
+  /** Whether that is only a part of the data, which has several shards. */
   readonly isPartial: boolean;
+  /** As refresh(), for all shards and before an old read. False: the leader must answer it. */
+  showAll(): Promise<boolean>;
   /** Resolves when this node has what the leader has now, or after a short time without. */
   catchUp(): Promise<void>;
   /** Shows the newest state that this node has; called before it is read: see Engine.refresh(). */

@@ -17,6 +17,7 @@ import { alone } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
+import type { ServeCopy, ServedCopy } from "./processes/served-copy.ts";
 import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
 import { ServerBackups } from "./server-backups.ts";
@@ -46,6 +47,7 @@ export interface NodeShards {
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
   /** When it follows; the result ends that. */
   follow(engine: Engine): () => void;
+  readonly serveCopy: ServeCopy;
 }
 
 export class ClusterServer {
@@ -174,10 +176,15 @@ export class ClusterServer {
   async #follow(...[open, { isEmpty = false }]: Parameters<Follow>) {
     const { config, parts, shards } = this.#options;
     let engine: Engine | undefined;
+    let copy: ServedCopy | undefined;
     const refresh: LeaderRoute["refresh"] = (what) => must(engine).refresh(what);
     const isPartial = (): boolean => {
       refresh("keys");
       return this.#shardCount > 1;
+    };
+    const showAll = async (): Promise<boolean> => {
+      refresh("all");
+      return !isEmpty && (!isPartial() || (await copy?.show()) === true);
     };
     const server = await Server.start(config, {
       ...parts,
@@ -187,14 +194,15 @@ export class ClusterServer {
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),
         backups: this.#backups,
-        notReady: () => {
-          const replicas = this.#opened?.process?.roster.replicas ?? [];
-          const shard = missingShard(replicas, config.engine.nodeId);
-          return shard === undefined ? undefined : `This node does not follow shard ${shard} yet`;
-        },
-        leader: (name) => this.#routes.to(name, { refresh, hasRows: !isEmpty }, isPartial),
+        notReady: () => this.#unfollowedShard(),
+        leader: (name) => this.#routes.to(name, { refresh, showAll, hasRows: !isEmpty }, isPartial),
+        oldReads: () => copy?.oldReads,
       },
-      openEngine: async (_, reports) => (this.#engine = engine = open(reports)),
+      openEngine: async (_, reports) => {
+        this.#engine = engine = open(reports);
+        if (!isEmpty) copy = shards?.serveCopy(engine);
+        return engine;
+      },
     });
     const stopFollowing = shards?.follow(must(engine));
     if (shards === undefined && isPartial()) parts.log.warn({}, this.#noProcesses().message);
@@ -205,6 +213,12 @@ export class ClusterServer {
         return server.stop();
       },
     };
+  }
+
+  #unfollowedShard(): string | undefined {
+    const replicas = this.#opened?.process?.roster.replicas ?? [];
+    const shard = missingShard(replicas, this.#options.config.engine.nodeId);
+    return shard === undefined ? undefined : `This node does not follow shard ${shard} yet`;
   }
 
   get #shardCount(): number {

@@ -10,7 +10,8 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
   const node = { leader: undefined as string | undefined, streams };
   const routes = new LeaderRoutes(clock, Promise.resolve(node as unknown as OpenNode), () => alone);
-  const route = routes.to("http", { refresh: () => {}, hasRows: true }, () => false);
+  const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
+  const route = routes.to("http", reading, () => false);
   const refused = assert.rejects(route.connect({}), /No node leads/);
   await clock.advance(16_000);
   await refused;

@@ -30,7 +30,7 @@ export class LeaderRoutes {
 
   to(
     port: ListenerName,
-    reading: Pick<LeaderRoute, "refresh" | "hasRows">,
+    reading: Pick<LeaderRoute, "refresh" | "hasRows" | "showAll">,
     isPartial: () => boolean,
   ): LeaderRoute {
     const cluster = this.#cluster;

@@ -102,9 +102,10 @@ async function listenCommands(
   context: ListenContext,
   commands: Pick<RespServerOptions, "table" | "allCommands" | "limits">,
 ): Promise<RespListener> {
-  const { tls, openPort, leader } = context;
+  const { tls, openPort, leader, oldReads } = context;
   const { listenResp } = await import("../protocols/resp/listen.ts");
-  return listenResp({ ...address, tls, openPort, leader, ...commandParts(context), ...commands });
+  const port = { ...address, tls, openPort, leader, oldReads };
+  return listenResp({ ...port, ...commandParts(context), ...commands });
 }
 
 type CommandContext = Pick<ListenContext, "engine" | "clock" | "log" | "clients"> &

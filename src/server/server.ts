@@ -57,7 +57,7 @@ import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin-service.ts";
 import type { ShardControl } from "../engine/shards/shard-control.ts";
 import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
-import type { RespRouting } from "../protocols/resp/command.ts";
+import type { OldReads, RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -149,6 +149,7 @@ export interface ListenContext {
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** With several shards. */
   readonly routing?: RespRouting | undefined;
+  readonly oldReads?: OldReads | undefined;
   readonly shards?: ShardControl | undefined;
   readonly others?: JoinedShards["others"] | undefined;
   readonly backup: ServerBackups["create"];
@@ -188,6 +189,7 @@ export interface ServerParts {
 
 export interface JoinedShards {
   readonly routing: RespRouting;
+  readonly oldReads?: OldReads | undefined;
   readonly control: ShardControl;
   /** If all processes serve that port. */
   sharedPort(name: ListenerName): OpenPort | undefined;
@@ -207,6 +209,8 @@ export interface ServedNode {
   openPort(name: ListenerName): OpenPort | undefined;
   /** On a node that follows. */
   leader?(name: ListenerName): LeaderRoute;
+  /** The same, with several shards. */
+  oldReads?(): OldReads | undefined;
   readonly cluster: () => ClusterView;
   /** Lets another node lead, and resolves with its name. */
   transfer?(to?: string): Promise<string>;
@@ -346,6 +350,7 @@ export class Server {
       const ports = {
         openPort: node?.openPort(name) ?? shards?.sharedPort(name),
         routing: shards?.routing,
+        oldReads: shards?.oldReads ?? node?.oldReads?.(),
         shards: shards?.control,
         others: shards?.others,
         leader: node?.leader?.(name),

@@ -222,6 +222,6 @@ function neverStamped(): never {
   throw followsError();
 }
 
-function followsError(): CronosError {
+export function followsError(): CronosError {
   return new CronosError("UNAVAILABLE", "This node follows: only the node that leads can do this");
 }

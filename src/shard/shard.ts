@@ -399,11 +399,12 @@ export class Shard {
 
   /**
    * The durable state, kept as it is until it is released, or until it costs too much: see
-   * held-snapshots.ts. Throws CLOSED after close(), and UNAVAILABLE as `current` does.
+   * held-snapshots.ts. Throws CLOSED after close(), and UNAVAILABLE as `current` does unless it
+   * may be old.
    */
-  snapshot(): Snapshot {
+  snapshot(mayBeOld = false): Snapshot {
     if (this.#state === "closed") this.#refuse();
-    if (!this.isCurrent) throw notLeading();
+    if (!this.isCurrent && !mayBeOld) throw notLeading();
     return this.#snapshots.hold(this.#store.snapshot(this.#durableMark));
   }
 

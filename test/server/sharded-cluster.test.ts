@@ -34,7 +34,24 @@ async function countPoints(url: (path: string) => string): Promise<unknown> {
   return Number(/,(\d+)\]\]/.exec(await answer.text())?.[1]);
 }
 
-/** Through the node's own address: the answers are of all shards, also where old ones would do. */
+/** Waits until the copies of a node have all, and reads them while no leader can be reached. */
+async function checkOldReads(node: NodeProcess, nats: NatsCluster): Promise<void> {
+  const redis = new Redis(node.ports.resp, "127.0.0.1", { commandTimeout: 30_000 });
+  const read = () => Promise.all(keys.map((key) => redis.get(key)));
+  try {
+    await redis.readonly();
+    await checkData(node);
+    while ((await read()).includes(null)) await sleep(50);
+    for (const name of nats.serverNames) nats.signal(name, "SIGSTOP");
+    assert.deepEqual(await read(), keys);
+    assert.equal(await countPoints((path) => node.url(path)), POINTS);
+  } finally {
+    for (const name of nats.serverNames) nats.signal(name, "SIGCONT");
+    redis.disconnect();
+  }
+}
+
+/** Through the node's own address: the answers are of all shards. Old ones get there in the end. */
 async function checkData(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1").on("error", () => {});
   try {
@@ -43,7 +60,9 @@ async function checkData(node: NodeProcess): Promise<void> {
   } finally {
     redis.disconnect();
   }
-  assert.equal(await countPoints((path) => node.url(path)), POINTS);
+  const count = () => countPoints((path) => node.url(path));
+  for (let tries = 0; tries < 100 && (await count()) !== POINTS; tries++) await sleep(100);
+  assert.equal(await count(), POINTS);
 }
 
 test("shards are spread over the nodes, handed over, and outlive a node", async (t) => {
@@ -65,7 +84,9 @@ test("shards are spread over the nodes, handed over, and outlive a node", async 
   await fetch(first.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
   const body = Array.from({ length: POINTS }, (_, n) => `m,host=h${n % 20} v=1 ${n}`).join("\n");
   assert.equal((await fetch(first.url("/write?db=db"), { method: "POST", body })).status, 204);
-  for (const node of cluster.nodes) await checkData(node);
+  for (const node of cluster.nodes) {
+    await (node.name === shards[0]?.leader ? checkData(node) : checkOldReads(node, cluster.nats));
+  }
 
   const { folder, start, connect } = shardedServers(t);
   const backup = await runCommand(["backup", first.url(""), join(folder, "backup")]);

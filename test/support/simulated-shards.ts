@@ -27,6 +27,7 @@ import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
 import type { Death } from "./simulated-node.ts";
 import type { Disk } from "../../src/ports/disk.ts";
+import type { Routing } from "../../src/protocols/resp/routing/routing.ts";
 
 const SHARED_PORT = 5484;
 /** Simulated time after which until() takes something to hang. */
@@ -56,6 +57,8 @@ export interface Life {
   readonly ports: Map<number, Acceptor>;
   readonly clients: PipeClient[];
   engine?: Engine;
+  shards?: Shards;
+  routing?: Routing;
 }
 
 export class SimulatedShards {
@@ -140,7 +143,7 @@ export class SimulatedShards {
   }
 
   shards(shard: number): Shards {
-    return must(this.engine(shard).shards);
+    return must(this.lives[shard]?.shards);
   }
 
   /** Starts a process; resolves when it serves, and never if it is killed before. */
@@ -167,9 +170,9 @@ export class SimulatedShards {
     const links = { own, network: life.host, addressOf: String, onFault };
     const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
     limits.start();
-    const { routing } = await serveShard(engine, { links, resp, address });
+    const { routing, shards } = await serveShard(engine, { links, resp, address });
     await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
-    life.engine = engine;
+    Object.assign(life, { engine, shards, routing });
   }
 
   kill(shard: number, death: Death = "kill"): void {

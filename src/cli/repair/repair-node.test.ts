@@ -19,7 +19,10 @@ test("repairNode() ends with a server that runs, whichever store has nothing", a
     await engine.close();
   }
 
-  for (const [empty, left] of [["shards/1", /^[3-6]\d$/], [".", /^0$/]] as const) {
+  for (const [empty, left] of [
+    ["shards/1", /^[3-6]\d$/],
+    [".", /^0$/],
+  ] as const) {
     // As a node leaves it that is killed when only one shard has written to its store.
     const node = join(folder, `node${empty.length}`);
     cpSync(dataDir, node, { recursive: true });

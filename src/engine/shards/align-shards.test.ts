@@ -24,7 +24,10 @@ test("alignShards() applies each log up to the cut, and no further", async () =>
     return connection;
   };
   await node.align({ connect });
-  assert.deepEqual(node.logs.map(({ head }) => head), [4, 3]);
+  assert.deepEqual(
+    node.logs.map(({ head }) => head),
+    [4, 3],
+  );
   assert.deepEqual(node.applied, [3, 2]);
   assert.deepEqual((await node.file(0).read())?.cut, [3, 2]);
 });
@@ -44,7 +47,13 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
   await assert.rejects(node.align(), /does not reach back to what is in data\/shards\/1/);
   await copyPlaceFile(node.disk, "data/shards/1").write(copyBegins);
   await assert.rejects(node.align(), /still copying the rows/);
-  assert.deepEqual([node.applied, (await node.file(0).read())?.cut], [[1, 1], [1, 1]]);
+  assert.deepEqual(
+    [node.applied, (await node.file(0).read())?.cut],
+    [
+      [1, 1],
+      [1, 1],
+    ],
+  );
 });
 
 test("alignShards() records no cut that needs a shard which the directory lacks", async () => {

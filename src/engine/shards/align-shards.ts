@@ -96,7 +96,11 @@ function deadline({ clock, patienceMs }: AlignParts): InTime {
   const end = clock.monotonic() + patienceMs;
   return async (answer) => {
     const leftMs = end - clock.monotonic();
-    const came = await within(clock, Math.max(leftMs, 0), answer.then((value) => ({ value })));
+    const came = await within(
+      clock,
+      Math.max(leftMs, 0),
+      answer.then((value) => ({ value })),
+    );
     if (came !== undefined && leftMs > 0) return came.value;
     const text = `The logs of the cluster were not read within ${patienceMs} ms`;
     throw new CronosError("UNAVAILABLE", text);

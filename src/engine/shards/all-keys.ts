@@ -4,7 +4,7 @@ import type { Key } from "../../base/key.ts";
 import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
-import { countOver, KeyPlan, sliceOver } from "./several-keys.ts";
+import { countOver, sliceOver, together } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
@@ -55,11 +55,8 @@ export class AllKeys {
 
   async delete(namespace: string, keys: readonly Key[]): Promise<void> {
     await this.#run((coordinator) => {
-      const { session } = coordinator.branch;
-      session.useNamespace(namespace);
-      const plan = new KeyPlan(coordinator).addKeys(session.namespace.id, keys);
-      plan.isWrite = true;
-      return plan.atomically(() => countOver(coordinator, "delete", { namespace, keys }));
+      const work = () => countOver(coordinator, "delete", { namespace, keys });
+      return together(coordinator, { namespace, keys, isWrite: true }, work);
     });
   }
 }

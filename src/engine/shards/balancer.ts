@@ -16,7 +16,7 @@ import { persist } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import { planIn } from "./plan.ts";
 import type { Plan } from "./plan.ts";
-import { mapKey, planKey } from "./rows.ts";
+import { hasReached, mapKey, planKey, reachedKey } from "./rows.ts";
 
 /** Tries after which the log says why slots do not move. */
 const QUIET_TRIES = 80;
@@ -90,6 +90,18 @@ export class Balancer {
   /** Resolves when all is where it belongs, or the shard is closed. */
   async reached(): Promise<void> {
     while (this.isMoving && !this.#own.links.isClosed) await (this.#working ??= this.#work());
+    // Without the row, old reads only go to the leaders; the next start tries again.
+    await this.#noteReached().catch(() => {});
+  }
+
+  /** Each shard copies the row, so a follower that has it has all that was moved there before. */
+  async #noteReached(): Promise<void> {
+    const { shard, routes, links } = this.#own;
+    if (links.isClosed || hasReached(shard.tip, routes.map.version)) return;
+    await shard.execute((tx) => {
+      tx.useReserve();
+      if (!this.isMoving) tx.put(reachedKey, jsonValue(routes.map.version));
+    });
   }
 
   async #work(): Promise<void> {

@@ -26,7 +26,7 @@ import type { Limits } from "../limits/limits.ts";
 import { limitsPrefix } from "../limits/subjects.ts";
 import { persist, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
-import { identityKey, mapKey, placementIn, readIdentity, rowsOf } from "./rows.ts";
+import { identityKey, mapKey, placementIn, reachedKey, readIdentity, rowsOf } from "./rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedMaps } from "./drop-maps.ts";
@@ -35,7 +35,14 @@ import { dropPurgedMaps } from "./drop-maps.ts";
 const COPY_MS_MAX = 10_000;
 const STEP_ROWS = 1_000;
 
-const prefixes: readonly Key[] = [usersPrefix, limitsPrefix, nextIdKey, childKind, mapKey];
+const prefixes: readonly Key[] = [
+  usersPrefix,
+  limitsPrefix,
+  nextIdKey,
+  childKind,
+  mapKey,
+  reachedKey,
+];
 const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 
 /** A row, or that it is gone. */

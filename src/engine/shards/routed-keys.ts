@@ -6,14 +6,14 @@ import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
 import { scanStart } from "../keys/keys-scope.ts";
 import type { Bytes } from "../keys/zmap-api.ts";
 import { keyOf } from "../keys/zmap-scope.ts";
-import type { Coordinator } from "./coordinator.ts";
 import type { KeyMethod, ListedSlice } from "./key-operations.ts";
-import { countOver, KeyPlan, sliceOver } from "./several-keys.ts";
+import { countOver, sliceOver, together } from "./several-keys.ts";
+import type { KeyCalls } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
 /** Runs work with a coordinator: that of a transaction, or one for this work alone. */
-export type WithCoordinator = <T>(work: (coordinator: Coordinator) => Promise<T>) => Promise<T>;
+export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
 export function routedKeys(run: WithCoordinator, namespace: string): KeysApi {
   const call = (method: KeyMethod, isWrite: boolean) => {
@@ -31,11 +31,7 @@ export function routedKeys(run: WithCoordinator, namespace: string): KeysApi {
         const keys = given.map(keyOf);
         const work = () => countOver(coordinator, name, { namespace, keys });
         if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
-        const { session } = coordinator.branch;
-        if (session.namespaceName !== namespace) session.useNamespace(namespace);
-        const plan = new KeyPlan(coordinator).addKeys(session.namespace.id, keys);
-        plan.isWrite = name === "delete";
-        return plan.atomically(work);
+        return together(coordinator, { namespace, keys, isWrite: name === "delete" }, work);
       });
     };
   };

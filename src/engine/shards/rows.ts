@@ -17,6 +17,7 @@
  *   11 lead      nothing                    see shard/stamps.ts
  *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): how far that one has got
  *                nothing                    JSON of OwnLog
+ *   13 reached   nothing                    JSON: the version of the map that all data has reached
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
@@ -40,6 +41,7 @@ export const bypassKey: Key = `X${keyU8(8)}`;
 export const aheadKey: Key = `X${keyU8(9)}`;
 export const arrivedKind: Key = `X${keyU8(10)}`;
 export const logEndKind: Key = `X${keyU8(12)}`;
+export const reachedKey: Key = `X${keyU8(13)}`;
 
 export const noBytes = new Uint8Array(0);
 
@@ -60,6 +62,12 @@ export function mapIn(row: Uint8Array | undefined): SlotMap {
 
 export function placementIn(row: Uint8Array | undefined): Placement {
   return new Placement(row && readJson<StoredPlacement>(row));
+}
+
+/** Whether keys, ordered maps and points were all in the places of this version of the map. */
+export function hasReached(view: ReadView, version: number): boolean {
+  const row = view.get(reachedKey);
+  return (row === undefined ? 0 : readJson<number>(row)) === version;
 }
 
 /** The rows with a prefix, each with what follows it. */

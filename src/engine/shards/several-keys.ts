@@ -2,8 +2,8 @@
 import type { Key } from "../../base/key.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../keys/session-namespace.ts";
-import { notDone } from "./coordinator.ts";
-import type { Coordinator } from "./coordinator.ts";
+import { Coordinator, notDone } from "./coordinator.ts";
+import type { KeysUse } from "./coordinator.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ListedSlice, SliceRequest } from "./key-operations.ts";
 import { stripesOf } from "./lock-names.ts";
@@ -102,12 +102,29 @@ export class KeyPlan {
   }
 }
 
+/** What reaches keys on all shards: a coordinator, or for old reads the copies of a node. */
+export type KeyCalls = Pick<Coordinator, "map" | "ownerOf" | "ownerOfMap" | "operate" | "fail">;
+
+/** Runs work on these keys as one transaction. Copies have no moment in common. */
+export function together<T>(
+  calls: KeyCalls,
+  { namespace, keys, isWrite }: Omit<KeysUse, "shard">,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (!(calls instanceof Coordinator)) return work();
+  const [plan, { session }] = [new KeyPlan(calls), calls.branch];
+  plan.isWrite = isWrite;
+  if (keys === undefined) return plan.addAll().atomically(work);
+  if (session.namespaceName !== namespace) session.useNamespace(namespace);
+  return plan.addKeys(session.namespace.id, keys).atomically(work);
+}
+
 /**
  * Runs a part for the items of each shard, and resolves when all have ended. Some of them may have
  * written when another fails, so that ends the transaction.
  */
 export async function byOwner<Item, Result>(
-  coordinator: Coordinator,
+  coordinator: KeyCalls,
   { items, keyOf, isWrite }: { items: readonly Item[]; keyOf(item: Item): Key; isWrite: boolean },
   part: (shard: number, items: Item[]) => Promise<Result>,
 ): Promise<{ readonly items: readonly Item[]; readonly result: Result }[]> {
@@ -130,7 +147,7 @@ export async function byOwner<Item, Result>(
 
 /** DEL and EXISTS. To be run atomically. */
 export async function countOver(
-  coordinator: Coordinator,
+  coordinator: KeyCalls,
   name: "delete" | "count",
   { namespace, keys }: { readonly namespace: string; readonly keys: readonly Key[] },
 ): Promise<number> {
@@ -144,7 +161,7 @@ export async function countOver(
 
 /** The next keys of all shards, in the order of their places. */
 export async function sliceOver(
-  coordinator: Coordinator,
+  coordinator: KeyCalls,
   { name: namespace }: Pick<SessionNamespace, "name">,
   request: SliceRequest,
 ): Promise<ListedSlice> {
@@ -157,7 +174,9 @@ export async function sliceOver(
     );
   };
   // A key that moves meanwhile would be in none of them.
-  const slices = await (isMoving ? new KeyPlan(coordinator).addAll().atomically(read) : read());
+  const slices = await (isMoving
+    ? together(coordinator, { namespace, keys, isWrite: false }, read)
+    : read());
   const [horizon] = slices.flatMap(({ next }) => next ?? []).sort();
   const placed = slices
     .flatMap((slice) => slice.keys.map((listed) => ({ listed, place: shortened(listed.key) })))

@@ -65,7 +65,13 @@ export interface ShardEngine extends MetaParts, StatsSource {
   };
   readonly pubsub: PubSub;
   readonly keyspaceEvents: KeyspaceEvents;
-  shards: Shards | undefined;
+  shards: OtherShards | undefined;
+}
+
+/** How a database reaches them. */
+export interface OtherShards extends Pick<Shards, "allKeys" | "keysOf" | "spread" | "close"> {
+  zmapOf(namespace: string): ZMapApi;
+  readonly topics: Pick<SpreadTopics, "events" | "counts" | "claim" | "isAway">;
 }
 
 export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {

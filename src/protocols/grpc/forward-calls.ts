@@ -78,9 +78,9 @@ export class ForwardedCalls {
     upstream: Upstream,
   ): Promise<void> {
     const { leader } = this.#options;
-    const isStale = headers[staleHeader] === "true" && leader.hasRows && !leader.isPartial;
-    const isHere = isStale || answeredHere.test(headers[":path"] ?? "");
-    if (isHere) leader.refresh();
+    const isOfNode = answeredHere.test(headers[":path"] ?? "");
+    if (isOfNode) leader.refresh();
+    const isHere = isOfNode || (headers[staleHeader] === "true" && (await leader.showAll()));
     for (let attempt = 1; ; attempt++) {
       try {
         const session = await upstream.session(isHere);

@@ -35,23 +35,25 @@ export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSe
       });
     }
     const isPage = isSession || ofConsole.test(url);
-    if (!isPage && !isAnsweredHere(url, request, leader)) return pass();
-    leader.refresh(isPage ? "keys" : "all");
-    return answer();
+    if (isPage || isAnsweredHere(url, leader)) {
+      leader.refresh(isPage ? "keys" : "all");
+      return answer();
+    }
+    if (!mayBeOld(url, request)) return pass();
+    return void leader.showAll().then((isShown) => (isShown ? answer() : pass()));
   });
 }
 
-function isAnsweredHere(
-  url: string,
-  { method, headers }: IncomingMessage,
-  leader: LeaderRoute,
-): boolean {
-  const [path = "", query = ""] = url.split("?", 2);
+function isAnsweredHere(url: string, leader: LeaderRoute): boolean {
+  const [path = ""] = url.split("?", 1);
   if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
-  if (!leader.hasRows) return false;
   // It ends with the log of the cluster, so it is never old, and the leader is spared the work.
-  if (path === "/api/v1/backup") return true;
+  return leader.hasRows && path === "/api/v1/backup";
+}
+
+function mayBeOld(url: string, { method, headers }: IncomingMessage): boolean {
+  const [path = "", query = ""] = url.split("?", 2);
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
-  return (method === "GET" || method === "HEAD" || path === "/query") && !leader.isPartial;
+  return method === "GET" || method === "HEAD" || path === "/query";
 }

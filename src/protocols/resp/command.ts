@@ -128,7 +128,7 @@ export interface SentCommand {
 export interface CountedCommand extends SentCommand {
   readonly counts: CommandCounts;
   /** Runs in the place of its handler: on several shards. */
-  readonly run?: () => Promise<void>;
+  readonly run?: () => void | Promise<void>;
 }
 
 /** Runs the commands of a client where their data is: see routing/. */
@@ -159,6 +159,13 @@ export interface RespRouting {
   isElsewhere(id: number): boolean;
   /** Tells such a client which keys to drop from a cache. */
   invalidate(id: number, keys: readonly Key[] | undefined): void;
+}
+
+/** In a cluster of several shards: answers clients after READONLY from the copies of this node. */
+export interface OldReads {
+  takes(client: RespClient, command: Omit<SentCommand, "name">): boolean;
+  /** What it does not take runs as ever. */
+  run: (client: RespClient, ...rest: Parameters<CommandRouter["run"]>) => void | Promise<void>;
 }
 
 /** The place of replies that come from another process, among those of a connection. */
@@ -223,6 +230,7 @@ export interface RespServer {
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly routing: RespRouting | undefined;
+  readonly oldReads?: OldReads | undefined;
   /** This is the port of one shard, for clients of Redis Cluster. */
   readonly redirects: boolean;
   /** The log of denied requests. */

@@ -303,12 +303,25 @@ export class Connection implements ClientConnection {
   #isHere(relay: Relay, spec: CommandSpec | undefined): boolean {
     const { name, args } = this.#parser;
     try {
-      if (relay.isHere(spec, args, this.client)) return true;
-      this.#wait(this.#passOn(relay, requestOf([name, ...args])));
+      const isAsked = relay.isAsked(spec, this.client);
+      if (!isAsked && relay.isHere(spec, args, this.client)) return true;
+      const request = requestOf([name, ...args]);
+      this.#wait(isAsked ? this.#ask(relay, request) : this.#passOn(relay, request));
     } catch (error) {
       this.#refuse(error);
     }
     return false;
+  }
+
+  async #ask(relay: Relay, request: Buffer): Promise<void> {
+    try {
+      const bytes = await relay.ask(this.#socket, request);
+      const before = this.#reply.length;
+      this.#reply.raw(bytes);
+      this.#replied(before);
+    } catch (error) {
+      this.#refuse(error);
+    }
   }
 
   #refuse(error: unknown): void {
@@ -415,7 +428,7 @@ export class Connection implements ClientConnection {
     const done = spans ? spans.dispatch(client, request) : dispatch(client, request, reply);
     if (done === undefined) {
       if (this.#relay !== undefined) {
-        const passed = this.#loggedIn(this.#relay, request, { before, errors });
+        const passed = this.#orPassOn(this.#relay, request, { before, errors });
         if (passed !== undefined) return passed;
       }
       this.#replied(this.#flushes === flushes ? before : 0);
@@ -424,24 +437,25 @@ export class Connection implements ClientConnection {
     this.#blocked = request.spec?.flags.includes("blocking") === true;
     // While the command waits, earlier replies are sent, so its own begins at 0.
     return done.then(() => {
-      const passed = this.#relay && this.#loggedIn(this.#relay, request, { before: 0, errors });
+      const passed = this.#relay && this.#orPassOn(this.#relay, request, { before: 0, errors });
       if (passed !== undefined) return passed;
       this.#replied(0);
       return undefined;
     });
   }
 
-  /** Notes what was answered here; a login that was refused goes on to the node that leads. */
-  #loggedIn(
+  /** Notes what was answered here; what only this node refuses goes on to the node that leads. */
+  #orPassOn(
     relay: Relay,
-    { name, spec, args }: Request,
+    request: Request,
     { before, errors }: { readonly before: number; readonly errors: number },
   ): Promise<void> | undefined {
+    const { name, spec, args } = request;
     if (this.#reply.errors === errors) {
       relay.done(spec, args);
       return undefined;
     }
-    if (!relay.isForLeader(spec, args)) return undefined;
+    if (!relay.isForLeader(request)) return undefined;
     this.#reply.rewind(before);
     return this.#passOn(relay, requestOf([name, ...args]));
   }

@@ -10,7 +10,8 @@ import { keySlot } from "../../base/crc16.ts";
 import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
 import { keysOf } from "./command-keys.ts";
-import type { CommandSpec, RespClient } from "./command.ts";
+import type { CommandSpec, RespClient, SentCommand } from "./command.ts";
+import type { Request } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
 import { endOfReplies } from "./skip-replies.ts";
 
@@ -19,12 +20,13 @@ const answeredHere = new Set(
   ("ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
     "asking time slowlog latency").split(" "),
 );
-/** Those of them that tell of the shards, if there are several. */
-const ofAllShards = new Set(["cluster", "info"]);
 /** Those that change what later commands do: they are repeated where the connection goes on. */
 const repeated = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
 const clusterMaps = new Set(["slots", "shards", "nodes"]);
+
+/** No client gets it: its connection goes on at the node that leads. */
+export const notInCopy = new ReplyError("TRYAGAIN This node cannot answer it now");
 
 export class Relay {
   readonly #leader: LeaderRoute;
@@ -43,8 +45,9 @@ export class Relay {
   isHere(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
     const { hasRows, isPartial } = this.#leader;
-    const isRead = hasRows && !isPartial && client.readsOld && spec.flags.includes("readonly");
-    const isOfNode = answeredHere.has(spec.name) && !(isPartial && ofAllShards.has(spec.name));
+    const isOld = hasRows && client.readsOld && spec.flags.includes("readonly");
+    const isRead = isOld && (!isPartial || isInCopies(client, { spec, args }));
+    const isOfNode = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
     if (isRead || !client.authenticated || isOfNode) {
       // Users change, too.
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");
@@ -57,8 +60,25 @@ export class Relay {
     throw new ReplyError(`MOVED ${keySlot(key)} ${address}`);
   }
 
-  /** Whether a login that was refused here must be checked by the other node: users may be new. */
-  isForLeader(spec: CommandSpec | undefined, args: readonly Buffer[]): boolean {
+  /**
+   * Whether the node that leads answers this command alone. Only that knows the figures of all
+   * shards, and many clients ask for them before they can say READONLY.
+   */
+  isAsked(spec: CommandSpec | undefined, client: RespClient): boolean {
+    if (spec?.name !== "info" || !client.authenticated) return false;
+    return this.#leader.isPartial && this.#leader.address !== undefined;
+  }
+
+  /** Resolves with its reply. Rejects as connect() does. */
+  async ask(ends: ConnectionEnds, request: Buffer): Promise<Buffer> {
+    const connection = await this.connect(ends);
+    connection.write(request);
+    return readReplies(connection, 1).finally(() => connection.destroy());
+  }
+
+  /** Whether the other node must try what was refused here. For a login, users may be new. */
+  isForLeader({ spec, args, failure }: Request): boolean {
+    if (failure === notInCopy) return true;
     return spec?.name === "auth" || (spec?.name === "hello" && args.length > 1);
   }
 
@@ -79,9 +99,15 @@ export class Relay {
     const connection = await this.#leader.connect(ends);
     if (this.#repeat.size === 0) return connection;
     connection.write(Buffer.concat([...this.#repeat.values()]));
-    await skipReplies(connection, this.#repeat.size);
+    await readReplies(connection, this.#repeat.size);
     return connection;
   }
+}
+
+/** Documents are on the shard of this process. */
+function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+  if (command.spec.group === "document") return true;
+  return client.server.oldReads?.takes(client, command) === true;
 }
 
 /** A request as bytes. */
@@ -92,10 +118,10 @@ export function requestOf(words: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
 }
 
-/** Resolves when so many replies have come; they are nobody's. */
-async function skipReplies(connection: RelayedConnection, count: number): Promise<void> {
+/** Resolves with so many replies. */
+function readReplies(connection: RelayedConnection, count: number): Promise<Buffer> {
   let bytes: Buffer = Buffer.alloc(0);
-  await new Promise<void>((resolve, reject) => {
+  return new Promise((resolve, reject) => {
     const closed = (): void => reject(new ReplyError("TRYAGAIN The node that leads has changed"));
     connection.once("close", closed);
     connection.on("readable", function take() {
@@ -106,7 +132,7 @@ async function skipReplies(connection: RelayedConnection, count: number): Promis
       if (end === undefined) return;
       connection.off("readable", take).off("close", closed);
       if (end < bytes.length) connection.unshift(bytes.subarray(end));
-      resolve();
+      resolve(bytes.subarray(0, end));
     });
   });
 }

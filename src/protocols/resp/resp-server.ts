@@ -40,6 +40,7 @@ export interface RespServerOptions {
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly routing?: RespServer["routing"];
+  readonly oldReads?: RespServer["oldReads"];
   readonly redirects?: boolean;
   /** Called with the latency of a number of commands. */
   readonly onAnswered?: (durationMs: number, commands: number) => void;
@@ -62,6 +63,7 @@ export class ListeningServer implements RespServer {
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;
   readonly routing: RespServer["routing"];
+  readonly oldReads: RespServer["oldReads"];
   readonly redirects: boolean;
   readonly nodeName: string;
   readonly clientsMax: number;
@@ -83,6 +85,7 @@ export class ListeningServer implements RespServer {
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.routing = options.routing;
+    this.oldReads = options.oldReads;
     this.redirects = options.redirects ?? false;
     this.table = options.table;
     this.allCommands = options.allCommands ?? options.table;

@@ -1,6 +1,7 @@
 /** Links an open database to the other shards, and gives it its port for Redis Cluster. */
 import { Shards } from "../../engine/shards/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../engine/shards/shards.ts";
+import type { OldReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { RespListenOptions } from "../../protocols/resp/listen.ts";
@@ -22,6 +23,8 @@ export interface ShardServing {
 export interface ServedShard {
   readonly shards: Shards;
   readonly routing: Routing;
+  /** On a node of a cluster. */
+  readonly oldReads?: OldReads | undefined;
   readonly reports: FrontReports;
   readonly port: number | undefined;
   /** Why not all shards take writes, if so. */

@@ -4,12 +4,14 @@ import type { Role } from "../../cluster/cluster-view.ts";
 import type { Leader } from "../../cluster/node-options.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { KeptMetrics } from "../../engine/events/spread/topic-loads.ts";
+import { noMetrics } from "../../engine/metrics.ts";
 import { openNode } from "../../engine/open-node.ts";
 import type { OpenNode } from "../../engine/open-node.ts";
 import { shardDirectory } from "../../engine/shards/directories.ts";
 import { clusterPlace } from "../cluster-place.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerParts } from "../server.ts";
+import type { ServeCopy } from "./served-copy.ts";
 
 export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log"> {
   readonly shard: number;
@@ -17,6 +19,7 @@ export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log"> {
   readonly cluster: ClusterConfig;
   /** Resolves with what ends that, and not before the meta shard has a leader. */
   readonly serve: (engine: Engine, node: OpenNode) => Promise<() => Promise<void>>;
+  readonly serveCopy: ServeCopy;
 }
 
 export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode> {
@@ -40,6 +43,16 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
       const engine = await open({ metrics: new KeptMetrics(), warn });
       const failed = (error: unknown): void => fail(toCronosError(error).message, options);
       return leadShard(engine, options.serve(engine, await node), failed);
+    },
+    follow: async (open, { isEmpty }) => {
+      if (isEmpty === true) return { close: async () => {} };
+      const engine = open({ metrics: noMetrics, warn });
+      const copy = options.serveCopy(engine);
+      const close = (): Promise<void> => {
+        copy.close();
+        return engine.close();
+      };
+      return { close };
     },
     onStream: () => false,
     onRole,

@@ -36,6 +36,8 @@ import type { Order, ShardPlace } from "./messages.ts";
 import { Planner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
 import type { ServedShard, ShardServing } from "./serve-shard.ts";
+import { copyServer } from "./served-copy.ts";
+import type { ServeCopy } from "./served-copy.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
 type Stop = () => Promise<void>;
@@ -56,6 +58,7 @@ export class ShardProcess {
   readonly #planner: Planner;
   readonly #orders = new Map<Order, Expected>();
   readonly #ports: SharedPorts;
+  readonly #serveCopy: ServeCopy;
   /** Port 0 must not become another one. */
   #shardPort: number | undefined;
 
@@ -64,6 +67,7 @@ export class ShardProcess {
     this.#config = config;
     this.#parts = parts;
     this.#ports = new SharedPorts(place, parts.clock);
+    this.#serveCopy = copyServer(place, config, parts);
     this.#shardPort = place.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // The plan may have been changed since the server was started.
@@ -139,6 +143,7 @@ export class ShardProcess {
         sharedPort: this.#ports.opener,
         join: (engine, context, node) => this.#join(engine, context, node),
         follow: (engine) => this.#planner.follow(engine),
+        serveCopy: this.#serveCopy,
       },
     });
     return () => server.stop();
@@ -148,7 +153,8 @@ export class ShardProcess {
     const { openShardNode } = await import("./shard-node.ts");
     const [{ shard }, config] = [this.#place, this.#config];
     const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
-    const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve });
+    const serveCopy = this.#serveCopy;
+    const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
     await this.#ready();
     return () => node.close();
   }
@@ -192,7 +198,12 @@ export class ShardProcess {
     const resp = { ...commandParts(context), tls };
     const served = await this.#serve(engine, resp, node);
     const [{ resp: address }, openPort] = [this.#place.ports, this.#ports.opener("resp")];
-    const shared = { routing: served.routing, table: commandTable, openPort };
+    const shared = {
+      routing: served.routing,
+      oldReads: served.oldReads,
+      table: commandTable,
+      openPort,
+    };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const closeFront = await startFront({ ...context, ...served, ports: this.#ports });
     await tell({ kind: "serving", isOn: true });
@@ -215,7 +226,9 @@ export class ShardProcess {
     const links = { own, ...way, onFault, isNode: cluster !== undefined };
     const served = await serveShard(engine, { links, resp, address, host });
     this.#shardPort = served.port;
-    return served;
+    if (cluster === undefined) return served;
+    const { oldReads, close } = this.#serveCopy(engine, resp.clients);
+    return { ...served, oldReads, drain: () => served.drain().finally(close) };
   }
 
   get #shardAddress(): ListenAddress | undefined {

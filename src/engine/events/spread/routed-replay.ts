@@ -9,7 +9,7 @@ import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../encoded-events.ts";
 import type { ReplayOptions } from "../events-api.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { shardsOf } from "./topic-place.ts";
+import { homesOf, shardsOf } from "./topic-place.ts";
 
 /** What a shard has sent. An empty page is its end. */
 interface Source {
@@ -94,13 +94,15 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
   }
 
   async #read(source: Source, options?: ReplayOptions): Promise<void> {
-    const { streams, model, namespaceId } = this.#parts;
+    const { streams, model, namespaceId, isCopy } = this.#parts;
     const place = { id: this.#id, namespaceId };
     source.page = await streams.service.call(source.shard, "replay", place, options);
     source.at = 0;
     const begun = this.#begun;
     const now = begun && model.catalog.byId(begun.topic.id);
     if (now === undefined || (now === begun?.topic && now.homes === begun.homes)) return;
+    // A follower reads its catalog again and again.
+    if (isCopy === true && String(homesOf(now)) === String(begun && homesOf(begun.topic))) return;
     throw new CronosError("UNAVAILABLE", "Replay ended: its topic has moved to another shard");
   }
 

@@ -23,7 +23,10 @@ import type { TopicParts } from "./topic-parts.ts";
 import { shardOf, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-export interface StreamParts extends Pick<TopicParts, "model" | "clock" | "links" | "random"> {
+export interface StreamParts extends Pick<
+  TopicParts,
+  "model" | "clock" | "links" | "random" | "isCopy"
+> {
   readonly routes: TopicRoutes;
   readonly streams: HostedStreams;
   readonly calls: TopicCalls;

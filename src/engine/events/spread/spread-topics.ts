@@ -1,23 +1,21 @@
 /** Lets topics be on any shard. docs/design/shards.md says how. */
 import { META } from "../../../cluster/slot-map.ts";
-import { within } from "../../../log/jetstream/sleep.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
-import type { EventCounts } from "../event-counts.ts";
 import type { EventsService } from "../events-service.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectParts } from "./direct-events.ts";
 import { DividedGroups } from "./divided-groups.ts";
 import { HostedStreams } from "./hosted-streams.ts";
-import { addedUp } from "./join-parts.ts";
 import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
-import { countsOfShards, RoutedEvents } from "./routed-events.ts";
+import { RoutedEvents } from "./routed-events.ts";
 import { SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
 import { TopicCopies } from "./topic-copies.ts";
+import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
@@ -26,9 +24,6 @@ import { TopicPlacer } from "./topic-placer.ts";
 import type { PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
-/** Then the figures of a process are those of its last answer. */
-const COUNTS_MS_MAX = 1_000;
-
 export class SpreadTopics {
   /** To be shown each operation of the shard. */
   readonly copies: Pick<TopicCopies, "see">;
@@ -36,17 +31,17 @@ export class SpreadTopics {
   readonly events: EventsService;
   /** On the meta shard. */
   readonly placer: TopicPlacer | undefined;
+  readonly counts: TopicCounts["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
-  readonly #calls: TopicCalls;
-  readonly #lastCounts = new Map<number, EventCounts>();
 
   constructor(parts: TopicParts & Pick<PlacerParts, "owners"> & Pick<DirectParts, "checkCurrent">) {
     const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
     const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
     const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
-    [this.#parts, this.#routes, this.#calls, this.copies] = [parts, routes, calls, copies];
+    [this.#parts, this.#routes, this.copies] = [parts, routes, copies];
+    this.counts = new TopicCounts({ ...parts, routes, calls }).read;
     const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
     const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
     const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
@@ -93,19 +88,6 @@ export class SpreadTopics {
     const { placed } = this.#routes;
     const own = byShard(placed.values()).get(shard)?.length ?? 0;
     return shard === META ? this.#parts.events.scope.parts.topics.count - placed.size + own : own;
-  }
-
-  /** Of all shards: a backlog must not seem to be gone because its shard is. */
-  async counts(): Promise<EventCounts> {
-    const { clock, events } = this.#parts;
-    const answers = this.#routes.others.map(async (shard) => {
-      const counts = await within(clock, COUNTS_MS_MAX, this.#calls.counts(shard)).catch(() => {});
-      if (counts !== undefined) this.#lastCounts.set(shard, counts);
-      return this.#lastCounts.get(shard);
-    });
-    const own = events.counts();
-    const others = (await Promise.all(answers)).filter((each) => each !== undefined);
-    return addedUp(own, others, countsOfShards);
   }
 
   /** Resolves when the calls are over that run now. */

@@ -9,6 +9,7 @@ import type { EventsService } from "../events-service.ts";
 import type { Monitors } from "../monitor/monitors.ts";
 
 export interface EventParts {
+  readonly shard: Shard;
   readonly model: EventsModel;
   /** Those of this shard alone. */
   readonly events: EventsService;
@@ -18,9 +19,10 @@ export interface EventParts {
 }
 
 export interface TopicParts extends EventParts {
-  readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Links;
+  /** The links are those between the copies of a node. */
+  readonly isCopy?: boolean;
   readonly warn: (message: string) => void;
 }

@@ -60,6 +60,7 @@ export class SpreadPoints implements PointStore {
   readonly #refusals = new Map<number, string>();
   #askedAt = -Infinity;
   #lastView = 0;
+  #isCopy = false;
 
   constructor(shard: Shard, own: PointStore, clock: Clock) {
     this.#shard = shard;
@@ -83,6 +84,12 @@ export class SpreadPoints implements PointStore {
   link(links: PointLinks): void {
     this.#link(links);
     this.outbox.start((entries, end) => this.#deliver(entries, end));
+  }
+
+  /** The same on a node that follows. What is in its outbox is not seen yet. */
+  readThrough(links: PointLinks): void {
+    this.#isCopy = true;
+    this.#link(links);
   }
 
   close(): void {
@@ -126,6 +133,7 @@ export class SpreadPoints implements PointStore {
   }
 
   room(): Promise<void> | undefined {
+    if (this.#isCopy) return undefined;
     // With one shard left the outbox must become empty.
     if (this.#map.shards.length === 1) return this.outbox.drained();
     return this.#askRefusers() ?? this.outbox.room();
@@ -228,7 +236,7 @@ export class SpreadPoints implements PointStore {
    * is delivered later, over the same links.
    */
   async #drainedAndReached(): Promise<Service<PointCalls>> {
-    await this.outbox.drained();
+    if (!this.#isCopy) await this.outbox.drained();
     return this.reach();
   }
 

@@ -36,6 +36,8 @@ export interface PointParts {
   readonly models: SeriesModels;
   /** Shared with the queries of this process. */
   readonly memory: HeldMemory;
+  /** The links are those between the copies of a node. */
+  readonly isCopy?: boolean;
 }
 
 interface OpenView {
@@ -182,7 +184,7 @@ class OpenViews {
 
   open(number: number): void {
     this.#open.set(number, {
-      view: this.#parts.models.storage.view(),
+      view: this.#parts.models.storage.view(this.#parts.isCopy),
       abort: new AbortController(),
     });
   }

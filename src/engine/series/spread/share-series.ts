@@ -8,7 +8,7 @@ import type { WriteRights } from "./passed-writes.ts";
 import { servePoints } from "./serve-points.ts";
 import type { PointParts } from "./serve-points.ts";
 
-export interface SeriesParts extends Pick<PointParts, "models" | "memory"> {
+export interface SeriesParts extends Pick<PointParts, "shard" | "models" | "memory"> {
   readonly writes: SeriesWriteService;
   readonly bypass: FeedBypass;
   readonly rights: WriteRights;

@@ -111,8 +111,8 @@ export class SeriesStorage implements DerivedState {
   }
 
   /** What is durable now, as it is until it is released. */
-  view(): StorageView {
-    return new StorageView(this.#shard.snapshot(), this.#heads.all, this.#drops);
+  view(mayBeOld = false): StorageView {
+    return new StorageView(this.#shard.snapshot(mayBeOld), this.#heads.all, this.#drops);
   }
 
   /** One of the next three. */

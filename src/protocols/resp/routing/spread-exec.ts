@@ -61,7 +61,8 @@ export class SpreadExec {
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
       this.isOfData &&= isData && assumed === undefined;
-      this.needsSteps ||= isUse(command) || assumed !== undefined || place === "all" || place === "shared";
+      this.needsSteps ||=
+        isUse(command) || assumed !== undefined || place === "all" || place === "shared";
     }
   }
 

@@ -1,0 +1,125 @@
+/**
+ * READONLY in a cluster of several shards: a command on the keys or the ordered map of one shard
+ * reads the copy that this node has of it. Those on several shards go to the leaders, because they
+ * must see transactions as a whole.
+ */
+import { must } from "../../../base/assert.ts";
+import { keySlot } from "../../../base/crc16.ts";
+import type { Service } from "../../../cluster/links.ts";
+import type { NodeCopies } from "../../../engine/shards/copies/node-copies.ts";
+import { ConnectedClient } from "../client.ts";
+import type {
+  ClientConnection,
+  CountedCommand,
+  OldReads,
+  RespClient,
+  SentCommand,
+} from "../command.ts";
+import { notInCopy } from "../relay.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { ListeningServer } from "../resp-server.ts";
+import type { RespServerOptions } from "../resp-server.ts";
+import { runCommand } from "../run-command.ts";
+import { isWrite, keyArguments, placeOf } from "./places.ts";
+import { firstError } from "./read-reply.ts";
+import { contextOf, enterContext, errorReply, replyOf } from "./run-here.ts";
+import type { ClientContext } from "./run-here.ts";
+
+/** The commands that are read have no use for one. */
+const noConnection: ClientConnection = {
+  waitingBytes: { input: 0, output: 0 },
+  isBlocked: () => false,
+  push: () => {},
+  whenSent: () => {},
+  closeSoon: () => {},
+  destroy: () => {},
+};
+
+interface Calls {
+  read(version: number, context: ClientContext, name: Buffer, args: readonly Buffer[]): Buffer;
+}
+
+export class CopyReads implements OldReads {
+  readonly #copies: NodeCopies;
+  readonly #refresh: () => void;
+  readonly #service: Service<Calls>;
+
+  /** Before the copies are started. `refresh` shows the newest keys of this process. */
+  constructor(copies: NodeCopies, options: RespServerOptions, refresh: () => void) {
+    const { engine, table, clock } = options;
+    [this.#copies, this.#refresh] = [copies, refresh];
+    const server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
+    const about = { id: 0, remoteAddress: "", localAddress: "", connectedAt: clock.now() };
+    const parts = {
+      session: engine.openSession(),
+      connection: noConnection,
+      encoder: server.encoder,
+    };
+    const reader = new ConnectedClient(server, { ...about, ...parts });
+    const answer = (name: Buffer, args: readonly Buffer[]): Buffer => {
+      try {
+        const { handler } = must(table.find(name));
+        return replyOf(reader, (reply) => handler(reader, args, reply)) as Buffer;
+      } catch (error) {
+        return errorReply(error);
+      }
+    };
+    this.#service = copies.links.offer<Calls>("copied commands", {
+      read: (...[, version, context, name, args]) => {
+        refresh();
+        enterContext(reader, context);
+        return copies.keys.readOwn(reader.session, version, () => answer(name, args));
+      },
+    });
+  }
+
+  takes(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+    return this.#shardOf(client, command) !== undefined;
+  }
+
+  run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+    const { router, session } = client;
+    // As on a node that follows, where the connection goes on at the leader.
+    if (isWrite(command) || client.queue?.mayWrite === true) client.readsOld = false;
+    const shard = this.#shardOf(client, command);
+    const isBusy = session.transaction !== undefined || (router?.watchedCount ?? 0) > 0;
+    if (shard === undefined || isBusy || client.tracking !== undefined) {
+      return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
+    }
+    const [{ version }, { name, args }] = [this.#copies.keys.map, command];
+    return this.#service.call(shard, "read", version, contextOf(client), name, args).then(
+      (bytes) => runCommand(client, { ...command, run: () => passOn(bytes, reply) }, reply),
+      () => (router === undefined ? Promise.reject(notInCopy) : router.run(command, reply)),
+    );
+  }
+
+  /** Undefined: no single copy answers it. */
+  #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
+    const [{ flags, group }, { keys, links }] = [command.spec, this.#copies];
+    const isRead = flags.includes("readonly") && !flags.includes("blocking");
+    if (!isRead || (group !== "zmap" && placeOf(command) !== "keys")) return undefined;
+    this.#refresh();
+    const { map } = keys;
+    if (map.isMoving || map.shards.length === 1) return undefined;
+    const ofKeys = () => keyArguments(command).map((key) => map.ownerOf(keySlot(key)));
+    const [shard, other] = new Set(
+      group === "zmap" ? this.#ownerOfMap(session.namespaceName) : ofKeys(),
+    );
+    return shard !== undefined && other === undefined && links.to(shard) ? shard : undefined;
+  }
+
+  #ownerOfMap(namespace: string): number[] {
+    try {
+      return [this.#copies.keys.ownerOfMap(namespace)];
+    } catch {
+      // The leaders say why there is no such namespace.
+      return [];
+    }
+  }
+}
+
+function passOn(bytes: Buffer, reply: ReplyWriter): void {
+  if (firstError([bytes]) === undefined) reply.raw(bytes);
+  else throw new ReplyError(bytes.toString("utf8", 1, bytes.length - 2));
+}

@@ -1,0 +1,119 @@
+/**
+ * A node with a copy of each of some simulated shards. Those that follow stand still until they are
+ * told to catch up; those that lead are the shards themselves.
+ */
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { Engine } from "../../src/engine/engine.ts";
+import { noMetrics } from "../../src/engine/metrics.ts";
+import { engineSettings } from "../../src/engine/settings.ts";
+import { NodeCopies } from "../../src/engine/shards/copies/node-copies.ts";
+import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
+import { Clients } from "../../src/protocols/clients.ts";
+import type { OpenPort } from "../../src/protocols/open-port.ts";
+import { commandTable as table } from "../../src/protocols/resp/commands.ts";
+import { listenResp } from "../../src/protocols/resp/listen.ts";
+import type { RespServerOptions } from "../../src/protocols/resp/resp-server.ts";
+import { CopyReads } from "../../src/protocols/resp/routing/old-reads.ts";
+import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { PipeClient } from "./pipe-client.ts";
+import type { SimulatedShards } from "./simulated-shards.ts";
+
+interface Copy {
+  readonly engine: Engine;
+  readonly copies: NodeCopies;
+  readonly resp: RespServerOptions;
+  catchUp(): void;
+}
+
+export class CopiedNode {
+  readonly #all: SimulatedShards;
+  readonly #copies: Copy[] = [];
+
+  private constructor(all: SimulatedShards) {
+    this.#all = all;
+  }
+
+  /** It leads the shard `led`, and follows the others. */
+  static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<CopiedNode> {
+    const node = new CopiedNode(all);
+    const { time: clock, random } = all;
+    const network = new SimulatedNetwork({ clock, random, delayMsMax: 0 });
+    const onFault = (fault: unknown): void => void all.faults.push(fault);
+    for (const own of all.storages.keys()) {
+      const { engine, catchUp } = own === led ? leader(all, own) : follower(all, own);
+      const copies = new NodeCopies(engine, {
+        own,
+        network: network.host(),
+        addressOf: String,
+        onFault,
+      });
+      const clients = new Clients(clock, engine.users);
+      const about = { nodeName: "n", memoryBytes: () => 0, onFault };
+      const resp = { ...about, engine, clock, table, clients };
+      const oldReads = new CopyReads(copies, resp, () => engine.refresh("keys"));
+      node.#copies.push({ engine, copies, catchUp, resp: { ...resp, oldReads } });
+      await copies.start();
+      t.after(() => copies.close());
+    }
+    await all.time.advance(10);
+    return node;
+  }
+
+  /** That of the meta shard. */
+  get engine(): Engine {
+    return must(this.#copies[0]).engine;
+  }
+
+  show(): Promise<boolean> {
+    return this.#all.until(must(this.#copies[0]).copies.show());
+  }
+
+  /** Without numbers: all. */
+  async catchUp(...shards: readonly number[]): Promise<void> {
+    await this.#all.time.advance(100);
+    for (const shard of shards.length > 0 ? shards : this.#copies.keys()) this.catchUpNow(shard);
+  }
+
+  catchUpNow(shard: number): void {
+    this.#copies[shard]?.catchUp();
+  }
+
+  /** A client of the process of a shard, with what else its listener has. */
+  async connect(shard: number, more: Partial<RespServerOptions>): Promise<PipeClient> {
+    const client = new PipeClient(1);
+    const openPort: OpenPort = async (address, acceptor) => {
+      acceptor.acceptRelayed(client.socket);
+      return { ...address, close: async () => {} };
+    };
+    await listenResp({ ...must(this.#copies[shard]).resp, ...more, host: "", port: 1, openPort });
+    return client;
+  }
+}
+
+function leader(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catchUp"> {
+  return { engine: all.engine(own), catchUp: () => {} };
+}
+
+function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catchUp"> {
+  const { shard } = all.engine(own).shardParts;
+  let state = shard.snapshot();
+  const rows = {
+    index: shard.durableIndex,
+    snapshot: () => {
+      const [get, range] = [state.get.bind(state), state.range.bind(state)];
+      return { get, range, release: () => {} };
+    },
+  };
+  const parts = { clock: all.time, random: all.random, base: openMemoryTree(), warn: () => {} };
+  const engine = Engine.follow({
+    ...parts,
+    rows,
+    settings: engineSettings({}),
+    metrics: noMetrics,
+  });
+  return {
+    engine,
+    catchUp: () => void ([state, rows.index] = [shard.snapshot(), shard.durableIndex]),
+  };
+}
