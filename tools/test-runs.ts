@@ -22,6 +22,7 @@ export const alone: Readonly<Record<string, string>> = {
   "dist/test/server/clients.test.js": "transactions that wait are to be seen before their limit",
   "dist/test/server/cluster-backup.test.js": "a backup ends when its node gets another role",
   "dist/test/server/cluster.test.js": "a node that is held up for seconds does not lead any more",
+  "dist/test/server/detach-shards.test.js": "a node that stops has 4 s to align its shards",
   "dist/test/server/guard-rails.test.js": "limits for the time of requests, some under 100 ms",
   "dist/test/server/sharded-cluster.test.js": "twelve processes must keep their leases",
 };
