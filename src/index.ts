@@ -6,7 +6,7 @@ import { checkOpen } from "./engine/arguments/open-arguments.ts";
 import { checkedDatabase } from "./engine/checked-database.ts";
 import type { Database, MemoryDatabase } from "./engine/database-api.ts";
 import { withUsersClock } from "./engine/database-clock.ts";
-import { open as openEngine } from "./engine/open.ts";
+import { openEmbedded } from "./engine/open-embedded.ts";
 import type { InRealTime, OpenOptions, Simulated } from "./engine/open.ts";
 
 export { CronosError } from "./base/errors.ts";
@@ -157,11 +157,14 @@ export function open(path: ":memory:", options: InRealTime): Promise<Database>;
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
 /** Opens the database in the directory `path`, with a clock that moves when you move it. */
 export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
-/** Opens the database in the directory `path`, which is created if it is missing. */
+/**
+ * Opens the database in the directory `path`, which is created if it is missing. If a server has
+ * spread it over several shards, they are made one first.
+ */
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpen(path, options);
-  return checkedDatabase(withUsersClock(await openEngine(path, options)));
+  return checkedDatabase(withUsersClock(await openEmbedded(path, options)));
 }
 
 /**

@@ -38,6 +38,8 @@ export class Balancer {
   onChange: () => void = () => {};
   /** Why slots do not move now, if so. */
   problem: string | undefined;
+  /** Tries that have failed since the plan was last reached. */
+  failures = 0;
   readonly #own: OwnShard;
   readonly #keys: Mover;
   readonly #maps: MapMover;
@@ -105,15 +107,16 @@ export class Balancer {
   }
 
   async #work(): Promise<void> {
-    let tries = 0;
     await persist(this.#own, () => {
       return this.#move(this.plan.map).catch((error: unknown) => {
         this.problem = toCronosError(error).message;
-        if (++tries % QUIET_TRIES === 0) this.#own.warn(`Slots cannot move now: ${this.problem}`);
+        const isTold = ++this.failures % QUIET_TRIES === 0;
+        if (isTold) this.#own.warn(`Slots cannot move now: ${this.problem}`);
         throw error;
       });
     });
     this.#working = this.problem = undefined;
+    this.failures = 0;
     if (!this.#own.links.isClosed) this.onChange();
   }
 

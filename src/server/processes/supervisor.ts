@@ -7,9 +7,14 @@
  *   change  it starts those that the plan needs, and ends those that are drained
  *   stop    all drain their clients; then all close their shards; those of a node are aligned
  */
-import { CronosError, toCronosError } from "../../base/errors.ts";
+import { toCronosError } from "../../base/errors.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
-import { furtherShards, shardDirectory } from "../../engine/shards/directories.ts";
+import { furtherShards } from "../../engine/shards/directories.ts";
+import {
+  checkMetaThere,
+  checkShardsThere,
+  removeDrained,
+} from "../../engine/shards/own-directories.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { privateDirectory, removeDirectory } from "../../ports/real-directories.ts";
@@ -17,8 +22,6 @@ import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
 import { Child } from "./child.ts";
 import type { Planned, Ready, ShardMessage } from "./messages.ts";
-import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
@@ -72,8 +75,7 @@ export class Supervisor {
       const { count, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
       // A node copies what it does not have.
-      const needed = isNode ? 0 : stored;
-      for (let shard = META + 1; shard < needed; shard++) await this.#checkThere(shard);
+      if (!isNode) await checkShardsThere(new RealDisk(), this.#config.dataDir, stored);
       this.#forkUpTo(Math.max(count, this.#highest + 1));
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
@@ -216,10 +218,7 @@ export class Supervisor {
       this.#restarts.get(shard)?.cancel();
     }
     await stopInOrder(drained.map(([, child]) => child));
-    for (const [shard] of drained.toReversed()) removeDirectory(shardDirectory(dataDir, shard));
-    if (count === 1 && (await new RealDisk().list(`${dataDir}/shards`)).length === 0) {
-      removeDirectory(`${dataDir}/shards`);
-    }
+    await removeDrained(new RealDisk(), dataDir, drained.map(([shard]) => shard));
   }
 
   /** All that have a directory are started: one that the map does not know may have keys. */
@@ -227,21 +226,7 @@ export class Supervisor {
     const [{ dataDir }, disk] = [this.#config, new RealDisk()];
     this.#highest = (await furtherShards(disk, dataDir)).at(-1) ?? META;
     if (this.#highest === META || this.#config.cluster !== undefined) return;
-    if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
-    if (await disk.exists(`${dataDir}/node`)) {
-      const way = "start it with --cluster, or with --detach to go on alone with its database";
-      throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${way}`);
-    }
-    await refuseUnfinishedCopy(disk, dataDir);
-    const text = `Database in ${dataDir} has further shards, but the log of shard 0 is missing`;
-    throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
-  }
-
-  async #checkThere(shard: number): Promise<void> {
-    const path = shardDirectory(this.#config.dataDir, shard);
-    if (await new RealDisk().exists(path)) return;
-    const text = `Database has data in ${path}, which is missing`;
-    throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
+    await checkMetaThere(disk, dataDir);
   }
 }
 

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { must } from "../base/assert.ts";
+import { LocalNetwork } from "./local-network.ts";
+import type { Channel } from "./network.ts";
+import { RealClock } from "./real-clock.ts";
+
+test("LocalNetwork delivers later and in order, and tells both ends of the end once", async () => {
+  const network = new LocalNetwork(new RealClock());
+  const [accepted, heard]: [Channel[], string[]] = [[], []];
+  const listening = await network.listen("0", (channel) => void accepted.push(channel));
+  const [own, other] = [await network.connect("0"), must(accepted[0])];
+  own.write(Buffer.from("early"));
+  for (const channel of [own, other]) {
+    channel.read({ data: (bytes) => heard.push(String(bytes)), closed: () => heard.push("end") });
+  }
+  own.write(Buffer.from("late"));
+  assert.deepEqual([heard.length, own.waitingBytes], [0, 9]);
+  await turn();
+  for (const channel of [own, other]) channel.close();
+  own.write(Buffer.from("lost"));
+  await turn();
+  assert.deepEqual([heard, own.waitingBytes], [["early", "late", "end", "end"], 0]);
+  listening.close();
+  await assert.rejects(network.connect("0"), /Nobody listens/);
+});

@@ -1,0 +1,75 @@
+/** Channels between shards that are open in one process. Bytes arrive in the next turn. */
+import type { Clock } from "./clock.ts";
+import type { Channel, ChannelReader, Listening, Network } from "./network.ts";
+
+export class LocalNetwork implements Network {
+  readonly #clock: Clock;
+  readonly #listeners = new Map<string, (channel: Channel) => void>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async listen(address: string, accept: (channel: Channel) => void): Promise<Listening> {
+    this.#listeners.set(address, accept);
+    return { close: () => void this.#listeners.delete(address) };
+  }
+
+  async connect(address: string): Promise<Channel> {
+    const accept = this.#listeners.get(address);
+    if (accept === undefined) throw new Error(`Nobody listens at ${address}`);
+    const [there, back] = [new Pipe(this.#clock), new Pipe(this.#clock)];
+    accept(channelOf(there, back));
+    return channelOf(back, there);
+  }
+}
+
+function channelOf(coming: Pipe, going: Pipe): Channel {
+  return {
+    get waitingBytes() {
+      return going.waitingBytes;
+    },
+    read: (reader) => coming.read(reader),
+    write: (bytes) => going.write(bytes),
+    close: () => [coming, going].forEach((pipe) => pipe.close()),
+  };
+}
+
+/** One direction. */
+class Pipe {
+  waitingBytes = 0;
+  readonly #clock: Clock;
+  readonly #early: Buffer[] = [];
+  #reader: ChannelReader | undefined;
+  #isClosed = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  read(reader: ChannelReader): void {
+    this.#reader = reader;
+    for (const bytes of this.#early.splice(0)) this.#deliver(reader, bytes);
+    if (this.#isClosed) this.#clock.soon(() => reader.closed());
+  }
+
+  write(bytes: Buffer): void {
+    if (this.#isClosed) return;
+    this.waitingBytes += bytes.length;
+    if (this.#reader === undefined) this.#early.push(bytes);
+    else this.#deliver(this.#reader, bytes);
+  }
+
+  close(): void {
+    const reader = this.#isClosed ? undefined : this.#reader;
+    this.#isClosed = true;
+    if (reader !== undefined) this.#clock.soon(() => reader.closed());
+  }
+
+  #deliver(reader: ChannelReader, bytes: Buffer): void {
+    this.#clock.soon(() => {
+      this.waitingBytes -= bytes.length;
+      if (!this.#isClosed) reader.data(bytes);
+    });
+  }
+}
