@@ -101,7 +101,7 @@ class Gathering {
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
     );
-    const { balancer } = must(this.#meta.shards);
+    const { balancer } = must(this.#all[META]);
     await this.#watch(balancer.change((plan) => spreadOver(withoutCluster(plan), 1)));
     await this.#watch(balancer.reached());
   }
@@ -122,7 +122,7 @@ class Gathering {
 
   #problem(): CronosError | undefined {
     const shards = Array.from(this.#engines.values(), ({ shardParts }) => shardParts.shard);
-    const { balancer } = must(this.#meta.shards);
+    const { balancer } = must(this.#all[META]);
     // The others only lose rows, which they can on a full disk.
     const { cause } = this.#meta.shardParts.shard;
     this.#unwritableLooks = cause === undefined ? 0 : this.#unwritableLooks + 1;
