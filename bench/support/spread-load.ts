@@ -18,7 +18,10 @@ const CONNECTIONS = 8;
 const WARMING = 0.25;
 /** Of the bodies: they make the series, and are not measured. */
 const FIRST = 0.1;
+/** For each process, which has a share of the points: until then its code is being compiled. */
 const QUERIES = 12;
+/** One query at a time would leave the other shards idle while its rows are made. */
+const ASKING_CLIENTS = 4;
 const PUBLISH_S = { warming: 15, measured: 20 } as const;
 
 export interface SpreadLoad {
@@ -74,7 +77,11 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
   const text = must(queryTypes["double-groupby-all"])(shape, new SeededRandom(1));
   const ask = async (count: number, database = "benchmark"): Promise<void> => {
     const path = `/query?db=${database}&q=${encodeURIComponent(text)}`;
-    for (let asked = 0; asked < count; asked++) await post(path);
+    let left = count;
+    const client = async (): Promise<void> => {
+      while (left-- > 0) await post(path);
+    };
+    await Promise.all(Array.from({ length: ASKING_CLIENTS }, client));
   };
   const rates = async (name: string, amount: number, work: () => Promise<void>) => {
     const [before, began] = [load.pids.map(cpuMs), performance.now()];
@@ -86,13 +93,14 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
   const bodies = [...lineBodies(shape, BODY_LINES)];
   await post("/query?q=CREATE DATABASE warming; CREATE DATABASE benchmark");
   await write(bodies.slice(0, Math.ceil(bodies.length * WARMING * load.pids.length)), "warming");
-  await ask(QUERIES, "warming");
+  const queries = Math.ceil(QUERIES * load.pids.length * load.scale);
+  await ask(queries, "warming");
   await post("/query?q=DROP DATABASE warming");
   await write(bodies.splice(0, Math.ceil(bodies.length * FIRST)));
   if (!load.limit()) return {};
   const values = bodies.length * BODY_LINES * cpuFields.length;
   const written = await rates("values", values, () => write(bodies));
   // Background work ends meanwhile.
-  await ask(QUERIES / 2);
-  return { ...written, ...(await rates("queries", QUERIES, () => ask(QUERIES))) };
+  await ask(queries);
+  return { ...written, ...(await rates("queries", queries, () => ask(queries))) };
 }

@@ -40,18 +40,22 @@ function copy(): string {
 }
 
 /** Runs three shards as a server does, and stops them in order. */
-async function run(path: string, work: (meta: Engine) => Promise<void>): Promise<void> {
+async function run(
+  path: string,
+  work: (meta: Engine, shards: Shards) => Promise<void>,
+): Promise<void> {
   const clock = new RealClock();
   const [network, alive] = [new LocalNetwork(clock), clock.keepAlive()];
-  const engines: Engine[] = [];
+  const [engines, all]: [Engine[], Shards[]] = [[], []];
   for (const own of [0, 1, 2]) {
     const engine = await openEngine(shardDirectory(path, own), { isShard: true });
     engines.push(engine);
-    await new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }).start();
+    all.push(new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }));
+    await all[own]?.start();
   }
   try {
-    await work(must(engines[0]));
-    for (const { shards } of engines) await shards?.tellEnd();
+    await work(must(engines[0]), must(all[0]));
+    for (const shards of all) await shards.tellEnd();
   } finally {
     await Promise.all(engines.map((engine) => engine.close()));
     alive.cancel();
@@ -73,14 +77,16 @@ async function fill(path: string): Promise<void> {
     await db.events.publishBatch(ids.map((id) => ({ topic, id, payload: id })));
   }
   await db.close();
-  await run(path, async (meta) => {
-    const shards = must(meta.shards);
+  await run(path, async (meta, shards) => {
     await shards.spreadOver(3);
     shards.moveTopic({ namespace: "global", topic: "moved", shard: 1 });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 1, partitions: [2, 3, 4] });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 2, partitions: [5, 6, 7] });
     while (must(shards.topics.placer).isMoving) await sleep(10);
-    assert.deepEqual((await shards.report()).map((each) => each.topics), [1, 2, 1]);
+    assert.deepEqual(
+      (await shards.report()).map((each) => each.topics),
+      [1, 2, 1],
+    );
     for (const topic of topics) await take(meta, topic, ({ id }) => !unacknowledged.includes(id));
   });
 }
@@ -148,7 +154,7 @@ test("open() goes on after kills, and keeps its process alive until it is done",
 test("open() refuses shards that are missing, foreign, older or in use", async () => {
   const [path, other] = [copy(), join(folder, "other")];
   await run(path, async (meta) => void (await meta.keys.set("key:0", "key:0")));
-  await run(other, (meta) => must(meta.shards).spreadOver(3));
+  await run(other, (_meta, shards) => shards.spreadOver(3));
   const [own, away] = [join(path, "shards/2"), join(folder, "away")];
   const holder = await openEngine(own, { isShard: true });
   await assert.rejects(open(path, quiet), { code: "LOCKED" }).finally(() => holder.close());
