@@ -256,6 +256,7 @@ export class Aggregation {
     const hasFill = interval !== undefined && fill?.mode !== "none";
     const isFilled = hasFill && factsOf(call).returnsRows !== true;
     if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
+    if (leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.spread(series));
     fillValues(filled.values, {
       fill,
@@ -288,6 +289,13 @@ class Grid {
     this.#interval = interval;
     this.#bounds = bounds;
     this.#hasStart = hasStart;
+  }
+
+  /** Whether it is known to have a value for each window, so that there is nothing to fill. */
+  isFull({ times, values }: CallSeries): boolean {
+    const known = this.#known;
+    if (known?.length !== times.length || values.includes(null)) return false;
+    return times.every((time, at) => time === known[at]);
   }
 
   /** The series with a null for every window that has no value. */
