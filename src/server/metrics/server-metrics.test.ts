@@ -53,3 +53,14 @@ test("ServerMetrics.observeResp() is asked at each scrape", async () => {
   assert.match(text, /^cronosdb_resp_connections_total 3$/m);
   assert.match(text, /^cronosdb_resp_clients 2$/m);
 });
+
+test("the database counts as read-only while any of its shards is", async () => {
+  const metrics = new ServerMetrics();
+  const stats = async () => ({ ...fakeStats, readOnly: 0 });
+  for (const notWritable of [undefined, "Disk is full"]) {
+    const figures = { keys: 0, diskBytes: 0, prepared: 0, notWritable };
+    metrics.observeShards(async () => [{ shard: 1, slots: 1, topics: 0, figures }]);
+    const { text } = await metrics.text({ stats });
+    assert.ok(text.includes(`\ncronosdb_read_only ${Number(notWritable !== undefined)}\n`));
+  }
+});

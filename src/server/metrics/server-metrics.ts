@@ -261,10 +261,13 @@ export class ServerMetrics implements EngineMetrics {
 
   /** All metrics; `source` provides the gauges. */
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
-    const stats = await source.stats();
+    const [own, shards] = [await source.stats(), await this.#shards()];
+    // Alerts on it are for the whole database.
+    const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
+    const stats = isReadOnly ? { ...own, readOnly: 1 } : own;
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
     this.#limitMetrics.set(this.#limits());
-    this.#shardMetrics.set(await this.#shards());
+    this.#shardMetrics.set(shards);
     return { contentType: this.#registry.contentType, text: await this.describe() };
   }
 
