@@ -102,6 +102,16 @@ test("detachNode() reads the rest of the log if it may", async () => {
   assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
 });
 
+test("detachNode() refuses a node that was killed before it had written any rows", async () => {
+  const world = new World();
+  await world.lead(5);
+  await world.node.disk.makeDirectory("data");
+  await nodeFile(world.node.disk, "data").write({ log: "today" });
+  await assert.rejects(world.detach(), /not stopped in order: records behind 0 /);
+  await world.detach({ connect: async () => world.connection });
+  assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
+});
+
 test("detachNode() refuses rows that are not whole, or too old to be completed", async () => {
   const world = new World();
   const log = await world.lead(9);

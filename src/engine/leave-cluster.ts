@@ -143,7 +143,6 @@ async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
   }
   const { stopped } = state;
   if (stopped !== undefined && stopped.position.index === base.appliedIndex) return stopped;
-  if (stopped === undefined && base.appliedIndex === 0) return nothingYet;
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} was not stopped in order: records behind ${base.appliedIndex} may be only ` +
@@ -152,11 +151,6 @@ async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
     { details: { path, appliedIndex: base.appliedIndex } },
   );
 }
-
-const nothingYet: StoppedAt = {
-  position: { index: 0, chain: 0, time: 0, epoch: epoch(0) },
-  newest: 0,
-};
 
 /** Applies what the log of the cluster has behind the rows. */
 async function catchUp(

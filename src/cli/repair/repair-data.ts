@@ -12,7 +12,6 @@
  * Repairs that lose data are done only if that is accepted.
  */
 import { nodeFile } from "../../cluster/node-file.ts";
-import type { NodeState } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
 import { engineSettings } from "../../engine/settings.ts";
@@ -158,15 +157,16 @@ class DataRepair implements RepairReport {
   async #repairLog(directory: string, appliedIndex: number): Promise<boolean> {
     const { disk, random } = this.#parts;
     const found = await planCut(disk, directory, appliedIndex);
-    if (found === undefined) return true;
     const node = nodeFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
-    const cut = cutOfNode(found, hasLog ? undefined : await node.read());
-    if (cut.lost !== undefined) this.lost.push(lossText(cut));
-    if (cut.lost !== undefined && !this.#acceptLoss) return false;
-    await cutLog(disk, { directory, cut, random });
+    // With an empty store there is nothing to cut, but the cluster may have records all the same.
+    const loss = hasLog || (await node.read()) === undefined ? found : lossOfNode(appliedIndex);
+    if (loss === undefined) return true;
+    if (loss.lost !== undefined) this.lost.push(lossText(loss));
+    if (loss.lost !== undefined && !this.#acceptLoss) return false;
+    if (found !== undefined) await cutLog(disk, { directory, cut: { ...found, ...loss }, random });
     await node.remove();
-    if (cut.lost === undefined) this.repaired.push(`${cut.reason}: the store has all of it`);
+    if (loss.lost === undefined) this.repaired.push(`${loss.reason}: the store has all of it`);
     return true;
   }
 
@@ -215,16 +215,15 @@ class DataRepair implements RepairReport {
 }
 
 /** The log of a cluster's node is not damaged, but elsewhere; only its owner can do without it. */
-function cutOfNode(cut: LogCut, state: NodeState | undefined): LogCut {
-  if (state === undefined) return cut;
-  const lost = { first: cut.appliedIndex + 1, last: undefined };
+function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
+  const lost = { first: appliedIndex + 1, last: undefined };
   const reason =
     "they are in the log of the cluster that this directory belongs to. It would no longer " +
     "belong to it; `cronosdb serve --detach` does the same without a loss";
-  return { ...cut, lost, reason };
+  return { lost, reason };
 }
 
-function lossText({ reason, lost }: LogCut): string {
+function lossText({ reason, lost }: Pick<LogCut, "reason" | "lost">): string {
   if (lost === undefined) return reason;
   const { first, last } = lost;
   return `Records ${first} to ${last ?? "the end, if there were any"}: ${reason}`;

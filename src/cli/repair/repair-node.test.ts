@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
+import { openFileTree } from "../../engine/open-file-tree.ts";
 import { open } from "../../engine/open.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
 
@@ -41,4 +43,18 @@ test("repairNode() ends with a server that runs, whichever store has nothing", a
     assert.match(await ask("EXISTS", ...keys), left);
     assert.equal(await ask("MSET", ...keys.flatMap((key) => [key, "new"])), "OK");
   }
+});
+
+test("a node of one shard whose store is empty leaves its cluster only with --yes", async (t) => {
+  const { dataDir } = shardedServers(t);
+  await (await open(dataDir)).close();
+  for (const name of ["records", "store"]) rmSync(join(dataDir, name), { recursive: true });
+  await (await openFileTree(new RealDisk(), join(dataDir, "store"), { warn: () => {} })).close();
+  writeFileSync(join(dataDir, "node"), JSON.stringify({ log: "today" }));
+  const asked = await runCommand(["repair", dataDir]);
+  assert.match(asked.stdout, /^WOULD BE LOST .*Records 1 to the end/);
+  await assert.rejects(open(dataDir), /belongs to a node/);
+  assert.equal((await runCommand(["repair", dataDir, "--yes"])).code, 0);
+  await (await open(dataDir)).close();
+  assert.ok(!existsSync(join(dataDir, "node")));
 });

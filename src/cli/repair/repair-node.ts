@@ -7,7 +7,6 @@
  * was on disk, and one that it has not heard of is put aside. Shard 0 comes last, so an
  * interrupted repair can be run again.
  */
-import { nodeFile } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/database-id.ts";
 import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/shards/directories.ts";
@@ -89,8 +88,6 @@ async function repairShard(
 ): Promise<RepairReport> {
   const path = shardDirectory(dataDir, shard);
   const { repaired, lost } = await repairData(path, parts, { acceptLoss: true, amend });
-  // It is still there if the store was empty: no log had to be cut then.
-  await nodeFile(parts.disk, path).remove();
   const named = (text: string): string => `Shard ${shard}: ${text}`;
   return { repaired: repaired.map(named), lost: lost.map(named) };
 }
