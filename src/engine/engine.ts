@@ -155,7 +155,7 @@ export class Engine implements Database, StatsSource {
       ...parts,
       shard: this.#keysShard,
       events: this.keyspaceEvents,
-      isCurrent: (namespace) => this.#namespaces.isCurrent(namespace),
+      current: (namespace) => this.#namespaces.current(namespace),
     });
     this.#events = EventsService.start({
       ...parts,

@@ -40,7 +40,7 @@ export class SchedulesService {
       catalog.findWhole(topic);
       const { id, namespaceId } = catalog.ensure(tx, topic);
       // Its runs will not be refused, so a namespace that is over its quota gets no more of them.
-      this.#model.onStored?.({ namespaceId, pending: 0, bytes: 0 });
+      this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0 });
       return schedules.put(tx, id, input);
     });
   }

@@ -21,8 +21,8 @@ export interface KeysSharedOptions {
   readonly random: Random;
   readonly events: KeyspaceEvents;
   readonly warn: (message: string) => void;
-  /** Whether a namespace is still there under its name. Default: always. */
-  readonly isCurrent?: (namespace: SessionNamespace) => boolean;
+  /** See NamespacesService.current(). Default: none is ever moved. */
+  readonly current?: (namespace: SessionNamespace) => SessionNamespace | undefined;
 }
 
 interface KnownSpace {
@@ -36,12 +36,12 @@ export class KeysShared implements KeyWatcher {
   readonly reads: KeyReads;
   readonly #events: KeyspaceEvents;
   readonly #runner: ExpiryRunner;
-  readonly #isCurrent: (namespace: SessionNamespace) => boolean;
+  readonly #current: NonNullable<KeysSharedOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
 
   constructor(options: KeysSharedOptions) {
-    const { shard, clock, random, events, warn, isCurrent = () => true } = options;
-    this.#isCurrent = isCurrent;
+    const { shard, clock, random, events, warn, current = (same) => same } = options;
+    this.#current = current;
     this.random = random;
     this.cursors = new ScanCursors(clock.now());
     this.#events = events;
@@ -84,14 +84,17 @@ export class KeysShared implements KeyWatcher {
   }
 
   changed({ namespaceId, event, key, by }: KeyChange): void {
-    const namespace = this.#spaces.get(namespaceId)?.namespace;
+    const known = this.#spaces.get(namespaceId)?.namespace;
+    const namespace = known && this.#current(known);
+    // Finding another name takes long.
+    if (namespace === undefined) this.#spaces.delete(namespaceId);
+    else if (namespace !== known) this.spaceOf(namespace);
     const { tracking } = this.#events;
     if (tracking.isOn && event !== "new") {
-      const name = Buffer.from(namespace?.name ?? "").toString("latin1");
+      const name = Buffer.from((namespace ?? known)?.name ?? "").toString("latin1");
       tracking.changed({ key, namespaceId, namespace: name, by });
     }
-    // The namespace has another name now: subscribers of the old one get nothing.
-    if (namespace === undefined || !this.#isCurrent(namespace)) return;
+    if (namespace === undefined) return;
     this.#events.notify({ class: classOf(event), event, key, namespace });
   }
 

@@ -44,6 +44,9 @@ export class NamespacesService {
   readonly #onPurge: PurgeOptions["onPurge"];
   readonly #onMoved: () => void;
   #version = 1;
+  #assumed: ReadonlyMap<number, string> | undefined;
+  /** The operation that runs now, if it has changed the tree. */
+  #changing: Transaction | undefined;
 
   /** `onMoved`: paths mean other keys now, or none. */
   constructor(
@@ -99,7 +102,7 @@ export class NamespacesService {
   /** The path of the namespace with this id; undefined if it was removed. */
   pathOf(id: number): string | undefined {
     if (id === globalNamespace.id) return globalNamespace.name;
-    const path = this.#paths?.get(id);
+    const path = this.#assumed?.get(id) ?? this.#paths?.get(id);
     if (path !== undefined) return path;
     this.#paths = namespacePaths(this.#shard.tip);
     return this.#paths.get(id);
@@ -110,17 +113,21 @@ export class NamespacesService {
     if (findNamespace(view, name) !== id) throw noSuchNamespace(name);
   }
 
-  /** Whether the namespace is at its path now. */
-  isCurrent({ id, name }: SessionNamespace): boolean {
+  /** The same namespace under the name that it has now; undefined: it was removed. */
+  current(namespace: SessionNamespace): SessionNamespace | undefined {
+    const { id } = namespace;
     try {
-      return this.find(this.#shard.tip, name).id === id;
+      if (this.find(this.#shard.tip, namespace.name).id === id) return namespace;
     } catch {
-      return false;
+      // It may be somewhere else.
     }
+    const name = this.pathOf(id);
+    return name === undefined ? undefined : { id, name };
   }
 
   create(tx: Transaction, path: string): void {
     createNamespace(tx, path);
+    this.#noteChanging(tx);
   }
 
   move(tx: Transaction, from: string, to: string): void {
@@ -145,6 +152,29 @@ export class NamespacesService {
     }
   }
 
+  /** Whether the operation has another tree than the tip. */
+  isChangedIn(tx: ReadView): boolean {
+    return this.#changing === tx;
+  }
+
+  /** Runs work for which these ids have these paths already: see assumed-namespace.ts. */
+  assuming<T>(paths: ReadonlyMap<number, string>, work: () => T): T {
+    if (paths.size === 0) return work();
+    this.#assumed = paths;
+    this.touch();
+    try {
+      return work();
+    } finally {
+      this.#assumed = undefined;
+      this.touch();
+    }
+  }
+
+  /** What was derived from the tree is to be derived again. */
+  touch(): void {
+    this.#version++;
+  }
+
   /** The rows are a copy, in which paths have lost their meaning. */
   reload(): void {
     this.#changed();
@@ -156,6 +186,14 @@ export class NamespacesService {
     this.#changed();
     tx.onApplied(() => this.#changed());
     tx.onDurable(this.#onMoved);
+    this.#noteChanging(tx);
+  }
+
+  #noteChanging(tx: Transaction): void {
+    const before = this.#changing;
+    this.#changing = tx;
+    tx.onApplied(() => void (this.#changing = undefined));
+    tx.onUndone(() => void (this.#changing = before));
   }
 
   #changed(): void {

@@ -12,9 +12,11 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsModel, StoredEvents } from "../../models/events/events-model.ts";
+import { namespacePaths } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { RareWarnings } from "../rare-warnings.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
@@ -158,9 +160,11 @@ export class Quotas {
   }
 
   #newOwners(): RowOwners<NamespaceUse> {
-    return new RowOwners(this.#parts, (path) => {
-      return this.#subjects.over(path).flatMap((subject) => this.#uses.get(subject) ?? []);
-    });
+    return new RowOwners(this.#parts, (path) => this.#usesAt(path));
+  }
+
+  #usesAt(path: string): NamespaceUse[] {
+    return this.#subjects.over(path).flatMap((subject) => this.#uses.get(subject) ?? []);
   }
 
   /** After a namespace was moved or removed, or writes were lost, nothing is where it was. */
@@ -186,24 +190,28 @@ export class Quotas {
     return (this.#owners?.ofNamespace(namespaceId).length ?? 0) > 0;
   }
 
-  #checkEvents({ namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
+  #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
     this.#followNamespaces();
-    const uses = this.#owners?.ofNamespace(namespaceId) ?? [];
+    // The operation may have made or moved the namespace itself.
+    const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
+    const path = tree && namespacePaths(tree).get(namespaceId);
+    const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
+    const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);
     for (const use of uses) {
       const { subject, topics } = use;
       const max = subject.max.pendingEvents ?? Infinity;
-      if (pending > 0 && (topics.pending > max || topics.isOld)) topics.count();
+      if (pending > 0 && (topics.pending > max || topics.isOld || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
-      if (!isMoved) this.#checkStorage(use, 0);
+      if (!isMoved) this.#checkStorage(use, 0, tree);
     }
   }
 
-  #checkStorage(use: NamespaceUse, rowBytes: number): void {
+  #checkStorage(use: NamespaceUse, rowBytes: number, tree?: ReadView): void {
     const { subject, topics, rows } = use;
     const max = subject.max.storageBytes ?? Infinity;
     rows?.begin();
-    if (topics.isOld || storageOf(use) + rowBytes > max) topics.count();
+    if (topics.isOld || storageOf(use) + rowBytes > max) topics.count(tree);
     if (storageOf(use) + rowBytes > max) throw subject.refuse("storageBytes");
   }
 

@@ -6,6 +6,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 
 /** Schedules publish without a word. */
 const OLD_MS = 1_000;
@@ -44,12 +45,12 @@ export class TopicCounts {
   }
 
   /** Makes the figures exact, unless that was done a moment ago and is much work. */
-  count(): void {
-    const { shard, clock, model } = this.#parts;
+  count(tree: ReadView = this.#parts.shard.tip): void {
+    const { clock, model } = this.#parts;
     const now = clock.monotonic();
     if (now - this.#countedAt < this.#restMs) return;
     let [pending, bytes, work] = [0, 0, 0];
-    for (const id of namespaceIdsFrom(shard.tip, this.#path)) {
+    for (const id of namespaceIdsFrom(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
       for (const { partitions } of model.catalog.topicsIn(id)) {
         work += partitions.length;

@@ -81,7 +81,7 @@ export class SessionWatches {
   }
 
   /** Something watched is not what it was. */
-  haveChanged({ now, watcher }: KeyContext): boolean {
+  haveChanged({ now, watcher }: Omit<KeyContext, "space">): boolean {
     if (this.#rows.some(({ isTouched }) => isTouched)) return true;
     return this.#keys.some(({ space, key, wasThere }) => {
       const row = findHeader(this.#shard.tip, { space, now, watcher }, key);

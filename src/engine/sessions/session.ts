@@ -78,6 +78,8 @@ export class Session {
   checkMap: ((namespaceId: number) => void) | undefined;
   /** With several shards: counts in the place of the tree. */
   assumed: AssumedNamespace | undefined;
+  /** Of those that the transaction has worked in, by id. */
+  readonly assumedPaths = new Map<number, string>();
   #namespace: SessionNamespace = globalNamespace;
   /** What was known about namespaces, and the transaction, when it was last looked up. */
   #namespaceVersion = 0;
@@ -122,7 +124,11 @@ export class Session {
    */
   get namespace(): SessionNamespace {
     if (this.#namespace === globalNamespace) return globalNamespace;
-    if (this.assumed?.name === this.#namespace.name) return liveNamespace(this.assumed);
+    if (this.assumed?.name === this.#namespace.name) {
+      const live = liveNamespace(this.assumed);
+      this.assumedPaths.set(live.id, live.name);
+      return live;
+    }
     this.#checkNamespace();
     return this.#namespace;
   }
@@ -448,7 +454,9 @@ export class Session {
 
   /** Something watched was written since. */
   watchedChanged(): boolean {
-    const hasChanged = this.#watches.size > 0 && this.#watches.haveChanged(this.keys());
+    // The session's namespace may be gone, and need not be theirs.
+    const at = { now: this.#clock.now(), watcher: this.#keys.watcher };
+    const hasChanged = this.#watches.size > 0 && this.#watches.haveChanged(at);
     if (hasChanged) this.#metrics.count("watchConflicts");
     this.#watchFailed = hasChanged;
     return hasChanged;

@@ -278,7 +278,7 @@ export class Branch {
     { token, stamp: offered }: CommitRequest,
     store: (operation: (tx: Transaction) => void, open: Open, lock: KeyLock) => Promise<void>,
   ): Promise<{ readonly place: CommitPlace | undefined; readonly claim: number }> {
-    const { shard, locks } = this.#host;
+    const [{ shard, locks, namespaces }, { assumedPaths }] = [this.#host, this.session];
     const { open, transaction } = this.#ending();
     try {
       const needed = footprintOf(transaction);
@@ -294,7 +294,8 @@ export class Branch {
         this.#stillOpen(open);
         let result: ReturnType<typeof operation> | undefined;
         const apply = (tx: Transaction): void => void (result = operation(tx));
-        const run = () => shard.stamps.as(stamp, () => store(apply, open, lock));
+        const stored = () => namespaces.assuming(assumedPaths, () => store(apply, open, lock));
+        const run = () => shard.stamps.as(stamp, stored);
         await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
         return result as ReturnType<typeof operation>;
       });
@@ -366,6 +367,7 @@ export class Branch {
     if (this.#open !== open) return;
     this.#open = undefined;
     this.results = [];
+    this.session.assumedPaths.clear();
   }
 }
 

@@ -169,6 +169,8 @@ export class MetaCopy {
 
   #take(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
+    // One transaction can take a path away and give it to another namespace.
+    const isReplaced = changes.some(([key]) => key.startsWith(childKind) && shard.tip.get(key));
     try {
       for (let at = 0; at < changes.length; at += STEP_ROWS) {
         withoutQuotas(shard, () =>
@@ -188,8 +190,7 @@ export class MetaCopy {
     if (of(usersPrefix).length > 0) this.#parts.users.reload(shard.tip);
     if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
     for (const [, value] of of(mapKey)) routes.adopt(placementIn(value));
-    const isGone = ([, value]: Change) => value === undefined || decodeNamespace(value).isRemoved;
-    if (of(childKind).some(isGone)) namespaces.reload();
+    if (isReplaced) namespaces.reload();
     if (of(childKind).some(([, value]) => value === undefined)) this.#purgeSoon();
   }
 

@@ -33,6 +33,8 @@ interface Entry extends Promised {
   /** Notifications of its changes. They are lost with the process, as those of any write are. */
   readonly hooks: readonly (() => void)[];
   readonly timer: Timer;
+  /** Of the namespaces, when quotas counted it. */
+  readonly version: number;
   isAsking: boolean;
   finishing: Promise<void> | undefined;
 }
@@ -121,7 +123,7 @@ export class Prepared {
   }
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
-    const { shard, locks, keys } = this.#own;
+    const { shard, locks, keys, namespaces } = this.#own;
     const key = preparedKind + entry.id;
     const finish = (tx: Transaction): void => {
       tx.useReserve();
@@ -130,13 +132,16 @@ export class Prepared {
       tx.delete(key);
     };
     withoutQuotas(shard, () => locks.as(entry.lock, () => shard.run(finish)));
+    // They have measured again since, without its rows.
+    if (namespaces.version !== entry.version) namespaces.touch();
     await shard.tipDurable();
     this.#forget(entry);
   }
 
   #remember(promised: Promised, hooks: Entry["hooks"]): Entry {
     const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
-    const entry = { ...promised, hooks, timer, isAsking: false, finishing: undefined };
+    const { version } = this.#own.namespaces;
+    const entry = { ...promised, hooks, timer, version, isAsking: false, finishing: undefined };
     this.#entries.set(promised.id, entry);
     this.count++;
     return entry;

@@ -77,6 +77,8 @@ export interface EventsModelOptions {
 
 /** What a publish has added to a namespace. */
 export interface StoredEvents {
+  /** The operation. */
+  readonly view: ReadView;
   readonly namespaceId: number;
   /** Those that are not due yet. */
   readonly pending: number;
@@ -302,20 +304,20 @@ export class EventsModel implements DerivedState {
   /** Stores the events of `list` (see EventList); the outcome is valid until the next publish. */
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
     const outcome = this.#publisher.publish(tx, list, how);
-    this.#tellStored(how.namespaceId);
+    this.#tellStored(tx, how.namespaceId);
     return outcome;
   }
 
   /** Publishes a run of a schedule that a client asks for. */
   runSchedule(tx: Transaction, { id, namespaceId }: Topic, name: string): ExtraOccurrence {
     const run = this.schedules.runNow(tx, { topicId: id, name });
-    this.#tellStored(namespaceId);
+    this.#tellStored(tx, namespaceId);
     return run;
   }
 
-  #tellStored(namespaceId: number): void {
+  #tellStored(view: ReadView, namespaceId: number): void {
     const { published, pending, bytes } = this.#publisher.outcome;
-    if (published > 0) this.onStored?.({ namespaceId, pending, bytes });
+    if (published > 0) this.onStored?.({ view, namespaceId, pending, bytes });
   }
 
   /** Stores the events in the place of unfinished ones with their ids. */
@@ -510,7 +512,7 @@ export class EventsModel implements DerivedState {
     const namespaceId = namespaceOf(topic);
     const outcome = this.#publisher.publish(tx, list, { namespaceId, knownIds: "replace" });
     const { pending } = outcome;
-    if (pending > 0) this.onStored?.({ namespaceId, pending, bytes: 0, isMoved: true });
+    if (pending > 0) this.onStored?.({ view: tx, namespaceId, pending, bytes: 0, isMoved: true });
     return events.map((_, i) => outcome.offset[i] as number);
   }
 

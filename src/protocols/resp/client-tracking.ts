@@ -74,9 +74,10 @@ export class ClientTracking implements KeyTracker, Tracking {
     if (isOver) this.isChosen = false;
   }
 
-  willRun(commands: readonly SentCommand[]): () => void {
-    for (const { spec, args } of this.#aheadCount === 0 && this.#countsReads ? commands : []) {
-      this.#remember(withSecondWord(spec, args), args);
+  willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void {
+    const isNew = this.#aheadCount === 0 || namespaceIds !== undefined;
+    for (const [at, { spec, args }] of isNew && this.#countsReads ? commands.entries() : []) {
+      this.#remember(withSecondWord(spec, args), args, namespaceIds?.[at]);
     }
     this.#aheadCount++;
     return () => {
@@ -106,14 +107,14 @@ export class ClientTracking implements KeyTracker, Tracking {
     return prefixes === undefined && this.isChosen === (choice === "optin");
   }
 
-  #remember(command: CommandSpec, args: readonly Buffer[]): void {
+  #remember(command: CommandSpec, args: readonly Buffer[], namespaceId?: number): void {
     if (!tracked.has(command.group) || !command.flags.includes("readonly")) return;
     const keys = keysOf(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;
     // What an interactive transaction shows may have changed since it began.
     if (session.transaction !== undefined) this.forget(keys);
-    else this.#keys.remember(this, session.namespace.id, keys);
+    else this.#keys.remember(this, namespaceId ?? session.namespace.id, keys);
   }
 }
 

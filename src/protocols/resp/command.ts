@@ -294,7 +294,7 @@ export interface Tracking {
    * Instead of that, for commands on several shards: their keys may change before the reply. The
    * result is to be called when they are done.
    */
-  willRun(commands: readonly SentCommand[]): () => void;
+  willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void;
   end(): void;
 }
 

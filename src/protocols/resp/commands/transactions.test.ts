@@ -425,3 +425,12 @@ scenario("CLIENT PAUSE WRITE holds an EXEC that writes, and no other", async (a,
   await a.check("CLIENT UNPAUSE", ok);
   await b.expect(`*1\r\n${ok}`);
 });
+
+scenario("an EXEC that fails as a whole leaves its client where it began", async (a) => {
+  await a.check("NAMESPACE CREATE shop", ok);
+  await a.check("MULTI", ok);
+  for (const command of ["NAMESPACE USE shop", "EVENT.ACK none"]) await a.check(command, queued);
+  a.ask("EXEC");
+  await a.match(/^-NOSUCHDELIVERY .*\r\n$/);
+  await a.check("NAMESPACE CURRENT", "$6\r\nglobal\r\n");
+});

@@ -248,7 +248,7 @@ function exec(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
     session.unwatch();
     throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
   }
-  const before = reply.length;
+  const [before, { namespaceName }] = [reply.length, session];
   try {
     session.atomically(() => {
       if (session.watchedChanged()) reply.nullArray();
@@ -256,6 +256,8 @@ function exec(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
     });
   } catch (error) {
     reply.rewind(before);
+    // Otherwise the client would send it again, and go on, in one that it has only passed.
+    if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);
     throw error;
   } finally {
     session.unwatch();

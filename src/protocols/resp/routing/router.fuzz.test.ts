@@ -43,7 +43,11 @@ function changingTree(words: RandomWords, round: number, draw: () => readonly st
     const ofTree = words.of([...changes, ["CREATE", path()], ["USE", path()], ["USE", path()]]);
     return words.below(2) === 0 ? ["NAMESPACE", ...ofTree] : draw();
   });
-  return [["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ["DBSIZE"], ["ZGETRANGE", "*", "*"]];
+  const use = ["NAMESPACE", "USE", `r${round}a`];
+  // Shards remember what a path means once it is used.
+  const before = [["DISCARD"], ["NAMESPACE", "CREATE", `r${round}a`], use, ["DBSIZE"], draw()];
+  const reads = [["KEYS", "*"], ["ZGETRANGE", "*", "*"]];
+  return [...before, ["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ...reads, use, ...reads];
 }
 
 for (const seed of seeds(1, 20)) {

@@ -253,7 +253,7 @@ export class Router implements CommandRouter {
         return this.#local(command, reply);
       }
       client.queue = undefined;
-      endTracking = client.tracking?.willRun(queue.commands);
+      endTracking = client.tracking?.willRun(queue.commands, spread.namespaceIds);
       if (watches.areLost) return reply.nullArray();
       const run: Spread =
         isOne && spread.isOfData
@@ -276,6 +276,7 @@ export class Router implements CommandRouter {
       if (made.watches.areLost) return reply.nullArray();
       spread = new SpreadExec(made.parts, commands);
       made.watches.addTo(spread.plan);
+      this.#client.tracking?.willRun(commands, spread.namespaceIds)();
     }
   }
 

@@ -32,6 +32,8 @@ import { runSplit } from "./split-commands.ts";
 
 export class SpreadExec {
   readonly plan: KeyPlan;
+  /** For each command; any if it has none. */
+  readonly namespaceIds: number[] = [];
   /** Only data is used; nothing that is about the connection or the server. */
   isOfData = true;
   /** It could not run as one operation, even if its keys are on this shard. */
@@ -53,6 +55,7 @@ export class SpreadExec {
       const assumed = this.#foreseen.get(at)?.[0].id;
       if (assumed !== undefined) id = typeof assumed === "number" ? assumed : undefined;
       else if (isUse(command)) id = coordinator.idOf(String(command.args[1])) ?? id;
+      this.namespaceIds.push(id ?? 0);
       if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command));
       if (place === "map") this.#addEntries(id, command);
       if (place === "keyspace")
