@@ -56,3 +56,20 @@ test("the copies answer nothing while they disagree about the place of a topic",
   await node.catchUp(2);
   assert.ok(await node.show());
 });
+
+test("a topic that leaves a copy after it was shown is not taken for an empty one", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 3, { in: 600_000 });
+  const node = await CopiedNode.start(t, world.all, 1);
+  assert.ok(await node.show());
+  await world.move("t", 2);
+  const { events } = node.engine;
+  const reads = [
+    () => events.listPending({ topic: "t" }),
+    () => events.get("t", "t-1"),
+    () => events.listTopics(),
+    () => events.replay({ topic: "t" })[Symbol.asyncIterator]().next(),
+  ];
+  for (const read of reads) await assert.rejects(world.done<unknown>(read()), /is moving between/);
+});

@@ -1,4 +1,6 @@
 /** Old reads of topics, from the copies that this node has of their shards: see node-copies.ts. */
+import type { Service } from "../../../cluster/links.ts";
+import { movedAway } from "../../../models/events/topics/topic.ts";
 import { followsError } from "../../../shard/following-shard.ts";
 import type { EventsService } from "../events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
@@ -13,10 +15,15 @@ import type { CallName } from "./topic-calls.ts";
 import { TopicCounts } from "./topic-counts.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, partitionsOn, placeOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
 import { TopicRoutes } from "./topic-routes.ts";
+import type { CallPlace } from "./topic-routes.ts";
 
 /** What a shard has of a topic: some partitions, or without them all. */
 export type TopicShare = readonly [topicId: number, partitions: readonly number[] | undefined];
+
+/** By shard. */
+type Shares = ReadonlyMap<number, readonly TopicShare[]>;
 
 const readingCalls: ReadonlySet<unknown> = new Set<CallName>([
   "get",
@@ -39,12 +46,16 @@ export function isReadOfTopics(name: string, args: readonly unknown[]): boolean 
 }
 
 export class CopiedTopics {
-  /** By shard, after readAll(). */
-  readonly shares = new Map<number, readonly TopicShare[]>();
+  /** After readAll(): of the topics that are not whole and open on the meta shard. */
+  shares: Shares = new Map();
   readonly #parts: TopicParts & ReturnType<typeof offer>;
+  readonly #service: Service<Pick<CopiedTopics, "has">>;
 
   constructor(parts: TopicParts) {
     this.#parts = { ...parts, ...offer(parts) };
+    this.#service = parts.links.offer("copied topics", {
+      has: (_from, shares) => this.has(shares),
+    });
   }
 
   /** Whether the copy of this process has them open. */
@@ -59,7 +70,7 @@ export class CopiedTopics {
   /** Where the meta shard follows: lets its database read those of all shards. */
   readAll(): { readonly events: EventsService; readonly counts: TopicCounts["read"] } {
     const parts = this.#parts;
-    const routes = new TopicRoutes(parts);
+    const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
       throw followsError();
     };
@@ -75,18 +86,55 @@ export class CopiedTopics {
   }
 
   #findPlaces({ placed }: TopicRoutes): void {
+    const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
     placed.clear();
-    this.shares.clear();
-    for (const topic of this.#parts.model.catalog.topics()) {
-      if (isElsewhere(topic)) placed.set(topic.id, placeOf(topic));
-    }
-    for (const [shard, topics] of byShard(placed.values())) {
-      const shares = topics.map(
-        ({ id, homes }) => [id, homes && partitionsOn(homes, shard)] as const,
-      );
-      this.shares.set(shard, shares);
-    }
+    for (const topic of parted.filter(isElsewhere)) placed.set(topic.id, placeOf(topic));
+    this.shares = sharesOf(parted);
   }
+
+  /** What rejects unless the copies have these topics, or all, where they are now. */
+  #checkOf(topics: Topics): () => Promise<void> {
+    const known = topics?.filter((topic) => topic !== undefined);
+    const shares = known === undefined ? this.shares : sharesOf(known);
+    return async () => {
+      const asked = Array.from(shares, ([shard, own]) => this.#service.call(shard, "has", own));
+      if ((await Promise.all(asked)).includes(false)) throw movedAway(known?.[0]?.name ?? "");
+    };
+  }
+}
+
+type Topics = ReturnType<CallPlace["topics"]>;
+
+/** Nothing holds old reads during a move, and a topic that is closed or gone would seem empty. */
+class CheckedRoutes extends TopicRoutes {
+  readonly #checkOf: (topics: Topics) => () => Promise<void>;
+
+  constructor(parts: TopicParts, checkOf: (topics: Topics) => () => Promise<void>) {
+    super(parts);
+    this.#checkOf = checkOf;
+  }
+
+  override run<T>(place: CallPlace, work: () => Promise<T>): Promise<T> {
+    return super.run(place, async () => {
+      const check = this.#checkOf(place.topics());
+      // Not one after the other: the places could change in between.
+      const [before, done] = [check(), work()];
+      await Promise.allSettled([before, done]);
+      await before.then(check);
+      return done;
+    });
+  }
+}
+
+function sharesOf(topics: readonly TopicPlace[]): Shares {
+  const shares = Array.from(byShard(topics), ([shard, own]) => {
+    const shareOf = ({ id, homes }: TopicPlace): TopicShare => [
+      id,
+      homes && partitionsOn(homes, shard),
+    ];
+    return [shard, own.map(shareOf)] as const;
+  });
+  return new Map(shares);
 }
 
 function offer(parts: TopicParts) {

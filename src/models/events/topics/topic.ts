@@ -241,6 +241,7 @@ export class Topic {
 }
 
 export function movedAway(name: string): CronosError {
-  const text = `Topic ${name} is moving between shards: nothing was done, send it again`;
+  const topic = name === "" ? "A topic" : `Topic ${name}`;
+  const text = `${topic} is moving between shards: nothing was done, send it again`;
   return new CronosError("UNAVAILABLE", text, { details: { wasRun: false, isMoving: true } });
 }
