@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { tmpdir } from "node:os";
 import { toCronosError } from "../base/errors.ts";
 import { SHARDS_MAX } from "../cluster/slot-map.ts";
+import { RealDisk } from "../ports/real-disk.ts";
 import { parseDuration, parseSize } from "../server/config/units.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
@@ -62,7 +63,7 @@ interface ShardsFlags {
 function shardsCommand(): Command {
   return new Command("shards")
     .description("Start servers with more and more shards, and compare them")
-    .option("--processes <numbers>", "The numbers of shards", countsOf, [1, 2, 4])
+    .option("--processes <numbers>", "Numbers of shards, for throughput", countsOf, [1, 2, 4])
     .option("--data-dir <directory>", "Where their temporary data is", tmpdir())
     .option("--only <names>", `Some of ${measurements.join(", ")}`, measurementsOf)
     .addOption(option("--warm-up <duration>", "Before measuring (default 5s)", parseDuration))
@@ -70,7 +71,13 @@ function shardsCommand(): Command {
     .addHelpText("after", "\nAlso: --duration of each measurement (default 5s), and --json.")
     .exitOverride()
     .action(async (_own: unknown, command: Command) => {
-      process.exit(await benchShards(command.optsWithGlobals<ShardsFlags>()));
+      const flags = command.optsWithGlobals<ShardsFlags>();
+      const given = Object.keys(command.parent?.opts() ?? {});
+      const other = given.find((name) => name !== "duration" && name !== "json");
+      const flag = command.parent?.options.find((each) => each.attributeName() === other)?.long;
+      if (flag !== undefined) command.error(`error: ${flag} is not a flag of bench shards`);
+      if (flags.duration === 0) command.error("error: --duration must be more than 0, as in 5s");
+      process.exit(await benchShards(flags));
     });
 }
 
@@ -80,6 +87,7 @@ async function benchShards(flags: ShardsFlags): Promise<number> {
   const exit = (): never => process.exit(exitCodes.fault);
   process.on("SIGINT", exit).on("SIGTERM", exit);
   try {
+    await new RealDisk().makeDirectory(flags.dataDir);
     const all = await compareShards({
       program: process.argv[1] ?? "",
       parent: flags.dataDir,
@@ -112,9 +120,10 @@ function measurementsOf(text: string): Measurement[] {
   });
 }
 
-function movedBytesOf(text: string): number | undefined {
-  const bytes = parseSize(text);
-  return bytes === 0 ? undefined : bytes;
+function movedBytesOf(text: string): number {
+  const bytes = parseSize(text) ?? 0;
+  if (bytes > 0) return bytes;
+  throw new InvalidArgumentError("Use a size, as in 64MB or 1GB.");
 }
 
 /** The exit status: 0 when nothing was lost, early, doubled or refused. */

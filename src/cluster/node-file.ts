@@ -23,6 +23,8 @@ export interface NodeState {
    * while the directory has just these shards, and each store is exactly there.
    */
   readonly cut?: readonly number[];
+  /** In the same file: other shards may stand alone already, and must not enter the cluster. */
+  readonly isDetaching?: boolean;
 }
 
 export interface StoppedAt {

@@ -199,7 +199,7 @@ function missingText(path: string, index: number, newest: number | undefined): s
     newest === undefined
       ? `Writes that the cluster acknowledged behind record ${index} are not in ${path}, if any`
       : `Records ${index + 1} to ${newest}, which the cluster had acknowledged, are not in ${path}`;
-  return `${missing}. To have them, start the node again with --cluster, and detach it afterwards`;
+  return `${missing}. To have them, restore a backup of the cluster, or detach another node`;
 }
 
 export function lacksShard(path: string, shard: number): CronosError {

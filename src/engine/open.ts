@@ -21,7 +21,7 @@ import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { untraced } from "../ports/tracing.ts";
-import type { BaseTree } from "../store/base-tree.ts";
+import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { DamageReports } from "./damage-reports.ts";
 import { closeToOthers } from "./close-to-others.ts";
@@ -35,7 +35,7 @@ import type { SendPoints } from "./series/standing/subscription-sender.ts";
 import { recoveryReport } from "./recovery-report.ts";
 import { engineSettings } from "./settings.ts";
 import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
-import { checkWhole } from "./shards/rows.ts";
+import { checkWhole, readIdentity, storedShards } from "./shards/rows.ts";
 
 /** How open() opens a database. */
 export interface OpenOptions {
@@ -167,7 +167,7 @@ export async function openDirectory(
     });
     const durationMs = clock.monotonic() - startedMs;
     try {
-      if (options.isShard !== true) checkWhole(engine.shardParts.shard.tip, path);
+      if (options.isShard !== true) await checkAlone(engine.shardParts.shard.tip, disk, path);
     } catch (error) {
       await engine.close();
       throw error;
@@ -178,6 +178,15 @@ export async function openDirectory(
     await unlock();
     throw error;
   }
+}
+
+async function checkAlone(view: ReadView, disk: Disk, path: string): Promise<void> {
+  const count = readIdentity(view) === undefined ? storedShards(view) : 1;
+  if (count > 1) {
+    const { checkShardsThere } = await import("./shards/own-directories.ts");
+    await checkShardsThere(disk, path, count);
+  }
+  checkWhole(view, path);
 }
 
 /**
@@ -257,7 +266,7 @@ interface Reports {
   readonly warn: (message: string) => void;
 }
 
-function reporting(options: OpenOptions): Reports {
+export function reporting(options: OpenOptions): Reports {
   return {
     metrics: options.metrics ?? noMetrics,
     warn: options.warn ?? ((message) => process.emitWarning(message, "CronosDB")),

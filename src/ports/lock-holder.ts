@@ -5,6 +5,7 @@
  *   started  boot id and start time of that process in clock ticks; empty where unknown
  *   host     name of its machine or container
  *   socket   name of the socket in the directory on which it listens (lock-socket.ts)
+ *   owner    id of the process that would start it again: that is the one to stop
  *
  * The socket shows whether the holder is alive. Without one, and in files of versions that wrote
  * only the first two, the process id and its start time decide, because ids are reused.
@@ -20,6 +21,14 @@ export interface LockHolder {
   readonly started: string;
   readonly host?: string;
   readonly socket?: string;
+  readonly owner?: number;
+}
+
+let ownOwner: Pick<LockHolder, "owner"> = {};
+
+/** This process takes its locks for another one from now on. */
+export function holdLocksFor(owner: number): void {
+  ownOwner = { owner };
 }
 
 /** Nothing else that the file may say is connected to, or removed. */
@@ -28,7 +37,8 @@ const socketNames = /^LOCK\.[0-9a-f]{8}$/;
 /** The text of LOCK for this process. */
 export async function ownLockText(socket: string | undefined): Promise<string> {
   const { pid } = process;
-  const own: LockHolder = { pid, started: (await startOf(pid)) ?? "", host: hostname() };
+  const started = (await startOf(pid)) ?? "";
+  const own: LockHolder = { pid, started, host: hostname(), ...ownOwner };
   return JSON.stringify(socket === undefined ? own : { ...own, socket });
 }
 
@@ -49,7 +59,7 @@ export function parseLockHolder(text: string): LockHolder | undefined {
   } catch {
     return undefined;
   }
-  const { pid, started, host, socket } = parsed ?? {};
+  const { pid, started, host, socket, owner } = parsed ?? {};
   if (typeof pid !== "number" || !Number.isSafeInteger(pid) || pid <= 0) return undefined;
   if (typeof started !== "string") return undefined;
   return {
@@ -57,6 +67,7 @@ export function parseLockHolder(text: string): LockHolder | undefined {
     started,
     ...(typeof host === "string" ? { host } : {}),
     ...(typeof socket === "string" && socketNames.test(socket) ? { socket } : {}),
+    ...(typeof owner === "number" ? { owner } : {}),
   };
 }
 
@@ -64,7 +75,8 @@ export function parseLockHolder(text: string): LockHolder | undefined {
 export async function refuseIfAlive(directory: string, text: string): Promise<void> {
   const holder = parseLockHolder(text);
   if (holder === undefined) return;
-  const { pid, host, socket } = holder;
+  const { host, socket } = holder;
+  const pid = holder.owner ?? holder.pid;
   const isRunningHere = await isRunning(holder);
   const isAlive = socket === undefined ? isRunningHere : await isListening(directory, socket);
   if (!isAlive) return;

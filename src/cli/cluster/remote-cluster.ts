@@ -78,7 +78,10 @@ export async function ask(url: string, path: string, request: RequestInit): Prom
   } catch (error) {
     const { cause = error } = error as Error;
     const reason = isError(cause) ? cause.message : String(cause);
-    throw new CronosError("UNAVAILABLE", `No answer from ${shown(url)}: ${reason}`, { cause });
+    const isOtherPort = /HTTP\/1\.1 protocol|other side closed/.test(reason);
+    const hint = isOtherPort ? ". Is that the port of HTTP?" : "";
+    const message = `No answer from ${shown(url)}: ${reason}${hint}`;
+    throw new CronosError("UNAVAILABLE", message, { cause });
   }
   if (answer.ok) return JSON.parse(text);
   throw new CronosError("UNAVAILABLE", `${shown(url)} answers ${answer.status}: ${reasonOf(text)}`);

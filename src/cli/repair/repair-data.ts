@@ -218,8 +218,8 @@ class DataRepair implements RepairReport {
 function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
   const lost = { first: appliedIndex + 1, last: undefined };
   const reason =
-    "they are in the log of the cluster that this directory belongs to. It would no longer " +
-    "belong to it; `cronosdb serve --detach` does the same without a loss";
+    "they are in the log of the cluster, which this directory leaves. While its NATS servers " +
+    "are there, `cronosdb serve --detach --cluster …` loses nothing";
   return { lost, reason };
 }
 

@@ -35,6 +35,8 @@ test("repairNode() ends with a server that runs, whichever store has nothing", a
     }
     const asked = await runCommand(["repair", node]);
     assert.match(asked.stdout, /^WOULD BE LOST .*parts of transactions/);
+    assert.match(asked.stdout, /^WOULD BE LOST Shard 1: all of it, because /m);
+    assert.equal(/Shard 0: all of it/.test(asked.stdout), empty === ".");
     assert.ok(asked.code === 1 && !existsSync(join(node, "records")));
     const { stdout, stderr, code } = await runCommand(["repair", node, "--yes"]);
     assert.equal(code, 0, stderr);

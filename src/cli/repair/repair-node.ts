@@ -16,21 +16,20 @@ import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { repairData } from "./repair-data.ts";
 import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts";
 
 const loss =
-  "Records that are only in the logs of the cluster, and parts of transactions over shards. The " +
-  "directory would no longer belong to the cluster; `cronosdb serve --detach` does the same " +
-  "without a loss";
+  "Records that are only in the logs of the cluster, and parts of transactions over shards. " +
+  "While its NATS servers are there, `cronosdb serve --detach --cluster …` loses nothing";
 
 export async function isNodeWithShards(disk: Disk, dataDir: string): Promise<boolean> {
   if ((await furtherShards(disk, dataDir)).length === 0) return false;
   return (await shardsOfNode(disk, dataDir)).length > 0;
 }
 
-/** Without `acceptLoss` nothing is changed. Rejects as repairData() does. */
+/** Without `acceptLoss` no data is changed. Rejects as repairData() does. */
 export async function repairNode(
   dataDir: string,
   parts: RepairParts,
@@ -39,7 +38,7 @@ export async function repairNode(
   const reports: RepairReport[] = [{ repaired: [], lost: [loss] }];
   const unlock = await parts.disk.lockDirectory(dataDir);
   try {
-    if (acceptLoss) reports.push(...(await repairFurther(dataDir, parts)));
+    reports.push(...(await (acceptLoss ? repairFurther : foreseeLoss)(dataDir, parts)));
   } finally {
     await unlock();
   }
@@ -48,23 +47,44 @@ export async function repairNode(
   return { repaired, lost: reports.flatMap(({ lost }) => lost) };
 }
 
+async function foreseeLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+  const meta = await readStore(dataDir, parts, metaIn);
+  const lost = [`Shard 0: ${behind(meta.index)}`];
+  for (const shard of await furtherShards(parts.disk, dataDir)) {
+    const text = await readLocked(shardDirectory(dataDir, shard), parts, (base) => {
+      return isUnheardOf(meta, shard, base) ? unheardOf : behind(base.appliedIndex);
+    });
+    lost.push(`Shard ${shard}: ${text}`);
+  }
+  return [{ repaired: [], lost }];
+}
+
+const unheardOf = "all of it, because shard 0 is from before it";
+
+function behind(index: number): string {
+  return index === 0 ? "all of it, because its store is empty" : `records behind ${index}, if any`;
+}
+
+function metaIn(base: BaseTree) {
+  const about = { database: databaseId(base), map: placementIn(base.get(mapKey)) };
+  return { ...about, count: storedShards(base), index: base.appliedIndex };
+}
+
+function isUnheardOf(meta: ReturnType<typeof metaIn>, shard: number, view: ReadView): boolean {
+  if (meta.database === undefined) return readIdentity(view) !== undefined;
+  if (meta.map.shards.includes(shard)) return false;
+  return countAllKeys(view) > 0 || placementIn(view.get(mapKey)).version > meta.map.version;
+}
+
 async function repairFurther(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
   const { disk, clock } = parts;
-  const meta = await readStore(dataDir, parts, (view) => {
-    const map = placementIn(view.get(mapKey));
-    return { database: databaseId(view), map, count: storedShards(view) };
-  });
-  const isUnheardOf = (shard: number, view: ReadView): boolean => {
-    if (meta.database === undefined) return readIdentity(view) !== undefined;
-    if (meta.map.shards.includes(shard)) return false;
-    return countAllKeys(view) > 0 || placementIn(view.get(mapKey)).version > meta.map.version;
-  };
+  const meta = await readStore(dataDir, parts, metaIn);
   const reports: RepairReport[] = [];
   const highest = Math.max(meta.count - 1, ...(await furtherShards(disk, dataDir)));
   for (let shard = META + 1; shard <= highest; shard++) {
     const path = shardDirectory(dataDir, shard);
     await disk.makeDirectory(path);
-    if (await readLocked(path, parts, (view) => isUnheardOf(shard, view))) {
+    if (await readLocked(path, parts, (view) => isUnheardOf(meta, shard, view))) {
       const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
       await disk.rename(path, aside);
       const text = `All of shard ${shard}: shard 0 is from before it. Its files are in ${aside}`;
@@ -93,7 +113,7 @@ async function repairShard(
 }
 
 /** Makes the store if it is missing. */
-async function readStore<T>(path: string, parts: RepairParts, read: (view: ReadView) => T) {
+async function readStore<T>(path: string, parts: RepairParts, read: (base: BaseTree) => T) {
   const base = await parts.openStore(`${path}/store`);
   try {
     return read(base);
@@ -102,7 +122,7 @@ async function readStore<T>(path: string, parts: RepairParts, read: (view: ReadV
   }
 }
 
-async function readLocked<T>(path: string, parts: RepairParts, read: (view: ReadView) => T) {
+async function readLocked<T>(path: string, parts: RepairParts, read: (base: BaseTree) => T) {
   const unlock = await parts.disk.lockDirectory(path);
   return readStore(path, parts, read).finally(unlock);
 }

@@ -32,6 +32,9 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
         ? recordedEnds(shards)
         : await alignShards(shards, { ...options, connect });
     if (ends === undefined) throw notAligned(dataDir, isBegun);
+    const file = nodeFile(disk, dataDir);
+    const state = await file.read();
+    if (state !== undefined) await file.write({ ...state, isDetaching: true });
     for (const [shard, { path, isAlone }] of [...shards.entries()].toReversed()) {
       if (!isAlone) await beginOwnLog(path, must(ends[shard]), options);
       await nodeFile(disk, path).remove();
@@ -55,7 +58,7 @@ function notAligned(path: string, isBegun: boolean): CronosError {
     : `The shards of the node in ${path} are of different moments. Add --cluster with its ` +
       "servers to bring them to one. Without the servers,";
   const way =
-    `\`cronosdb repair --yes ${path}\` goes on with what is there: the newest records, and ` +
-    "parts of transactions, may be missing then";
+    `\`cronosdb repair --yes ${path}\` goes on with what is on its disk, which after a kill ` +
+    "can be little or nothing: without --yes it says how much";
   return new CronosError("INVALID_ARGUMENT", `${state} ${way}`, { details: { path } });
 }

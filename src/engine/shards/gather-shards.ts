@@ -14,7 +14,7 @@ import { LocalNetwork } from "../../ports/local-network.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import type { Engine } from "../engine.ts";
-import { open } from "../open.ts";
+import { open, reporting } from "../open.ts";
 import type { OpenOptions, ShardOpenOptions } from "../open.ts";
 import { furtherShards, shardDirectory } from "./directories.ts";
 import { checkMetaThere, checkShardsThere, hasDrained, removeDrained } from "./own-directories.ts";
@@ -43,20 +43,22 @@ export async function gatherShards(
   else if (!(await hasDrained(disk, dataDir))) return;
   // Whatever the caller risks for its own writes: these replace the only other copy.
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
-  const own = { ...options, settings, clock: "real", isShard: true, info: () => {} } as const;
+  // What keeps it from its end is thrown, and the open() behind it tells the rest.
+  const [{ warn }, quiet] = [reporting(options), { info: () => {}, warn: () => {} }];
+  const own = { ...options, ...quiet, settings, clock: "real", isShard: true } as const;
   const engines = new Map<number, Engine>();
   const alive = new RealClock().keepAlive();
   try {
     const meta = await openShard(dataDir, own);
     engines.set(META, meta);
-    const { shard: metaShard, warn } = meta.shardParts;
+    const { shard: metaShard } = meta.shardParts;
     await checkShardsThere(disk, dataDir, storedShards(metaShard.tip));
     // Only now, under the lock, nobody adds or removes one.
     const further = await furtherShards(disk, dataDir);
     for (const shard of further) {
       engines.set(shard, await openShard(shardDirectory(dataDir, shard), own));
     }
-    if (further.length > 0) await new Gathering(dataDir, engines).run();
+    if (further.length > 0) await new Gathering(dataDir, engines).run(warn);
     await metaShard.tipDurable();
     checkWhole(metaShard.tip, dataDir);
     for (const shard of further) await must(engines.get(shard)).close();
@@ -91,13 +93,13 @@ class Gathering {
     });
   }
 
-  async run(): Promise<void> {
+  async run(warn: (message: string) => void): Promise<void> {
     const { length } = this.#all;
     // An older copy may be noticed by any other shard, and must be before anything moves.
     const isLinked = () => this.#all.every(({ links }) => links.others.length === length - 1);
     await this.#watch(Promise.all(this.#all.map((shards) => shards.start())));
     while (!isLinked()) await this.#look(new Promise(() => {}));
-    this.#meta.shardParts.warn(
+    warn(
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
     );

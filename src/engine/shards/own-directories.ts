@@ -1,5 +1,6 @@
 /** What is checked and removed by whoever runs all shards of a database that is in no cluster. */
 import { CronosError } from "../../base/errors.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -21,12 +22,19 @@ export async function checkMetaThere(disk: Disk, dataDir: string): Promise<void>
   throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
 }
 
-/** Throws CORRUPTION unless the first `count` shards have directories. */
+export async function refuseHalfDetached(disk: Disk, dataDir: string): Promise<void> {
+  if ((await nodeFile(disk, dataDir).read())?.isDetaching !== true) return;
+  const text = `A --detach of ${dataDir} was interrupted: run it again`;
+  throw new CronosError("INVALID_ARGUMENT", text);
+}
+
+/** Throws CORRUPTION unless the first `count` shards have their logs. */
 export async function checkShardsThere(disk: Disk, dataDir: string, count: number): Promise<void> {
   for (let shard = META + 1; shard < count; shard++) {
     const path = shardDirectory(dataDir, shard);
-    if (await disk.exists(path)) continue;
-    const text = `Database has data in ${path}, which is missing`;
+    if ((await findLogDirectory(disk, path)) !== undefined) continue;
+    const state = (await disk.exists(path)) ? "is empty or has no log" : "is missing";
+    const text = `Database has data in ${path}, which ${state}`;
     throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
   }
 }

@@ -90,8 +90,8 @@ export function checkWhole(view: ReadView, path: string): void {
   if (identity === undefined && count === 1) return;
   const text =
     identity === undefined
-      ? `Database in ${path} has ${count} shards: cronosdb serve opens it if ${path}/shards has ` +
-        "the others, and with --processes 1 makes one of them"
+      ? `Database in ${path} has ${count} shards: use it through cronosdb serve, which with ` +
+        "--processes 1 makes one of them"
       : `Directory ${path} has only shard ${identity.shard} of a database: name the one above ` +
         "shards/";
   throw new CronosError("INVALID_ARGUMENT", text, { details: { path } });

@@ -20,7 +20,7 @@ test("report() has the figures of each shard, and none of one that is silent", a
 
 test("one shard of several does not open as a database", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  for (const [shard, message] of [/has 2 shards.*cronosdb serve/, /only shard 1 of/].entries()) {
+  for (const [shard, message] of [/shards\/1, which is missing/, /only shard 1 of/].entries()) {
     all.kill(shard);
     const { disk, tree } = must(all.storages[shard]);
     const openBaseTree = async () => openMemoryTree(tree);
@@ -30,6 +30,7 @@ test("one shard of several does not open as a database", async (t) => {
       random: all.random,
       openBaseTree,
     });
-    await assert.rejects(all.until(opened), { code: "INVALID_ARGUMENT", message });
+    const code = shard === 0 ? "CORRUPTION" : "INVALID_ARGUMENT";
+    await assert.rejects(all.until(opened), { code, message });
   }
 });

@@ -3,11 +3,13 @@ import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
+import { open } from "../../engine/open.ts";
 
 test("processes end with their supervisor, and one line says why one cannot start", async (t) => {
   const { dataDir, start } = shardedServers(t);
   const server = await start(["--processes", "2"]);
   await assert.rejects(start(), /: cronosdb: [^\n]*cannot be locked[^\n]*\n$/);
+  await assert.rejects(open(dataDir), new RegExp(`held by process ${server.pid}\\. `));
   // It resolves when nobody has its log open any more.
   assert.equal((await server.stop("SIGKILL")).signal, "SIGKILL");
   // Flags that were left in a script: it stands alone already, so no process asks the cluster.
@@ -16,6 +18,6 @@ test("processes end with their supervisor, and one line says why one cannot star
   await assert.rejects(start(), /the log of shard 0 is missing/);
   renameSync(join(dataDir, "away"), join(dataDir, "records"));
   rmSync(join(dataDir, "shards/1"), { recursive: true });
-  await assert.rejects(start(), /cronosdb: Database in .* has 2 shards: .*shards has the others/);
+  await assert.rejects(start(), /cronosdb: Database has data in .*shards\/1, which is missing/);
   await assert.rejects(start(["--processes", "2"]), /cronosdb: .*shards\/1, which is missing/);
 });

@@ -4,6 +4,7 @@
  */
 import { once } from "node:events";
 import { META } from "../../cluster/slot-map.ts";
+import { holdLocksFor } from "../../ports/lock-holder.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { afterDetach, serverConfig } from "../config/server-config.ts";
@@ -19,6 +20,7 @@ import { pinned, ShardProcess } from "./shard-process.ts";
 /** Resolves with the exit status. */
 export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read">) {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
+  holdLocksFor(process.ppid);
   const [{ place, values, tls: checked }] = (await once(process, "message")) as [Start];
   const config = serverConfig(pinned(values, place));
   const log = openLog(config.logLevel).child({ shard: place.shard });

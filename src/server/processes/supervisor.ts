@@ -13,6 +13,7 @@ import { furtherShards } from "../../engine/shards/directories.ts";
 import {
   checkMetaThere,
   checkShardsThere,
+  refuseHalfDetached,
   removeDrained,
 } from "../../engine/shards/own-directories.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -218,15 +219,20 @@ export class Supervisor {
       this.#restarts.get(shard)?.cancel();
     }
     await stopInOrder(drained.map(([, child]) => child));
-    await removeDrained(new RealDisk(), dataDir, drained.map(([shard]) => shard));
+    await removeDrained(
+      new RealDisk(),
+      dataDir,
+      drained.map(([shard]) => shard),
+    );
   }
 
   /** All that have a directory are started: one that the map does not know may have keys. */
   async #findShards(): Promise<void> {
     const [{ dataDir }, disk] = [this.#config, new RealDisk()];
     this.#highest = (await furtherShards(disk, dataDir)).at(-1) ?? META;
-    if (this.#highest === META || this.#config.cluster !== undefined) return;
-    await checkMetaThere(disk, dataDir);
+    if (this.#highest === META) return;
+    await refuseHalfDetached(disk, dataDir);
+    if (this.#config.cluster === undefined) await checkMetaThere(disk, dataDir);
   }
 }
 
