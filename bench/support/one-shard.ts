@@ -1,6 +1,5 @@
 /** One process with one shard, beside that of another checkout, which may not know shards. */
 import { shardLoads } from "../../src/cli/bench/shard-loads.ts";
-import type { ServerProcess } from "../../test/support/server-process.ts";
 import { thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { addressesOf, withServer } from "./cronosdb.ts";
@@ -22,10 +21,11 @@ export async function oneShardBeside(
   { runs, scale }: { readonly runs: number; readonly scale: number },
 ): Promise<OneShardFigures> {
   const timing = { warmUpMs: MEASURED_MS * scale, durationMs: MEASURED_MS * scale };
-  const measure = async (server: ServerProcess): Promise<Figures> => {
+  const measure = async (checkout: Checkout): Promise<Figures> => {
     const figures: Record<string, number> = {};
     for (const { title, load } of shardLoads) {
-      figures[title] = await load(addressesOf(server), timing);
+      // A server of its own, or the faster one would pay for the rows of the load before.
+      figures[title] = await withServer((server) => load(addressesOf(server), timing), checkout);
     }
     return figures;
   };
@@ -34,7 +34,7 @@ export async function oneShardBeside(
   for (let run = 0; run < runs; run++) {
     // Neither always gets the disk that the other has just left busy.
     for (const { checkout, rounds } of run % 2 === 0 ? [own, beside] : [beside, own]) {
-      rounds.push(await withServer(measure, checkout));
+      rounds.push(await measure(checkout));
     }
   }
   const besideCommit = commitOf(other);
