@@ -156,6 +156,7 @@ export class Branch {
   async begin(request: BeginRequest): Promise<boolean> {
     const { routes, locks, shard } = this.#host;
     this.rollback();
+    this.session.assumedPaths.clear();
     const open: Open = {
       ...request,
       lock: undefined,
@@ -367,7 +368,6 @@ export class Branch {
     if (this.#open !== open) return;
     this.#open = undefined;
     this.results = [];
-    this.session.assumedPaths.clear();
   }
 }
 
