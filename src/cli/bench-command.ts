@@ -1,7 +1,7 @@
 /** `cronosdb bench`: the load generator (bench/) against a running server. */
 import { Command, InvalidArgumentError, Option } from "commander";
 import { tmpdir } from "node:os";
-import { toCronosError } from "../base/errors.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
 import { SHARDS_MAX } from "../cluster/slot-map.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { parseDuration, parseSize } from "../server/config/units.ts";
@@ -87,7 +87,9 @@ async function benchShards(flags: ShardsFlags): Promise<number> {
   const exit = (): never => process.exit(exitCodes.fault);
   process.on("SIGINT", exit).on("SIGTERM", exit);
   try {
-    await new RealDisk().makeDirectory(flags.dataDir);
+    if (!(await new RealDisk().exists(flags.dataDir))) {
+      throw new CronosError("NOT_FOUND", `Directory ${flags.dataDir} of --data-dir does not exist`);
+    }
     const all = await compareShards({
       program: process.argv[1] ?? "",
       parent: flags.dataDir,

@@ -35,4 +35,6 @@ test("it names what is wrong with its flags", async () => {
   assert.match(wrong.stderr, /Use numbers from 1 to 64/);
   const missing = await runCommand(["bench", "shards", "--data-dir", "/no/such/folder"]);
   assert.match(missing.stderr, /^cronosdb: .*\/no\/such\/folder/);
+  const foreign = await runCommand(["bench", "shards", "--address", "127.0.0.1:1"]);
+  assert.match(foreign.stderr, /--address is not a flag of bench shards/);
 });
