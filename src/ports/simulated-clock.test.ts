@@ -60,3 +60,42 @@ test("advance() rejects with what a timer threw, and works again", async () => {
   await clock.advance(5);
   assert.equal(clock.now(), 15);
 });
+
+async function turns(count: number): Promise<void> {
+  for (let turn = 0; turn < count; turn++) await new Promise((resolve) => setImmediate(resolve));
+}
+
+test("advance() waits for a handler that follows a write, whenever the write ends", async () => {
+  for (let writeTurns = 0; writeTurns < 30; writeTurns++) {
+    const clock = new SimulatedClock(0);
+    let handledAt: number | undefined;
+    clock.at(10, () => {
+      const written = turns(writeTurns);
+      clock.write(written);
+      void written.then(() => turns(3)).then(() => clock.handle(() => (handledAt = clock.now())));
+    });
+    await clock.advance(20, { patienceMs: 600_000 });
+    assert.equal(handledAt, 10, `the write takes ${writeTurns} turns`);
+  }
+});
+
+test("advance() waits for a long task that yields between its slices", async () => {
+  const clock = new SimulatedClock(0);
+  const times: number[] = [];
+  const slice = (): void => void (times.push(clock.now()) < 500 && clock.soon(slice));
+  clock.at(10, slice);
+  await clock.advance(20, { patienceMs: 600_000 });
+  assert.deepEqual(times, Array(500).fill(10));
+});
+
+test("advance() ends beside a loop that never does", async () => {
+  const clock = new SimulatedClock(0);
+  let isOver = false;
+  const loop = (): void => void (isOver || clock.soon(loop));
+  loop();
+  let fired = 0;
+  for (let at = 1; at <= 100; at++) clock.at(at, () => fired++);
+  await clock.advance(100, { patienceMs: 600_000 });
+  isOver = true;
+  assert.equal(fired, 100);
+});

@@ -16,17 +16,11 @@
 import { assert } from "../base/assert.ts";
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
-import { AwaitedWork } from "./awaited-work.ts";
+import { AwaitedWork, passRound } from "./awaited-work.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { afterPromises, nextTurn } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
-/**
- * Turns of the event loop that the code a timer woke gets before time moves on. Each turn also
- * drains the promise queue, so one is enough for code that awaits only promises; more are for code
- * that yields with setImmediate.
- */
-const settleTurns = 8;
 /** More timers than this at one instant are timers that re-arm themselves forever. */
 const firesAtOneInstantMax = 1_000_000;
 
@@ -68,7 +62,10 @@ export class SimulatedClock implements Clock {
   }
 
   soon(run: () => void): void {
-    nextTurn(run);
+    nextTurn(() => {
+      this.#work.step();
+      run();
+    });
   }
 
   afterPromises(run: () => void): void {
@@ -152,13 +149,8 @@ export class SimulatedClock implements Clock {
     await this.#settle(patienceMs);
   }
 
-  async #settle(patienceMs: number): Promise<void> {
-    for (;;) {
-      await settle();
-      const next = patienceMs > 0 ? this.#work.next(patienceMs) : undefined;
-      if (next === undefined) return;
-      await next;
-    }
+  #settle(patienceMs: number): Promise<void> {
+    return patienceMs > 0 ? this.#work.idle(patienceMs) : passRound();
   }
 
   /** Monotonic time at which the next timer of either kind is due. */
@@ -202,10 +194,4 @@ function fireDue(queue: TimerQueue, time: number): number {
     fire();
   }
   return waiting;
-}
-
-async function settle(): Promise<void> {
-  for (let turn = 0; turn < settleTurns; turn++) {
-    await new Promise<void>((resolve) => nextTurn(resolve));
-  }
 }

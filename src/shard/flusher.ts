@@ -106,6 +106,8 @@ export class Flusher {
       this.#running = undefined;
     });
     this.#running = running;
+    // Writers may be waiting for the room that it makes.
+    this.#options.clock.write(running);
     return running;
   }
 

@@ -55,6 +55,19 @@ test("a database in a directory may have such a clock, which never goes back", a
   await again.close();
 });
 
+test("advance() resolves when all events that fell due are handled, however many", async () => {
+  const db = await open(":memory:");
+  const handled = new Set<string>();
+  db.events.work({ topic: "t" }, ({ id }) => void handled.add(id));
+  const start = db.clock.now();
+  await Promise.all(Array.from({ length: 2_000 }, (_, n) => {
+    return db.events.publish({ topic: "t", id: `e${n}`, at: start + hour, payload: "p" });
+  }));
+  await db.clock.advance(hour);
+  assert.equal(handled.size, 2_000);
+  await db.close();
+});
+
 test("advance() goes on without handlers that wait for the clock, or do not end", async () => {
   const db = await open(":memory:");
   const order: string[] = [];
