@@ -62,12 +62,13 @@ export class KeyCache<M> {
   }
 
   #tableOf({ hash }: HashedKey): AgingTable<M> {
-    return this.#tables[hash >>> (32 - TABLE_BITS)] as AgingTable<M>;
+    return (this.#tables[hash >>> (32 - TABLE_BITS)] ??= new AgingTable());
   }
 }
 
-function newTables<M>(): readonly AgingTable<M>[] {
-  return Array.from({ length: 1 << TABLE_BITS }, () => new AgingTable<M>());
+/** A table is allocated when it is first used: many databases store no time series. */
+function newTables<M>(): (AgingTable<M> | undefined)[] {
+  return Array.from({ length: 1 << TABLE_BITS }, () => undefined);
 }
 
 /** Two generations. */
