@@ -9,7 +9,6 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import type { Metafile } from "esbuild";
 import { licenseTexts } from "./bundle.ts";
-import { isProgram, projectRoot } from "./source-tree.ts";
 
 export const consoleFolder = "dist/console";
 
@@ -73,5 +72,3 @@ function write(path: string, contents: Uint8Array): void {
   writeFileSync(`${path}.gz`, gzipSync(contents, { level: 9 }));
   writeFileSync(path, contents);
 }
-
-if (isProgram(import.meta.filename)) await bundleConsole(projectRoot);

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import { isAscii } from "node:buffer";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { licenseTexts } from "./bundle.ts";
+import { asAscii, licenseTexts } from "./bundle.ts";
 import { filesUnder, projectRoot } from "./source-tree.ts";
 
 test("the bundle has no require() of its own, and its licenses with it", () => {
@@ -32,16 +33,38 @@ test("an error in the program tells the line of its source", () => {
   assert.match(stdout, /\/src\/engine\/open\.ts:\d+:\d+/);
 });
 
-test("nothing but the start of tracing loads OpenTelemetry's SDK", () => {
-  const files = new Set(["dist/src/cli/main.js", "dist/lib/index.js"]);
+test("an error in the server has the line of its source, if source maps are enabled", () => {
+  const fault = "data:text/javascript,process.stdout.on = () => { throw new Error('fault') }";
+  const args = ["--enable-source-maps", "--import", fault, "bin/cronosdb.js", "--version"];
+  const { stderr } = spawnSync(process.execPath, args, { cwd: projectRoot, encoding: "utf8" });
+  assert.match(stderr, /\/src\/cli\/program\.ts:\d+:\d+/);
+});
+
+test("the library does not contain OpenTelemetry's SDK", () => {
+  const files = filesUnder("dist/lib", ".js");
   for (const file of files) {
     const code = readFileSync(join(projectRoot, file), "utf8");
     assert.ok(!/^\/\/ node_modules\/@opentelemetry\/(?!api\/)/m.test(code), file);
-    for (const [, name = ""] of code.matchAll(/(?:from |import ?\(?)"\.[./\w]*\/([^/"]+\.js)"/g)) {
-      if (!name.startsWith("start-sdk-")) files.add(`dist/lib/${name}`);
-    }
   }
-  assert.ok(files.size > 20);
+  assert.ok(files.length > 3);
+});
+
+test("in the program, nothing but the start of tracing loads OpenTelemetry's SDK", () => {
+  const code = readFileSync(join(projectRoot, "dist/lib/cronosdb.cjs"), "utf8");
+  // The bundle wraps each module in a function, init_NAME, that runs it on the first call.
+  assert.deepEqual(code.match(/.{4}init_start_sdk\(\)/g), ["=> (init_start_sdk()"]);
+  const users = filesUnder("src", ".ts").filter((file) => {
+    const source = readFileSync(join(projectRoot, file), "utf8");
+    const importsSdk = /^import (?!type).*"@opentelemetry\/(?!api")/m.test(source);
+    return importsSdk && !file.endsWith(".test.ts");
+  });
+  assert.deepEqual(users, ["src/server/tracing/start-sdk.ts"]);
+});
+
+test("asAscii() keeps the meaning of code, or refuses it", () => {
+  assert.equal(asAscii("/µ😀/u // …"), String.raw`/\u00b5\ud83d\ude00/u // \u2026`);
+  assert.throws(() => asAscii("String.raw`\nµ`"), /Use only ASCII in a raw template/);
+  assert.ok(isAscii(readFileSync(join(projectRoot, "dist/lib/cronosdb.cjs"))));
 });
 
 test("the declarations need no package of OpenTelemetry", () => {

@@ -1,12 +1,12 @@
 /**
- * Bundles the compiled project into the installed files: a few instead of hundreds, because loading
+ * Bundles the sources into the installed files: a few instead of hundreds, because loading
  * each file costs time. Part of `npm run build`.
  *
- *   dist/src/cli/main.js   the program `cronosdb`, in place of what the compiler wrote there
+ *   dist/src/cli/main.js   starts the program `cronosdb`
+ *   dist/lib/cronosdb.cjs  the program: one script, because Node 20 has no code cache for modules
  *   dist/lib/index.js      the library
- *   dist/lib/*.js          what both load, some of it only when it is needed
+ *   dist/lib/*.js          its parts, some of which are loaded only when they are needed
  *   dist/lib/LICENSES.txt  of the packages that are inside
- *   dist/types/            declarations of the library (package-types.ts)
  *
  * lmdb stays a package of its own: it is native.
  */
@@ -14,14 +14,13 @@ import { chmodSync, existsSync, readFileSync, readdirSync, rmSync, writeFileSync
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build } from "esbuild";
-import type { Plugin } from "esbuild";
+import type { BuildOptions, Plugin } from "esbuild";
 import { fastSpreads } from "./fast-spreads.ts";
 import { withoutNeedlessImports } from "./needless-imports.ts";
-import { writeTypes } from "./package-types.ts";
-import { isProgram, projectRoot } from "./source-tree.ts";
 
-const program = "src/cli/main";
-const library = "lib/index";
+const launcher = "dist/src/cli/main.js";
+const program = "dist/lib/cronosdb.cjs";
+export const bundleFiles = [launcher, program, "dist/lib/index.js"];
 /** Everything in it that this build did not write is removed. */
 const libraryFolder = "dist/lib";
 
@@ -44,34 +43,65 @@ const nodeModules: Plugin = {
 
 /** Writes the bundle below `root`/dist. */
 export async function bundle(root: string): Promise<void> {
-  const { metafile } = await build({
+  const common = {
     absWorkingDir: root,
-    entryPoints: { [program]: `${program}.ts`, [library]: "src/index.ts" },
-    outdir: "dist",
-    chunkNames: "lib/[name]-[hash]",
     bundle: true,
-    splitting: true,
-    format: "esm",
     platform: "node",
     target: "node20.19",
     external: ["lmdb"],
-    plugins: [nodeModules, fastSpreads(root)],
     // With --enable-source-maps, stack traces show the lines of the sources.
     sourcemap: true,
     sourcesContent: false,
     legalComments: "none",
     metafile: true,
     logLevel: "warning",
-  });
-  for (const file of Object.keys(metafile.outputs).filter((each) => each.endsWith(".js"))) {
+  } satisfies BuildOptions;
+  const results = await Promise.all([
+    build({
+      ...common,
+      entryPoints: ["src/index.ts"],
+      outdir: libraryFolder,
+      chunkNames: "[name]-[hash]",
+      splitting: true,
+      format: "esm",
+      plugins: [nodeModules, fastSpreads(root)],
+    }),
+    build({
+      ...common,
+      entryPoints: ["src/cli/program.ts"],
+      outfile: program,
+      format: "cjs",
+      // A script from the code cache cannot call import().
+      supported: { "dynamic-import": false },
+      plugins: [fastSpreads(root)],
+    }),
+    build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),
+  ]);
+  const { outputs: library } = results[0].metafile;
+  for (const file of Object.keys(library).filter((each) => each.endsWith(".js"))) {
     const text = readFileSync(join(root, file), "utf8");
-    writeFileSync(join(root, file), withoutNeedlessImports(file, text, metafile.outputs));
+    writeFileSync(join(root, file), withoutNeedlessImports(file, text, library));
   }
-  chmodSync(join(root, `dist/${program}.js`), 0o755);
-  const licenses = join(libraryFolder, "LICENSES.txt");
-  writeFileSync(join(root, licenses), licenseTexts(root, Object.keys(metafile.inputs)));
-  removeOthers(root, new Set([...Object.keys(metafile.outputs), licenses]));
-  writeTypes(root);
+  writeFileSync(join(root, program), asAscii(readFileSync(join(root, program), "utf8")));
+  chmodSync(join(root, launcher), 0o755);
+  const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const outputs = results.flatMap(({ metafile }) => Object.keys(metafile.outputs));
+  const licenses = `${libraryFolder}/LICENSES.txt`;
+  writeFileSync(join(root, licenses), licenseTexts(root, inputs));
+  removeOthers(root, new Set([...outputs, licenses]));
+}
+
+/**
+ * One character beyond Latin-1 makes V8 decode and keep the whole source with two bytes for each.
+ * esbuild escapes those in strings, but not in regular expressions, comments and tagged templates.
+ */
+export function asAscii(code: string): string {
+  const raw = /String\.raw`[^`]*/g;
+  const changed = code.match(raw)?.find((template) => /[^\0-~]/.test(template));
+  if (changed !== undefined) throw new Error(`Use only ASCII in a raw template: ${changed}`);
+  return code.replaceAll(/[^\0-~]/g, (character) => {
+    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  });
 }
 
 function removeOthers(root: string, written: ReadonlySet<string>): void {
@@ -97,5 +127,3 @@ export function licenseTexts(root: string, inputs: readonly string[]): string {
   const title = "Packages inside the files of this folder, and their licenses.\n";
   return [title, ...texts].join(line);
 }
-
-if (isProgram(import.meta.filename)) await bundle(projectRoot);

@@ -4,12 +4,12 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
+import { filesUnder } from "./source-tree.ts";
 
 const outputSuffixes = [".d.ts", ".js.map", ".js"] as const;
 
-/** What bundle.ts and bundle-console.ts write and clean. */
-const bundled = /^dist\/(?:(?:lib|types)\/|console\/[^/]+$)/;
+/** What the other steps of the build write and clean. */
+const bundled = /^dist\/(?:(?:lib|types|\.[a-z]+)\/|console\/[^/]+$)/;
 
 /** The source of a compiled file: dist/src/a.d.ts -> src/a.ts; undefined for any other file. */
 export function sourceOf(output: string): string | undefined {
@@ -26,8 +26,4 @@ export function removeStaleOutputs(root: string): string[] {
   });
   for (const output of stale) rmSync(join(root, output));
   return stale;
-}
-
-if (isProgram(import.meta.filename)) {
-  for (const output of removeStaleOutputs(projectRoot)) process.stdout.write(`removed ${output}\n`);
 }

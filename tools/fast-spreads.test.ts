@@ -13,7 +13,7 @@ test("withEmptySpreads() changes literals that begin with a spread and go on", (
 });
 
 test("the bundle has the empty spreads, and none of them is in a text", () => {
-  const files = filesUnder("dist/lib", ".js");
+  const files = [...filesUnder("dist/lib", ".js"), "dist/lib/cronosdb.cjs"];
   const code = files.map((file) => readFileSync(join(projectRoot, file), "utf8")).join("");
   assert.ok(code.includes("{ ...null, ..."));
   assert.ok(!code.includes(emptySpread));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join, posix } from "node:path";
 import { test } from "node:test";
-import { declarationsOf, importsOf } from "./package-types.ts";
+import { compiledTypesFolder, declarationsOf, importsOf } from "./package-types.ts";
 import { projectRoot } from "./source-tree.ts";
 
-const declarations = declarationsOf(join(projectRoot, "dist/src"), "index.d.ts");
+const declarations = declarationsOf(join(projectRoot, compiledTypesFolder), "index.d.ts");
 
 test("declarationsOf() gives all that the library's declarations need, for any compiler", () => {
   const names = [...declarations.values()].flatMap(importsOf);

@@ -7,8 +7,11 @@
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
+import { runCompiler } from "./typescript-compiler.ts";
 
 const typesFolder = "dist/types";
+/** Where tsconfig.types.json has the compiler write. */
+export const compiledTypesFolder = "dist/.declarations";
 const imported = /(\bfrom |\bimport\()"([^"\s]+)"/g;
 
 /** For libraries of TypeScript that do not know it: without it `db` would lose its type there. */
@@ -19,10 +22,11 @@ const asyncDispose = `declare global {
 }
 `;
 
-/** Writes them below `root`, from what the compiler wrote into dist/src. */
-export function writeTypes(root: string): void {
+/** Writes them below `root`. */
+export async function writeTypes(root: string): Promise<void> {
+  await runCompiler(root, "tools/tsconfig.types.json");
   rmSync(join(root, typesFolder), { recursive: true, force: true });
-  const declarations = declarationsOf(join(root, "dist/src"), "index.d.ts");
+  const declarations = declarationsOf(join(root, compiledTypesFolder), "index.d.ts");
   for (const folder of [typesFolder, `${typesFolder}/cjs`]) {
     for (const [path, text] of declarations) {
       const target = join(root, folder, path);

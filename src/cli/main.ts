@@ -1,17 +1,31 @@
 #!/usr/bin/env node
-/** The program `cronosdb`. Node caches the compiled code for the next start, where it can. */
-import module from "node:module";
+/** Starts the program `cronosdb`: program.ts, which the build bundles into one script. */
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
+import { cacheDirectory, loadScript } from "./code-cache.ts";
+import type * as Program from "./program.ts";
 
-if ("enableCompileCache" in module && typeof module.enableCompileCache === "function") {
-  module.enableCompileCache();
+const { version } = createRequire(import.meta.url)("../../../package.json") as { version: string };
+const [, , command = "serve"] = process.argv;
+const script = loadScript(join(import.meta.dirname, "../../lib/cronosdb.cjs"), {
+  directory: cacheDirectory(process.env),
+  // A cache holds the functions that ran, and a server runs other ones than a command.
+  variant: command === "serve" ? "serve" : "command",
+});
+
+let hasStarted = false;
+
+function onStarted(): void {
+  if (hasStarted) return;
+  hasStarted = true;
+  // Before any flag changes: V8 rejects a cache that was made with other flags.
+  script.saveCache();
+  // Node 20 optimises functions late, newer ones early. Many small ones work on a request: with
+  // this, the first 20,000 reads of documents take half the time. During the start it would only
+  // optimise code that runs once.
+  if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
 }
-// Node 20 optimises functions late, newer ones early. Many small ones work on a request: with this,
-// the first 20,000 reads of documents take half the time.
-if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
 
-const require = module.createRequire(import.meta.url);
-const { version } = require("../../../package.json") as { version: string };
-const { runProgram } = await import("./program.ts");
-await runProgram(version, join(import.meta.dirname, "../../console"));
+const { runProgram } = script.exports as typeof Program;
+await runProgram(version, { consoleFolder: join(import.meta.dirname, "../../console"), onStarted });

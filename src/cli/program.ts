@@ -9,6 +9,7 @@ import { candidatesCommand, completionCommand } from "./completion-command.ts";
 import { exportCommand } from "./export-command.ts";
 import { importCommand } from "./import-command.ts";
 import { inspectCommand } from "./inspect-command.ts";
+import type { Launch } from "./launch.ts";
 import { repairCommand } from "./repair-command.ts";
 import { resetPasswordCommand } from "./reset-password-command.ts";
 import { restoreCommand } from "./restore-command.ts";
@@ -17,7 +18,7 @@ import { shellCommand, wordCommands } from "./shell-command.ts";
 import type { CommandHost } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
-export async function runProgram(version: string, consoleFolder: string): Promise<void> {
+export async function runProgram(version: string, launch: Launch): Promise<void> {
   // A reader that closes the pipe early, such as `head`, is not an error.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") return;
@@ -25,7 +26,10 @@ export async function runProgram(version: string, consoleFolder: string): Promis
     process.exit(exitCodes.fault);
   });
   const exit = (status: number): void => void (process.exitCode = status);
-  const program = programOf(version, { machine: process, exit }, consoleFolder);
+  const program = programOf(version, { machine: process, exit }, launch);
+  program.hook("preAction", (_program, command) => {
+    if (command.name() !== "serve") launch.onStarted();
+  });
   const args = process.argv.slice(2);
   try {
     await program.parseAsync(args.length === 0 ? ["serve"] : args, { from: "user" });
@@ -36,13 +40,13 @@ export async function runProgram(version: string, consoleFolder: string): Promis
   }
 }
 
-export function programOf(version: string, host: CommandHost, consoleFolder?: string): Command {
+export function programOf(version: string, host: CommandHost, launch?: Launch): Command {
   const program = new Command("cronosdb")
     .description("A time-driven database: events that fire on time. Alone, it starts a server.")
     .version(version)
     .exitOverride()
     .commandsGroup("Start:")
-    .addCommand(serveCommand(consoleFolder))
+    .addCommand(serveCommand(launch))
     .addCommand(shellCommand(host))
     .addCommand(completionCommand(host))
     .helpCommand(true)

@@ -7,10 +7,11 @@ import { readSettings, readSettingsAgain } from "../server/config/read-settings.
 import { runServer, tellStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
 import { flagOption } from "./flag-option.ts";
+import type { Launch } from "./launch.ts";
 import { welcome } from "./welcome.ts";
 import { shardVariable } from "../server/processes/messages.ts";
 
-export function serveCommand(consoleFolder: string | undefined): Command {
+export function serveCommand(launch: Launch | undefined): Command {
   const command = new Command("serve")
     .description("Run a server until SIGTERM or SIGINT")
     .option("--config <file>", "JSON file with any of these settings (CRONOS_CONFIG)")
@@ -27,15 +28,16 @@ export function serveCommand(consoleFolder: string | undefined): Command {
     const flags = Object.fromEntries(
       Object.entries(given).map(([key, value]) => [optionNames.get(key) ?? key, value]),
     );
-    process.exit(await serve(flags, typeof file === "string" ? file : undefined, consoleFolder));
+    process.exit(await serve(flags, typeof file === "string" ? file : undefined, launch));
   });
 }
 
 async function serve(
   flags: Record<string, unknown>,
   file: string | undefined,
-  consoleFolder: string | undefined,
+  launch: Launch | undefined,
 ): Promise<number> {
+  const { consoleFolder, onStarted = () => {} } = launch ?? {};
   try {
     const sources = { flags, environment: process.env, ...(file === undefined ? {} : { file }) };
     const read = (): SettingValues => readSettingsAgain(sources).values;
@@ -44,12 +46,13 @@ async function serve(
     };
     if (process.env[shardVariable] !== undefined) {
       const { runShard } = await import("../server/processes/run-shard.ts");
-      return await runShard({ read, parts: await loadParts() });
+      return await runShard({ read, parts: await loadParts(), onStarted });
     }
     const { values, warnings: unused } = readSettings(sources);
     const warnings = [...unused, ...plainTextWarnings(values)];
     const onReady = (ready: ReadyLine, consoleUrl: string | undefined): void => {
       welcome(ready, { dataDir: values["data-dir"], consoleUrl });
+      onStarted();
     };
     return await runServer({ values, read, warnings, parts: await loadParts(), onReady });
   } catch (error) {

@@ -17,8 +17,12 @@ import type { Start } from "./messages.ts";
 import { tell } from "./messages.ts";
 import { pinned, ShardProcess } from "./shard-process.ts";
 
+interface ShardOptions extends Pick<RunOptions, "parts" | "read"> {
+  readonly onStarted: () => void;
+}
+
 /** Resolves with the exit status. */
-export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read">) {
+export async function runShard({ parts, read, onStarted }: ShardOptions): Promise<number> {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   holdLocksFor(process.ppid);
   const [{ place, values, tls: checked }] = (await once(process, "message")) as [Start];
@@ -40,12 +44,11 @@ export async function runShard({ parts, read }: Pick<RunOptions, "parts" | "read
   });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
   const tracing = await startTracing(config.engine.nodeId, { clock, log });
-  const status = await new ShardProcess(place, config, { ...parts, log, tls, settings }).run(
-    (all) => {
-      given = all;
-      reloadAtSignal(settings);
-    },
-  );
+  const shard = new ShardProcess(place, config, { ...parts, log, tls, settings, onStarted });
+  const status = await shard.run((all) => {
+    given = all;
+    reloadAtSignal(settings);
+  });
   await tracing?.stop();
   return status;
 }

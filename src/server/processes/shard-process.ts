@@ -42,6 +42,11 @@ import { SharedPorts } from "./shared-ports.ts";
 
 type Stop = () => Promise<void>;
 
+interface ShardParts extends ServerParts {
+  /** Called just before the shard reports that it is ready. */
+  readonly onStarted: () => void;
+}
+
 /** The values with the addresses of the process before. */
 export function pinned(values: SettingValues, { before }: ShardPlace): SettingValues {
   const addresses = listenerNames.flatMap((name) => {
@@ -54,7 +59,7 @@ export function pinned(values: SettingValues, { before }: ShardPlace): SettingVa
 export class ShardProcess {
   readonly #place: ShardPlace;
   readonly #config: ServerConfig;
-  readonly #parts: ServerParts;
+  readonly #parts: ShardParts;
   readonly #planner: Planner;
   readonly #orders = new Map<Order, Expected>();
   readonly #ports: SharedPorts;
@@ -62,7 +67,7 @@ export class ShardProcess {
   /** Port 0 must not become another one. */
   #shardPort: number | undefined;
 
-  constructor(place: ShardPlace, config: ServerConfig, parts: ServerParts) {
+  constructor(place: ShardPlace, config: ServerConfig, parts: ShardParts) {
     this.#place = place;
     this.#config = config;
     this.#parts = parts;
@@ -251,6 +256,7 @@ export class ShardProcess {
   }
 
   #ready(line?: ReadyLine): Promise<void> {
+    this.#parts.onStarted();
     return tell({ kind: "ready", line, shardPort: this.#shardPort });
   }
 

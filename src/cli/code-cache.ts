@@ -1,0 +1,142 @@
+/**
+ * Loads a CommonJS script with V8's code cache. The cache is saved after the start, so it holds
+ * every function that the start runs, and later starts compile none of them.
+ *
+ * A cache file:
+ *
+ *   0   4  CRC-32 of all that follows, little-endian; V8 does not check its data, and would crash
+ *   4  32  SHA-256 of the script's size and times; V8 compares only the length of the source
+ *   36  n  V8's data
+ *
+ * The cache is executable, so it is used only in a directory that no other user can write to. No
+ * failure of the cache is an error: the script is then compiled as usual.
+ */
+import { createHash } from "node:crypto";
+import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { homedir } from "node:os";
+import { dirname, isAbsolute, join } from "node:path";
+import { Script } from "node:vm";
+import { crc32 } from "node:zlib";
+
+const CHECKSUM_BYTES = 4;
+/** Each installed copy and Node version has its own files, of a few megabytes each. */
+const FILES_MAX = 16;
+const WRITABLE_BY_OTHERS = 0o022;
+
+export interface CacheOptions {
+  /** Undefined: no cache. */
+  readonly directory: string | undefined;
+  /** Keeps the caches of different uses of one script apart. */
+  readonly variant: string;
+}
+
+export interface LoadedScript {
+  readonly exports: unknown;
+  readonly isFromCache: boolean;
+  /** Stores the functions that have been compiled so far, unless there is a cache already. */
+  saveCache(): void;
+}
+
+/** The user's directory for caches; undefined if there is none, or caching is turned off. */
+export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefined {
+  if (environment["NODE_DISABLE_COMPILE_CACHE"] !== undefined) return undefined;
+  const base = environment["XDG_CACHE_HOME"] || attempt(() => join(homedir(), ".cache"));
+  return base !== undefined && isAbsolute(base) ? join(base, "cronosdb") : undefined;
+}
+
+/** The script at `path` must be ASCII. */
+export function loadScript(path: string, { directory, variant }: CacheOptions): LoadedScript {
+  const require = createRequire(path);
+  // Node applies source maps only to what it loads itself.
+  if (directory === undefined || process.sourceMapsEnabled) {
+    return { exports: require(path), isFromCache: false, saveCache: () => {} };
+  }
+  const file = new CacheFile(directory, path, variant);
+  const cachedData = attempt(() => file.read());
+  const source = `(function (module, exports, require) {${readFileSync(path, "latin1")}\n})`;
+  const script = new Script(source, { filename: path, ...(cachedData && { cachedData }) });
+  const module = { exports: {} };
+  const run = script.runInThisContext() as (...parameters: unknown[]) => void;
+  run(module, module.exports, require);
+  const isFromCache = script.cachedDataRejected === false;
+  const save = (): void => {
+    // The shards of a server are ready before their supervisor, and have run more of the code.
+    if (cachedData === undefined && attempt(() => file.read()) !== undefined) return;
+    file.write(() => script.createCachedData());
+  };
+  return {
+    exports: module.exports,
+    isFromCache,
+    saveCache: () => (isFromCache ? undefined : attempt(save)),
+  };
+}
+
+class CacheFile {
+  readonly #path: string;
+  readonly #stamp: Buffer;
+
+  constructor(directory: string, script: string, variant: string) {
+    const { size, mtimeMs, ctimeMs } = statSync(script);
+    this.#stamp = sha256([size, mtimeMs, ctimeMs]);
+    // Options of Node change V8's flags, for which a cache is made.
+    const options = [process.execArgv, process.env["NODE_OPTIONS"]];
+    const name = sha256([script, process.version, process.arch, options]).toString("hex", 0, 12);
+    this.#path = join(directory, `${variant}-${name}`);
+  }
+
+  /** V8's data, if it is intact and for this version of the script. */
+  read(): Buffer | undefined {
+    if (!isPrivate(dirname(this.#path))) return undefined;
+    const bytes = readFileSync(this.#path);
+    const body = bytes.subarray(CHECKSUM_BYTES);
+    const isCurrent = body.subarray(0, this.#stamp.length).equals(this.#stamp);
+    if (!isCurrent || crc32(body) !== bytes.readUInt32LE(0)) return undefined;
+    return body.subarray(this.#stamp.length);
+  }
+
+  write(makeData: () => Buffer): void {
+    const directory = dirname(this.#path);
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    if (!isPrivate(directory)) return;
+    const bytes = Buffer.concat([Buffer.alloc(CHECKSUM_BYTES), this.#stamp, makeData()]);
+    bytes.writeUInt32LE(crc32(bytes.subarray(CHECKSUM_BYTES)), 0);
+    const temporary = `${this.#path}.${process.pid}`;
+    try {
+      writeFileSync(temporary, bytes, { mode: 0o600 });
+      renameSync(temporary, this.#path);
+    } finally {
+      rmSync(temporary, { force: true });
+    }
+    removeOldest(directory);
+  }
+}
+
+/** Windows has no user ids; there a profile's folders are private by default. */
+function isPrivate(directory: string): boolean {
+  const stats = lstatSync(directory);
+  const user = process.geteuid?.();
+  if (user === undefined) return stats.isDirectory();
+  return stats.isDirectory() && stats.uid === user && (stats.mode & WRITABLE_BY_OTHERS) === 0;
+}
+
+function removeOldest(directory: string): void {
+  const files = readdirSync(directory)
+    .map((name) => join(directory, name))
+    .map((path) => ({ path, writtenMs: statSync(path).mtimeMs }))
+    .sort((a, b) => b.writtenMs - a.writtenMs);
+  for (const { path } of files.slice(FILES_MAX)) rmSync(path);
+}
+
+function sha256(values: readonly unknown[]): Buffer {
+  return createHash("sha256").update(JSON.stringify(values)).digest();
+}
+
+function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * The steps of the build. Each one runs only if its inputs have changed (build-stamps.ts). None
+ * checks types: `npm run check` does.
+ */
+import { bundleConsole, consoleFolder } from "./bundle-console.ts";
+import { bundle, bundleFiles } from "./bundle.ts";
+import { runIfOutdated } from "./build-stamps.ts";
+import type { BuildStep } from "./build-stamps.ts";
+import { removeStaleOutputs } from "./clean-dist.ts";
+import { writeTypes } from "./package-types.ts";
+import { projectRoot } from "./source-tree.ts";
+import { runCompiler } from "./typescript-compiler.ts";
+
+/** A change of the build or of a dependency can change every output. */
+const everywhere = ["tools", "package.json", "package-lock.json", "tsconfig.json"];
+
+const packageSteps: readonly BuildStep[] = [
+  { name: "bundle", inputs: ["src", ...everywhere], outputs: bundleFiles, run: bundle },
+  {
+    name: "types",
+    inputs: ["src", ...everywhere],
+    outputs: ["dist/types/index.d.ts"],
+    run: writeTypes,
+  },
+  {
+    name: "console",
+    inputs: ["console", ...everywhere],
+    outputs: [`${consoleFolder}/index.html`],
+    run: bundleConsole,
+  },
+];
+
+/** Every source as a module of its own below dist/. */
+const modulesStep: BuildStep = {
+  name: "modules",
+  inputs: ["src", "test", "bench", "console", ...everywhere],
+  readsTests: true,
+  outputs: ["dist/src/index.js"],
+  async run(root) {
+    await runCompiler(root, "tools/tsconfig.modules.json");
+    removeStaleOutputs(root);
+  },
+};
+
+/** Resolves with the exit status. */
+export async function runBuild(args: readonly string[]): Promise<number> {
+  const unknown = args.find((argument) => argument !== "--package");
+  if (unknown !== undefined) {
+    process.stderr.write(`build: Unknown argument ${unknown}: expected --package or none\n`);
+    return 2;
+  }
+  const steps = args.includes("--package") ? packageSteps : [modulesStep, ...packageSteps];
+  const results = await Promise.allSettled(steps.map((step) => runIfOutdated(projectRoot, step)));
+  const failures = results.filter((result) => result.status === "rejected");
+  for (const { reason } of failures) process.stderr.write(`${String(reason)}\n`);
+  return failures.length === 0 ? 0 : 1;
+}
