@@ -1,50 +1,36 @@
-/** Which tests a run takes, and in which order. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 import { test } from "node:test";
-import { nodeArguments, propertySeed, selectTests } from "./run-tests.ts";
+import { parseArguments } from "./run-tests.ts";
 
-const files = [
-  "dist/bench/load.test.js",
-  "dist/src/base/key.fuzz.test.js",
-  "dist/src/log/log.test.js",
-  "dist/test/crash/kill.test.js",
-  "dist/test/docs/docs.test.js",
-  "dist/tools/run-tests.test.js",
-];
+function runTests(...args: string[]) {
+  const program = join(import.meta.dirname, "run-tests.js");
+  const env = { TEST_SEED: "7" };
+  return spawnSync(process.execPath, [program, ...args], { env, encoding: "utf8" });
+}
 
-test("selectTests() runs unit tests first, benchmarks last", () => {
-  assert.deepEqual(selectTests(files, "all", []), [
-    "dist/src/base/key.fuzz.test.js",
-    "dist/src/log/log.test.js",
-    "dist/test/crash/kill.test.js",
-    "dist/test/docs/docs.test.js",
-    "dist/tools/run-tests.test.js",
-    "dist/bench/load.test.js",
-  ]);
+test("parseArguments() separates suites, filters and options of Node", () => {
+  assert.deepEqual(parseArguments(["log", "--torture", "--long", "--test-only", "--node=/n"]), {
+    suites: ["long", "torture"],
+    filters: ["log"],
+    isChangedOnly: false,
+    isVerbose: false,
+    node: "/n",
+    nodeOptions: ["--test-only"],
+  });
+  assert.throws(() => parseArguments(["--slow"]), /Unknown option --slow: expected one of --quick/);
 });
 
-test("selectTests() takes only the folders of the set", () => {
-  assert.deepEqual(selectTests(files, "unit", []), ["dist/src/log/log.test.js"]);
-  assert.deepEqual(selectTests(files, "fuzz", []), ["dist/src/base/key.fuzz.test.js"]);
-  assert.deepEqual(selectTests(files, "torture", []), ["dist/test/crash/kill.test.js"]);
+test("run-tests prints the seed with the command that replays the run", () => {
+  const { status, stdout } = runTests("src/base/fifo.test");
+  assert.match(stdout, /with seed 7\. Replay: TEST_SEED=7 npm test -- src\/base\/fifo\.test\n/);
+  assert.match(stdout, /Tests: [1-9]\d* passed, 0 failed/);
+  assert.equal(status, 0);
 });
 
-test("selectTests() keeps the files that any filter is a part of", () => {
-  assert.deepEqual(selectTests(files, "all", ["key", "kill"]), [
-    "dist/src/base/key.fuzz.test.js",
-    "dist/test/crash/kill.test.js",
-  ]);
-  assert.deepEqual(selectTests(files, "unit", ["nothing"]), []);
-});
-
-test("nodeArguments() limits the time of a process, but not in torture", () => {
-  const isLimit = (argument: string): boolean => argument.startsWith("--test-timeout=");
-  assert.ok(nodeArguments("all", 1).some(isLimit));
-  assert.ok(!nodeArguments("torture", 1).some(isLimit));
-});
-
-test("propertySeed() is fixed in npm test, random in fuzzing, and can be named", () => {
-  assert.equal(propertySeed("all", {}), 1);
-  assert.equal(propertySeed("fuzz", {}), undefined);
-  assert.equal(propertySeed("fuzz", { TORTURE_SEED: "-7" }), -7);
+test("run-tests fails if no file matches", () => {
+  const { status, stderr } = runTests("no-such-file");
+  assert.match(stderr, /No test file matches \["no-such-file"\]/);
+  assert.equal(status, 2);
 });

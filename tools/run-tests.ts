@@ -1,94 +1,174 @@
 /**
- * Runs the compiled tests with Node's test runner: unit tests (beside their sources) first, then
- * what crosses layers, the tools and the small runs of the benchmarks.
+ * Runs the compiled tests with node:test.
  *
- *   run-tests [--unit | --fuzz | --torture] [filter ...] [--node-option ...]
+ *   run-tests [--SUITE ...] [FILTER ...] [--changed] [--verbose] [--node=PATH] [--test-…]
  *
- * A filter is a part of a path: `npm test -- log events` runs the files whose path has "log" or
- * "events" in it. --unit leaves out the randomised tests (*.fuzz.test.ts), which --fuzz runs alone.
- * --torture runs the randomised tests at length (see test/support/torture.ts).
- * Options such as --test-name-pattern=... go to Node as they are.
+ *   --quick, --integration, --long   a tier (testing/tiers.ts); the default is --quick
+ *   --e2e       the end-to-end tests of the quick tier
+ *   --unit      the quick tests beside their sources, without the randomised ones
+ *   --fuzz      the randomised tests (*.fuzz.test.ts), with a new seed
+ *   --torture   crashes and simulations at length, with a new seed
+ *   FILTER      a part of a path: `npm test -- log events` runs those files of all tiers
+ *   --changed   only the parts of the long tier whose folders the last commits have changed
+ *   --verbose   prints every test, and what the tests print
+ *   --node      runs the tests on another Node
+ *
+ * Options such as --test-name-pattern=… are passed to Node.
  */
-import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
-import { runsOf, tortureRun, writeProcesses } from "./test-runs.ts";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { isProgram, projectRoot } from "./source-tree.ts";
+import { headCommit, recentlyChanged } from "./testing/git-history.ts";
+import { groupFiles, selectFiles, suites, testFiles } from "./testing/plan.ts";
+import type { Suite } from "./testing/plan.ts";
+import { runProcess } from "./testing/run-process.ts";
+import type { ProcessOptions, ProcessResult } from "./testing/run-process.ts";
+import { chooseSeed } from "./testing/seed.ts";
+import { failuresOf, progressText, summaryText } from "./testing/summary.ts";
 
-/** A process that takes longer hangs. Torture has no such limit: its length is what is wanted. */
-const processTimeoutMs = 600_000;
+/** A file that takes longer hangs. Torture has no such limit: its length is what is wanted. */
+const FILE_MS_MAX = 600_000;
+/** Each process holds several hundred megabytes, and some start a dozen servers. */
+const PROCESSES_MAX = 8;
 
-export type TestSet = "all" | "unit" | "fuzz" | "torture";
+/**
+ * Test processes are short, and keep all cores busy. Collecting garbage less often and on one
+ * thread, and optimising only very hot functions, saves a quarter of their processor time.
+ */
+const heapOptions = [
+  "--min-semi-space-size=32",
+  "--max-semi-space-size=32",
+  "--single-threaded-gc",
+];
+const node20Options = ["--initial-old-space-size=512", "--interrupt-budget=600000"];
 
-const sets = ["unit", "fuzz", "torture"] as const;
-
-/** Chooses and orders the files to run out of all compiled test files. */
-export function selectTests(
-  files: readonly string[],
-  set: TestSet,
-  filters: readonly string[],
-): string[] {
-  const folders = {
-    all: ["dist/src/", "dist/console/", "dist/test/", "dist/tools/", "dist/bench/"],
-    unit: ["dist/src/"],
-    fuzz: ["dist/src/", "dist/test/"],
-    torture: ["dist/test/crash/", "dist/test/simulation/", "dist/test/torture/"],
-  }[set];
-  return folders
-    .flatMap((folder) => files.filter((file) => file.startsWith(folder)))
-    .filter((file) => set === "all" || set === "torture" || isFuzz(file) === (set === "fuzz"))
-    .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
+export interface Request {
+  readonly suites: readonly Suite[];
+  readonly filters: readonly string[];
+  readonly isChangedOnly: boolean;
+  readonly isVerbose: boolean;
+  readonly node: string | undefined;
+  readonly nodeOptions: readonly string[];
 }
 
-function isFuzz(file: string): boolean {
-  return file.endsWith(".fuzz.test.js");
-}
-
-/** The arguments of `node` for a run. */
-export function nodeArguments(set: TestSet, concurrency: number): string[] {
-  const limits = set === "torture" ? [] : [`--test-timeout=${processTimeoutMs}`];
-  return [
-    "--enable-source-maps",
-    "--test",
-    "--test-reporter=spec",
-    `--test-concurrency=${concurrency}`,
-    ...limits,
-  ];
-}
-
-/** `npm test` tries the same cases each time; --fuzz and --torture look for new ones. */
-export function propertySeed(set: TestSet, env: NodeJS.ProcessEnv): number | undefined {
-  const named = env["TORTURE_SEED"];
-  if (named !== undefined) return Number(named);
-  return set === "fuzz" || set === "torture" ? undefined : 1;
-}
-
-function main(args: readonly string[]): number {
-  const set = sets.find((each) => args.includes(`--${each}`)) ?? "all";
-  const filters = args.filter((argument) => !argument.startsWith("--"));
-  const options = args.filter((argument) => /^--(?!(?:unit|fuzz|torture)$)/.test(argument));
-  const files = selectTests(filesUnder("dist", ".test.js"), set, filters);
-  if (files.length === 0) {
-    process.stderr.write(`No test file matches ${JSON.stringify(filters)}\n`);
-    return 1;
+export function parseArguments(args: readonly string[]): Request {
+  const known = new RegExp(`^--(?:(?:${suites.join("|")}|changed|verbose)$|node=.|test-)`);
+  const unknown = args.find((argument) => argument.startsWith("-") && !known.test(argument));
+  if (unknown !== undefined) {
+    const expected = [...suites, "changed", "verbose", "node=PATH"].map((name) => `--${name}`);
+    throw new Error(`Unknown option ${unknown}: expected one of ${expected.join(", ")}`);
   }
-  // No test leaves the machine, and each of their many processes would read these certificates.
-  const env = {
-    ...process.env,
-    NODE_EXTRA_CA_CERTS: undefined,
-    ...(set === "torture" ? { TORTURE: "1" } : {}),
+  return {
+    suites: suites.filter((suite) => args.includes(`--${suite}`)),
+    filters: args.filter((argument) => !argument.startsWith("-")),
+    isChangedOnly: args.includes("--changed"),
+    isVerbose: args.includes("--verbose"),
+    node: args.find((argument) => argument.startsWith("--node="))?.slice("--node=".length),
+    nodeOptions: args.filter((argument) => argument.startsWith("--test-")),
   };
-  const folder = mkdtempSync(join(tmpdir(), "cronosdb-tests-"));
-  // All of them run, so that one look at the output is enough.
-  const statuses = (set === "torture" ? [tortureRun(files)] : runsOf(files)).map((run) => {
-    const programs = writeProcesses(run.processes, folder, propertySeed(set, process.env));
-    const nodeArgs = [...nodeArguments(set, run.concurrency), ...options, ...programs];
-    const how = { cwd: projectRoot, stdio: "inherit", env } as const;
-    return spawnSync(process.execPath, nodeArgs, how).status;
-  });
-  rmSync(folder, { recursive: true });
-  return statuses.every((status) => status === 0) ? 0 : 1;
 }
 
-if (isProgram(import.meta.filename)) process.exitCode = main(process.argv.slice(2));
+/** Resolves with whether all tests passed. */
+async function runSuite(files: readonly string[], suite: Suite | undefined, run: Run) {
+  const isTorture = suite === "torture";
+  const isSearch = isTorture || suite === "fuzz";
+  const seed = chooseSeed({ environment: process.env, isSearch, commit: headCommit });
+  const options = suite === undefined ? [] : [`--${suite}`];
+  if (run.node !== undefined) options.push(`--node=${run.node}`);
+  const replay = (...words: readonly string[]): string => {
+    const all = [...options, ...words];
+    return `TEST_SEED=${seed} npm test${all.length === 0 ? "" : ` -- ${all.join(" ")}`}`;
+  };
+  print(`${files.length} test files with seed ${seed}. Replay: ${replay(...run.filters)}\n`);
+  const startMs = performance.now();
+  const isNode20 = run.node === undefined && process.versions.node.startsWith("20.");
+  const waiting = isTorture ? files.map((file) => [file]) : groupFiles(files);
+  const processOptions: ProcessOptions = {
+    environment: {
+      ...run.environment,
+      TEST_SEED: String(seed),
+      TEST_SUITE: suite ?? (run.filters.length === 0 ? "quick" : undefined),
+      ...(isTorture && { TORTURE: "1" }),
+    },
+    node: run.node,
+    nodeOptions: [...heapOptions, ...(isNode20 ? node20Options : []), ...run.nodeOptions],
+    fileMsMax: isTorture ? undefined : FILE_MS_MAX,
+    signal: run.signal,
+  };
+  const results: ProcessResult[] = [];
+  await Promise.all(Array.from({ length: concurrencyOf(suite) }, async () => {
+    for (let group = waiting.shift(); group && !run.signal.aborted; group = waiting.shift()) {
+      const result = await runProcess(group, processOptions);
+      results.push(result);
+      if (!run.signal.aborted) print(progressText(result, run.isVerbose));
+    }
+  }));
+  if (run.signal.aborted) return false;
+  print(summaryText(results, { wallMs: performance.now() - startMs, replay }));
+  return failuresOf(results).length === 0;
+}
+
+function concurrencyOf(suite: Suite | undefined): number {
+  if (suite === "torture") return 1;
+  // Tests of real servers wait for a third of their time.
+  const extra = suite === "integration" ? 1 : 0;
+  return Math.min(availableParallelism() + extra, PROCESSES_MAX);
+}
+
+interface Run extends Request {
+  readonly environment: NodeJS.ProcessEnv;
+  readonly signal: AbortSignal;
+}
+
+async function runRequest(run: Run): Promise<boolean> {
+  const changed = run.isChangedOnly ? recentlyChanged() : undefined;
+  const chosen = (run.suites.length === 0 ? [undefined] : run.suites)
+    .map((suite) => ({ suite, files: selectFiles(testFiles(), { ...run, suite, changed }) }))
+    .filter(({ files }) => files.length > 0);
+  if (chosen.length === 0 && run.filters.length > 0) {
+    throw new Error(`No test file matches ${JSON.stringify(run.filters)}`);
+  }
+  if (chosen.length === 0) print("The last commits concern no part of the long tier\n");
+  let hasPassed = true;
+  // All of them run, so that one look at the output is enough.
+  for (const { suite, files } of chosen) {
+    if (!run.signal.aborted && !(await runSuite(files, suite, run))) hasPassed = false;
+  }
+  return hasPassed;
+}
+
+function print(text: string): void {
+  process.stdout.write(text);
+}
+
+async function main(args: readonly string[]): Promise<number> {
+  const interrupted = new AbortController();
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
+    process.on(signal, () => interrupted.abort());
+  }
+  // What a killed test leaves behind is removed with it.
+  const folder = mkdtempSync(join(tmpdir(), "cronos-"));
+  // Some tests run programs as another user.
+  chmodSync(folder, 0o711);
+  const environment = {
+    ...process.env,
+    // What install-current has put there comes first.
+    PATH: [join(projectRoot, ".tmp/current/bin"), process.env["PATH"]].join(delimiter),
+    TMPDIR: folder,
+    XDG_CACHE_HOME: join(projectRoot, "dist/.cache"),
+    // No test leaves the machine, and each of their many processes would read these certificates.
+    NODE_EXTRA_CA_CERTS: undefined,
+  };
+  try {
+    const run = { ...parseArguments(args), environment, signal: interrupted.signal };
+    return (await runRequest(run)) ? 0 : 1;
+  } catch (error) {
+    process.stderr.write(`run-tests: ${error instanceof Error ? error.message : String(error)}\n`);
+    return 2;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+if (isProgram(import.meta.filename)) process.exitCode = await main(process.argv.slice(2));

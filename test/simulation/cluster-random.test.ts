@@ -130,10 +130,10 @@ function run(seed: number): Promise<string> {
   return new Program(seed).run();
 }
 
-test("a cluster keeps its promises whatever happens to its nodes", async () => {
+test("a cluster keeps its promises whatever happens to its nodes", async (t) => {
   for (const seed of seeds(6, 200)) {
     const counts = await replayable(seed, () => run(seed));
-    if (process.env["TORTURE_SEED"] !== undefined) process.stdout.write(`${counts}\n`);
+    t.diagnostic(`seed ${seed}: ${counts}`);
   }
 });
 

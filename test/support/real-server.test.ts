@@ -7,10 +7,11 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { findServer, requireServer } from "./real-server.ts";
 
-/** Runs `body` with other values of PATH and CI. */
-function withEnvironment(values: Readonly<Record<"PATH" | "CI", string>>, body: () => void): void {
-  const before = { PATH: process.env["PATH"], CI: process.env["CI"] };
-  Object.assign(process.env, values);
+/** Runs `body` with other values of the variables, as a test of the integration tier. */
+function withEnvironment(values: Readonly<Record<string, string>>, body: () => void): void {
+  const { PATH, CI, TEST_SUITE } = process.env;
+  const before = { PATH, CI, TEST_SUITE };
+  Object.assign(process.env, { TEST_SUITE: "integration" }, values);
   try {
     body();
   } finally {
@@ -43,5 +44,11 @@ test("requireServer() skips with a line, but fails in CI", (t) => {
   assert.match(String(lines[0]), /no-such-server is not installed/);
   withEnvironment({ PATH: "", CI: "true" }, () => {
     assert.throws(() => requireServer(t, name), /no-such-server is not installed/);
+  });
+});
+
+test("a test of the quick tier cannot use a server, even one that is installed", (t) => {
+  withEnvironment({ TEST_SUITE: "quick" }, () => {
+    assert.throws(() => requireServer(t, "redis-server"), /quick test must not need redis-server/);
   });
 });

@@ -31,8 +31,11 @@ export function findServer(name: ServerName): string | undefined {
   return programs(name)[0];
 }
 
-/** All programs of this name. */
-function programs(name: string): string[] {
+/** All programs of this name: tools/install-current adds a newer one beside the system's. */
+export function programs(name: string): string[] {
+  if (process.env["TEST_SUITE"] === "quick") {
+    throw new Error(`A quick test must not need ${name}: move it in tools/testing/tiers.ts`);
+  }
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...moreFolders];
   return folders
     .filter((folder) => folder !== "")

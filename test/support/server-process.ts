@@ -123,7 +123,7 @@ export function startCommand(
   args: readonly string[],
   { program = ownProgram, launcher = [], environment = {} }: ProgramOptions,
 ): ChildProcessByStdio<null, Readable, Readable> {
-  const [command = "", ...rest] = [...launcher, process.execPath, "--enable-source-maps", program];
+  const [command = "", ...rest] = [...launcher, process.execPath, program];
   return spawn(command, [...rest, ...args], {
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, ...environment },

@@ -1,28 +1,22 @@
 /**
- * The length of randomised tests. `npm test` runs each of them small; `npm run torture` sets
- * TORTURE=1 and the same tests run long. TORTURE_SEED=n replays the run of one seed.
+ * The seeds and the length of randomised tests. The runner sets TEST_SEED (tools/testing/seed.ts).
+ * With TORTURE=1, which `npm run torture` sets, the same tests run long.
  */
-import { randomInt } from "node:crypto";
 
 /** Whether this is a long run. */
 export const isTorture = process.env["TORTURE"] === "1";
 
-const seedMax = 2 ** 31;
+/** All randomness of a test run derives from it. */
+export const testSeed = Number(process.env["TEST_SEED"] ?? 1);
 
-/** How many rounds (or operations, or seconds) to run: `small` in `npm test`, `long` in torture. */
+/** How many rounds (or operations, or seconds) to run: `small` usually, `long` in torture. */
 export function rounds(small: number, long: number): number {
   return isTorture ? long : small;
 }
 
-/**
- * The seeds to run: the one that TORTURE_SEED names, or always the same in `npm test`, or random
- * ones in torture. Their user says the seed when a run fails.
- */
-export function seeds(small: number, long: number): number[] {
-  const named = process.env["TORTURE_SEED"];
-  if (named !== undefined) return [Number(named)];
-  if (!isTorture) return Array.from({ length: small }, (_, n) => n + 1);
-  return Array.from({ length: long }, () => randomInt(1, seedMax));
+/** Consecutive seeds, from the run's seed on: so TEST_SEED=n runs seed n first. */
+export function seeds(small: number, long = small): number[] {
+  return Array.from({ length: rounds(small, long) }, (_, n) => testSeed + n);
 }
 
 /** Runs `run`, and says how to replay it when it fails. */
@@ -30,8 +24,8 @@ export async function replayable<T>(seed: number, run: () => Promise<T>): Promis
   try {
     return await run();
   } catch (error) {
-    const told = error instanceof Error ? error : new Error(String(error));
-    told.message = `TORTURE_SEED=${seed} replays this: ${told.message}`;
-    throw told;
+    const failure = error instanceof Error ? error : new Error(String(error));
+    failure.message = `TEST_SEED=${seed} replays this: ${failure.message}`;
+    throw failure;
   }
 }

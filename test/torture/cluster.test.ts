@@ -131,7 +131,7 @@ async function torture(context: TestContext, program: string, seed: number): Pro
     const { registers, transactions, events } = run;
     const counts = { registers: registers.answered, transactions: transactions.committed };
     context.diagnostic(`seed ${seed}: ${JSON.stringify({ ...counts, ...events.counts })}`);
-    if (process.env["TORTURE_SEED"] !== undefined) context.diagnostic(faults.told);
+    context.diagnostic(faults.told);
   } catch (error) {
     const told = error instanceof Error ? error : new Error(String(error));
     told.message += `\n== faults\n${faults.told}\n${await world.logs()}`;

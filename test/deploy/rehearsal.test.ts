@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { projectRoot } from "../../tools/source-tree.ts";
+import { requireServer } from "../support/real-server.ts";
+
+test("the steps of docs/deploy.md work with the packed package and the npm registry", (t) => {
+  if (requireServer(t, "nats-server") === undefined) return;
+  const program = join(projectRoot, "dist/tools/rehearse-deploy.js");
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program], { encoding: "utf8" });
+  assert.equal(status, 0, stdout + stderr);
+  assert.match(stdout, /all of it passed/);
+});

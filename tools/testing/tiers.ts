@@ -1,0 +1,124 @@
+/**
+ * Which tier each test file belongs to, and what it may cost. In each table a key is the beginning
+ * of a path, and the longest one that matches a file applies.
+ *
+ *   quick        `npm test`; needs no other program
+ *   integration  real servers, foreign clients, clusters, shards, the browser, installation
+ *   long         `npm run test:long`; CI runs the parts whose folders have changed
+ */
+
+export const tiers = ["quick", "integration", "long"] as const;
+export type Tier = (typeof tiers)[number];
+
+type ByPath<T> = Readonly<Record<string, T>>;
+
+/** One for each protocol, kill -9, and old data. CI also runs them on the current Node. */
+export const endToEnd: readonly string[] = [
+  "test/clients/influx-node.test.ts",
+  "test/crash/kill-events.test.ts",
+  "test/end-to-end/database-clock.test.ts",
+  "test/end-to-end/grpc-events.test.ts",
+  "test/http/http-api.test.ts",
+  "test/mongo/driver.test.ts",
+  "test/server/node-redis.test.ts",
+  "test/upgrade/",
+];
+
+/** The long tier: each part, and the folders in which a change makes CI run it. */
+export const longParts: ByPath<readonly string[]> = {
+  "bench/": ["bench/"],
+  "test/console/pages.test.ts": ["console/", "test/console/"],
+  "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
+  "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
+};
+
+export const tierByPath: ByPath<Tier> = {
+  ...all(["src/", "console/", "tools/", "test/support/", ...endToEnd], "quick"),
+  ...all([
+    "test/simulation/events-model.fuzz.test.ts",
+    "test/simulation/schedules.test.ts",
+    "test/simulation/shard.fuzz.test.ts",
+    "test/simulation/transactions.fuzz.test.ts",
+  ], "quick"),
+  "test/": "integration",
+  // Beside their sources, but with NATS, Redis or InfluxDB, or with servers of several processes.
+  ...all([
+    "src/cli/bench/shard-loads.test.ts",
+    "src/cli/cluster/local-brokers.test.ts",
+    "src/cli/transfer/bullmq-queue.test.ts",
+    "src/cli/transfer/export-bullmq.test.ts",
+    "src/cli/transfer/export-redis.test.ts",
+    "src/cli/transfer/import-bullmq.test.ts",
+    "src/cli/transfer/run-export.test.ts",
+    "src/cluster/broker-report.test.ts",
+    "src/cluster/nats-peers.test.ts",
+    "src/engine/shards/gather-shards.test.ts",
+    "src/log/jetstream/connect-nats.test.ts",
+    "src/server/processes/child.test.ts",
+    "src/server/processes/front.test.ts",
+    "src/server/processes/shard-process.test.ts",
+    "src/server/processes/supervisor.test.ts",
+  ], "integration"),
+  ...all(Object.keys(longParts), "long"),
+};
+
+/**
+ * Files that get a process of their own: they change what belongs to the process, or mostly wait
+ * for other processes, during which time other files can run.
+ */
+export const ownProcessByPath: ByPath<boolean> = {
+  "": false,
+  ...all([
+    "bench/",
+    "src/server/processes/supervisor.test.ts",
+    "test/console/",
+    "test/contracts/jetstream-log.test.ts",
+    "test/contracts/nats-message-feed.test.ts",
+    "test/crash/",
+    "test/deploy/",
+    "test/docs/examples",
+    "test/end-to-end/",
+    "test/rights/",
+    "test/server/",
+    "test/torture/",
+  ], true),
+};
+
+const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
+  quick: 6,
+  integration: 25,
+  long: Number.POSITIVE_INFINITY,
+};
+
+/** Seconds of processor time for the files that need more than the default of their tier. */
+export const budgetSecondsByPath: ByPath<number> = {};
+
+export function tierOf(file: string): Tier {
+  const tier = lookUp(tierByPath, file);
+  if (tier === undefined) throw new Error(`No tier of tools/testing/tiers.ts has ${file}`);
+  return tier;
+}
+
+export function hasOwnProcess(file: string): boolean {
+  return lookUp(ownProcessByPath, file) === true;
+}
+
+export function budgetSecondsOf(file: string): number {
+  return lookUp(budgetSecondsByPath, file) ?? defaultBudgetSeconds[tierOf(file)];
+}
+
+/** Whether the file is of a part of the long tier that one of these changed files concerns. */
+export function isConcernedBy(file: string, changed: readonly string[]): boolean {
+  const folders = lookUp(longParts, file) ?? [];
+  return changed.some((path) => folders.some((folder) => path.startsWith(folder)));
+}
+
+function lookUp<T>(table: ByPath<T>, file: string): T | undefined {
+  const matches = Object.keys(table).filter((path) => file.startsWith(path));
+  const [longest] = matches.sort((a, b) => b.length - a.length);
+  return longest === undefined ? undefined : table[longest];
+}
+
+function all<T>(paths: readonly string[], value: T): ByPath<T> {
+  return Object.fromEntries(paths.map((path) => [path, value]));
+}
