@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { Placement } from "../../../engine/shards/placement.ts";
+import { seeds } from "../../../../test/support/torture.ts";
 import { moveSlots } from "../../../engine/shards/plan.ts";
 
 test("RENAME takes a hash and its expiry to another shard, and is told as ever", async (t) => {
@@ -45,18 +45,26 @@ test("the port of a shard answers as Redis Cluster does, unless asked for more",
   assert.deepEqual(more, ["OK", "OK", "4"]);
 });
 
-test("a shard says ASK of a slot that is moving away from it, and MOVED afterwards", async (t) => {
-  const all = await SimulatedShards.start(t, { count: 2 });
-  const [source, owner] = [all.connect(0, "own"), all.connect(1, "own")];
-  await source.pipeline("SET b 7");
-  const { balancer, routes } = all.shards(0);
-  // A real move may be over before a command arrives.
-  const settled = routes.map;
-  routes.map = new Placement(settled.towards(settled.giving([3_300, 3_300], 1)).toJSON());
-  assert.deepEqual(await source.pipeline("GET b"), ["-ASK 3300 127.0.0.1:5486"]);
-  routes.map = settled;
-  await all.until(balancer.change((plan) => moveSlots(plan, [3_300, 3_300], 1)));
-  await all.until(balancer.reached());
-  assert.deepEqual(await source.pipeline("GET b"), ["-MOVED 3300 127.0.0.1:5486"]);
-  assert.deepEqual(await owner.pipeline("ASKING", "GET b"), ["OK", "7"]);
-});
+for (const seed of seeds(3, 100)) {
+  test(`a shard says ASK of a slot while it moves away, then MOVED, seed ${seed}`, async (t) => {
+    const all = await SimulatedShards.start(t, { count: 2, delayMsMax: 2, seed });
+    const [source, owner] = [all.connect(0, "own"), all.connect(1, "own")];
+    // An answer may need a message between the shards, which arrives only as time passes.
+    const ask = (client: typeof source, ...commands: string[]) => {
+      return all.until(client.pipeline(...commands), 1);
+    };
+    await ask(source, ...Array.from({ length: 600 }, (_, n) => `SET {b}${n} ${n}`));
+    const { balancer, routes } = all.shards(0);
+    const changed = balancer.change((plan) => moveSlots(plan, [3_300, 3_300], 1));
+    for (let steps = 0; !routes.map.isMoving; steps++) {
+      assert.ok(steps < 1_000, "The move must begin");
+      await all.time.advance(1);
+    }
+    assert.deepEqual(await ask(source, "GET {b}7"), ["-ASK 3300 127.0.0.1:5486"]);
+    assert.deepEqual(all.keyCounts(), [600, 0]);
+    assert.deepEqual(await ask(owner, "ASKING", "GET {b}599"), ["OK", "599"]);
+    await all.until(changed.then(() => balancer.reached()));
+    assert.deepEqual(await ask(source, "GET {b}7"), ["-MOVED 3300 127.0.0.1:5486"]);
+    assert.deepEqual(all.keyCounts(), [0, 600]);
+  });
+}
