@@ -47,7 +47,6 @@ test("HTTP asks for the credentials of a user, whose rules hold", async () => {
   assert.equal(await status("/api/v1/topics", ann), 200);
   assert.equal(await status("/api/v1/topics?namespace=shop", ann), 403);
   assert.equal(await status("/api/v1/topics/other/pending", ann), 403);
-  assert.equal(await status("/api/v1/stats", ann), 200);
   await db.namespace("shop").events.publish({ topic: "mail", id: "1", at: 1, payload: "x" });
   await db.users.change("sue", ["on", ">s", "~*", "+@read", "ns:shop", "home:shop"], names);
   const sue = { authorization: `Basic ${Buffer.from("sue:s").toString("base64")}` };
@@ -69,6 +68,30 @@ test("HTTP asks for the credentials of a user, whose rules hold", async () => {
   const denials = db.users.denials.entries.map(({ entry }) => `${entry.reason} ${entry.object}`);
   assert.deepEqual(denials.slice(0, 2), ["auth AUTH", "command event.ack"]);
   assert.ok(denials.includes("key other"));
+  await server.close();
+  await db.close();
+});
+
+test("GET /api/v1/stats needs @read or @observe in the home namespace", async () => {
+  const { db, server } = await served();
+  await db.namespaces.create("shop");
+  for (const topic of ["mail", "secret"]) {
+    await db.events.publish({ topic, id: "1", in: 60_000, payload: "x" });
+  }
+  db.users.requirePassword("root");
+  const statsOf = async (rules: string) => {
+    await db.users.change("ann", ["reset", "on", ">s", ...rules.split(" ")], names);
+    const headers = { authorization: `Basic ${Buffer.from("ann:s").toString("base64")}` };
+    return server.inject({ url: "/api/v1/stats", headers });
+  };
+  for (const rules of ["~*", "~* +@write", "~* +@read -info", "+@read resetnamespaces"]) {
+    assert.equal((await statsOf(rules)).statusCode, 403, rules);
+  }
+  for (const rules of ["~mail +@read", "~mail +@observe"]) {
+    const answer = await statsOf(rules);
+    assert.equal(answer.statusCode, 200, rules);
+    assert.equal(answer.json().topics, 1, "Only the topics that the user may read are counted");
+  }
   await server.close();
   await db.close();
 });
