@@ -8,6 +8,7 @@ import { indented, membersOf, objectOf } from "./json-text.ts";
 import { linearAxis, logAxis, placeOf, ticksOf } from "./time-scale.ts";
 import { distance, moment, nextClockChange, offsetOf } from "./times.ts";
 import { exactDuration, parseDuration, parseTime } from "./typed-times.ts";
+import { seeds } from "../../test/support/torture.ts";
 
 const now = Date.UTC(2030, 0, 9, 12);
 const HOUR = 3_600_000;
@@ -17,7 +18,7 @@ function fuzz(
   parts: readonly string[],
   check: (text: () => string, random: SeededRandom) => void,
 ): void {
-  for (let seed = 1; seed <= 2000; seed++) {
+  for (const seed of seeds(2000)) {
     const random = new SeededRandom(seed);
     const text = () =>
       Array.from({ length: 1 + random.below(6) }, () => parts[random.below(parts.length)]).join("");

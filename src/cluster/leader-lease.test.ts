@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../test/support/torture.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -88,7 +89,7 @@ test("a machine that slept does not hold the lease, though its monotonic clock s
 
 test("no two nodes hold the lease, whatever network and processes do", async () => {
   let changes = 0;
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of seeds(6)) {
     const time = new SimulatedClock();
     const random = new SeededRandom(seed);
     const stream = new SimulatedStream();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../test/support/torture.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
@@ -85,11 +86,11 @@ async function run(seed: number, cuts: number): Promise<void> {
 }
 
 test("streams between nodes carry all bytes in order", async () => {
-  for (let seed = 1; seed <= 3; seed++) await run(seed, 0);
+  for (const seed of seeds(3)) await run(seed, 0);
 });
 
 test("streams between nodes break when messages are lost, at both ends", async () => {
-  for (let seed = 1; seed <= 8; seed++) await run(seed, 4);
+  for (const seed of seeds(8)) await run(seed, 4);
 });
 
 test("a stream that nobody takes is closed", async () => {

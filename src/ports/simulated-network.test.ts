@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../test/support/torture.ts";
 import { SeededRandom } from "./seeded-random.ts";
 import { SimulatedClock } from "./simulated-clock.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
@@ -25,7 +26,7 @@ test("SimulatedNetwork brings all bytes in order, later", async () => {
 
 test("of what a process sent last, any beginning may arrive", async () => {
   const seen = new Set<string>();
-  for (let seed = 1; seed <= 20; seed++) {
+  for (const seed of seeds(20)) {
     const { clock, client, channel, got } = await connected(seed);
     channel.write(Buffer.from("abcdef"));
     client.die();

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../test/support/torture.ts";
 import { KiB, TestDisk, isFull, put, settle } from "../../test/support/full-disk.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 
 test("DiskReserve: whatever is written and deleted, the disk never runs out", async () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (const seed of seeds(20)) {
     const random = new SeededRandom(seed);
     const disk = new TestDisk();
     let parts = await disk.open();

@@ -14,6 +14,7 @@ import { connect, transact } from "../../src/index.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
+import { seeds } from "../support/torture.ts";
 
 const accounts = ["a", "b", "c", "d", "e"] as const;
 const credit = 1_000;
@@ -105,7 +106,7 @@ async function checkAll(
   for (const { id } of transfers) assert.equal(await get(`done:${id}`), "1", id);
 }
 
-for (const seed of [1, 2]) {
+for (const seed of seeds(2)) {
   test(`transact() with ioredis does all once while connections are cut: ${seed}`, async (t) => {
     const relay = await serve(t);
     const redis = ioredis(t, relay);

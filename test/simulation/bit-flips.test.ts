@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
-import { rounds } from "../support/torture.ts";
+import { rounds, seeds } from "../support/torture.ts";
 
 const topic = "t";
 const farFuture = Date.UTC(2040, 0, 1);
@@ -76,7 +76,7 @@ test("a flipped bit anywhere in the log is reported with file and offset", async
 });
 
 test("a torn end of the log is cut, and everything before it is there", async () => {
-  for (let seed = 1; seed <= rounds(20, 500); seed++) {
+  for (const seed of seeds(20, 500)) {
     const node = new SimulatedNode(seed, settings);
     const db = await node.open();
     await db.events.publish({ topic, id: "first", at: farFuture, payload: "x" });

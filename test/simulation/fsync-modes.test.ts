@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
+import { seeds } from "../support/torture.ts";
 
 const topic = "t";
 
@@ -35,7 +36,7 @@ test("fsync-mode every_event writes a record for each of many publishes at once"
 
 for (const fsyncMode of ["every_event", "batch"] as const) {
   test(`fsync-mode ${fsyncMode} loses nothing that was answered when the power fails`, async () => {
-    for (let seed = 1; seed <= 10; seed++) {
+    for (const seed of seeds(10)) {
       const node = new SimulatedNode(seed, { fsyncMode });
       let db = await node.open();
       await publishAll(db, 0, 50);
@@ -49,7 +50,7 @@ for (const fsyncMode of ["every_event", "batch"] as const) {
 }
 
 test("fsync-mode periodic loses at most the last interval when the power fails", async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (const seed of seeds(10)) {
     const node = new SimulatedNode(seed, { fsyncMode: "periodic", flushIntervalMs: 100 });
     let db = await node.open();
     await publishAll(db, 0, 50);
@@ -74,7 +75,7 @@ test("fsync-mode periodic loses nothing at a kill", async () => {
 });
 
 test("fsync-mode periodic: no row is in the base tree before its record is durable", async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (const seed of seeds(10)) {
     const node = new SimulatedNode(seed, { fsyncMode: "periodic", flushIntervalMs: 100 });
     let db = await node.open();
     await publishAll(db, 0, 50);

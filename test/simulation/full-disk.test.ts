@@ -8,6 +8,7 @@ import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { Inbox } from "../support/engine-fixture.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
+import { seeds } from "../support/torture.ts";
 
 const topic = "t";
 const farFuture = Date.UTC(2040, 0, 1);
@@ -91,11 +92,11 @@ test("what falls due on a full disk is delivered when there is space", async () 
 });
 
 test("a database that is killed on a full disk opens, and lost nothing", async () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (const [n, seed] of seeds(60).entries()) {
     const node = new SimulatedNode(seed, settings);
     let db = await node.open();
     await db.events.publish({ topic, id: "first", at: farFuture, payload: "x" });
-    node.disk.setCapacity(node.disk.usedBytes + 7000 + seed * 40);
+    node.disk.setCapacity(node.disk.usedBytes + 7040 + n * 40);
     const stored = ["first", ...(await publishUntilFull(db))];
     if (seed % 2 === 0) await node.clock.advance(node.random.below(recoveryMs));
     node.die(seed % 3 === 0 ? "power loss" : "kill");

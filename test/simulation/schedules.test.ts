@@ -11,6 +11,7 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { seeds } from "../support/torture.ts";
 
 const start = Date.parse("2030-01-01T00:00:05Z");
 const cron = "*/10 * * * * *";
@@ -42,7 +43,7 @@ async function deliveries(db: Engine, count: number): Promise<string[]> {
   return ids;
 }
 
-for (const seed of [1, 2, 3, 4, 5]) {
+for (const seed of seeds(5)) {
   test(`schedules lose and repeat no run over power failures, seed ${seed}`, async () => {
     const random = new SeededRandom(seed);
     const disk = new SimulatedDisk(random);

@@ -13,6 +13,7 @@ import {
   stepOf,
   tokensOf,
 } from "./statement.ts";
+import { seeds } from "../../../test/support/torture.ts";
 
 test("only one statement that reads may run from a link", () => {
   assert.ok(
@@ -59,7 +60,7 @@ test("any name is found by what the console writes for it, and any text has toke
   const series = db.series("d");
   await series.createDatabase();
   const parts = ["'", '"', "\\a", "/", ".", "*", "(", ";", "--", "$step", " ", "ü", "A"];
-  for (let seed = 1; seed <= 60; seed++) {
+  for (const seed of seeds(60)) {
     const random = new SeededRandom(seed);
     const picked = Array.from({ length: 4 }, () => parts[random.below(parts.length)]);
     const name = `m${picked.join("")}${seed}`;

@@ -69,6 +69,6 @@ test("no text of an export runs as a formula or is read as something else", () =
     if (cell === text) assert.equal(readCell(cell), undefined);
     return (unmarkedText(cell) ?? cell) === text;
   };
-  fc.assert(fc.property(texts, isSame), { seed: 7, numRuns: 2000 });
+  fc.assert(fc.property(texts, isSame), { numRuns: 2000 });
   assert.deepEqual(["'tis", "x-y", "=1"].map(needsMark), [false, false, true]);
 });

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { watch } from "../../../test/support/private-watch.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 
 test("with priorities, kills and retention, too, all that is stored comes once", async (t) => {
-  for (const seed of [1, 2, 3, 4]) {
+  for (const seed of seeds(4)) {
     const random = new SeededRandom(seed);
     const partitions = 1 + random.below(4);
     const topic = { partitions, retentionMs: 2000 };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { SimulatedStream, noFaults, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
@@ -84,7 +85,7 @@ test("StreamFollower begins anywhere in the log", async () => {
 });
 
 test("StreamFollower leaves nothing out when the network does its worst", async () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (const seed of seeds(20)) {
     const stream = new SimulatedStream();
     await write(stream, 5);
     const faults = { ...noFaults, lostAnswer: 0.3, noAnswerToRead: 0.2, staleRead: 0.5 };

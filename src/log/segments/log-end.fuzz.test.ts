@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -22,7 +23,7 @@ async function append(log: SegmentLog): Promise<void> {
 }
 
 test("openSegmentLog() never refuses what a power loss leaves, in any fsync mode", async () => {
-  for (let seed = 0; seed < 300; seed++) {
+  for (const seed of seeds(300)) {
     const fsyncMode = seed % 2 === 0 ? "batch" : "periodic";
     let disk = new SimulatedDisk(new SeededRandom(seed));
     for (let life = 0; life < 4; life++) {

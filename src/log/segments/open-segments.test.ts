@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -69,7 +70,7 @@ async function expectKept(
   end: (log: SegmentLog) => Promise<void>,
 ): Promise<void> {
   const settings = { fsyncMode: "periodic", segmentBytes } as const;
-  for (let seed = 0; seed < 20; seed++) {
+  for (const seed of seeds(20)) {
     const disk = new SimulatedDisk(new SeededRandom(seed));
     const log = await openOn(disk, settings);
     await append(log, 1);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { allowing, parseHosts } from "./allowed-hosts.ts";
 
@@ -32,7 +33,7 @@ test("what is no list of hosts is refused", () => {
 
 test("no text without a star allows every host", () => {
   const parts = ["a", ".", ":", "1", "[", "]", ",", " ", "%2a", "%", "＊", "\\", "@", "ü"];
-  for (let seed = 1; seed <= 5000; seed++) {
+  for (const seed of seeds(5000)) {
     const random = new SeededRandom(seed);
     const picked = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]);
     const hosts = parseHosts(picked.join("")) ?? [];

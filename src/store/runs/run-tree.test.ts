@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -164,7 +165,7 @@ test("RunTree: a merge that fails is told of, and loses nothing", async () => {
 });
 
 test("openRunTree() after a kill, then a power loss, finds one of the states", async () => {
-  for (let seed = 1; seed <= 120; seed++) {
+  for (const seed of seeds(120)) {
     const [store, disk] = await tree(new SimulatedDisk(new SeededRandom(seed)));
     await store.write(windowRows(1, 3), logIndex(1));
     disk.powerOffAfter(1 + (seed % 12));

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { seeds } from "../../../../test/support/torture.ts";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import type { Inbox } from "../../../../test/support/engine-fixture.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
@@ -219,7 +220,6 @@ async function run(t: TestContext, seed: number): Promise<void> {
   }
 }
 
-const seeds = Number(process.env["CRONOS_FUZZ_SEEDS"] ?? 8);
-for (let seed = 1; seed <= seeds; seed++) {
+for (const seed of seeds(8, 200)) {
   test(`the monitor agrees with the states of events, seed ${seed}`, (t) => run(t, seed));
 }

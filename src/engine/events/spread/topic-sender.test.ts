@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../../test/support/torture.ts";
 import { keyU32 } from "../../../base/key.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -19,7 +20,7 @@ function deleteRange(rows: Map<string, Buffer>, start: string, end: string): voi
 }
 
 test("the pages add up to the newest rows of the topic, whatever is written meanwhile", () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (const seed of seeds(20)) {
     const random = new SeededRandom(seed);
     const [rows, copy] = [new Map<string, Buffer>(), new Map<string, Buffer>()];
     const sender = new TopicSender(7);
