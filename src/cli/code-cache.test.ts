@@ -90,9 +90,20 @@ test("the number of cache files is limited", (t) => {
   assert.equal(readdirSync(directory).length, 16);
 });
 
-test("cacheDirectory() follows XDG_CACHE_HOME and NODE_DISABLE_COMPILE_CACHE", () => {
-  assert.equal(cacheDirectory({ XDG_CACHE_HOME: "/var/cache" }), "/var/cache/cronosdb");
-  assert.match(cacheDirectory({ XDG_CACHE_HOME: "" }) ?? "", /\/\.cache\/cronosdb$/);
-  assert.equal(cacheDirectory({ XDG_CACHE_HOME: "relative" }), undefined);
-  assert.equal(cacheDirectory({ NODE_DISABLE_COMPILE_CACHE: "1" }), undefined);
+test("a cache file that others can write to is not used", (t) => {
+  const { start, file } = installed(t);
+  start();
+  chmodSync(file(), 0o606);
+  assert.deepEqual([start(), start()], [["one/", false], ["one/", true]]);
+});
+
+test("cacheDirectory() is in XDG_CACHE_HOME, an existing ~/.cache, or the temporary one", (t) => {
+  const { folder: HOME } = installed(t);
+  const temporary = join(tmpdir(), `cronosdb-cache-${process.geteuid?.()}`);
+  assert.equal(cacheDirectory({ HOME, XDG_CACHE_HOME: "/var/cache" }), "/var/cache/cronosdb");
+  assert.equal(cacheDirectory({ HOME, XDG_CACHE_HOME: "relative" }), temporary);
+  assert.equal(cacheDirectory({}), temporary);
+  mkdirSync(join(HOME, ".cache"), { mode: 0o700 });
+  assert.equal(cacheDirectory({ HOME }), join(HOME, ".cache/cronosdb"));
+  assert.equal(cacheDirectory({ HOME, NODE_DISABLE_COMPILE_CACHE: "1" }), undefined);
 });

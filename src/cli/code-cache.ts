@@ -12,10 +12,11 @@
  * failure of the cache is an error: the script is then compiled as usual.
  */
 import { createHash } from "node:crypto";
-import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
-import { rmSync, statSync, writeFileSync } from "node:fs";
+import { closeSync, fstatSync, lstatSync, mkdirSync, openSync, readdirSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import type { Stats } from "node:fs";
 import { createRequire } from "node:module";
-import { homedir } from "node:os";
+import { tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
@@ -39,11 +40,17 @@ export interface LoadedScript {
   saveCache(): void;
 }
 
-/** The user's directory for caches; undefined if there is none, or caching is turned off. */
+/** Undefined if caching is turned off. */
 export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefined {
-  if (environment["NODE_DISABLE_COMPILE_CACHE"] !== undefined) return undefined;
-  const base = environment["XDG_CACHE_HOME"] || attempt(() => join(homedir(), ".cache"));
-  return base !== undefined && isAbsolute(base) ? join(base, "cronosdb") : undefined;
+  const { NODE_DISABLE_COMPILE_CACHE: isOff, XDG_CACHE_HOME: chosen = "", HOME = "" } = environment;
+  if (isOff !== undefined) return undefined;
+  if (isAbsolute(chosen)) return join(chosen, "cronosdb");
+  // ~/.cache is never created: a service's home is often its data directory, which a restore needs
+  // to be empty.
+  const usual = join(HOME, ".cache");
+  const isUsable = isAbsolute(usual) && attempt(() => isPrivate(statSync(usual)));
+  if (isUsable) return join(usual, "cronosdb");
+  return join(tmpdir(), `cronosdb-cache-${process.geteuid?.() ?? "user"}`);
 }
 
 /** The script at `path` must be ASCII. */
@@ -88,8 +95,8 @@ class CacheFile {
 
   /** V8's data, if it is intact and for this version of the script. */
   read(): Buffer | undefined {
-    if (!isPrivate(dirname(this.#path))) return undefined;
-    const bytes = readFileSync(this.#path);
+    const bytes = isPrivateDirectory(dirname(this.#path)) && readPrivateFile(this.#path);
+    if (!bytes) return undefined;
     const body = bytes.subarray(CHECKSUM_BYTES);
     const isCurrent = body.subarray(0, this.#stamp.length).equals(this.#stamp);
     if (!isCurrent || crc32(body) !== bytes.readUInt32LE(0)) return undefined;
@@ -99,12 +106,12 @@ class CacheFile {
   write(makeData: () => Buffer): void {
     const directory = dirname(this.#path);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    if (!isPrivate(directory)) return;
+    if (!isPrivateDirectory(directory)) return;
     const bytes = Buffer.concat([Buffer.alloc(CHECKSUM_BYTES), this.#stamp, makeData()]);
     bytes.writeUInt32LE(crc32(bytes.subarray(CHECKSUM_BYTES)), 0);
     const temporary = `${this.#path}.${process.pid}`;
     try {
-      writeFileSync(temporary, bytes, { mode: 0o600 });
+      writeFileSync(temporary, bytes, { mode: 0o600, flag: "wx" });
       renameSync(temporary, this.#path);
     } finally {
       rmSync(temporary, { force: true });
@@ -114,11 +121,24 @@ class CacheFile {
 }
 
 /** Windows has no user ids; there a profile's folders are private by default. */
-function isPrivate(directory: string): boolean {
-  const stats = lstatSync(directory);
+function isPrivate({ uid, mode }: Stats): boolean {
   const user = process.geteuid?.();
-  if (user === undefined) return stats.isDirectory();
-  return stats.isDirectory() && stats.uid === user && (stats.mode & WRITABLE_BY_OTHERS) === 0;
+  return user === undefined || (uid === user && (mode & WRITABLE_BY_OTHERS) === 0);
+}
+
+function isPrivateDirectory(path: string): boolean {
+  const stats = lstatSync(path);
+  return stats.isDirectory() && isPrivate(stats);
+}
+
+/** Checks the open file, since a directory above it may have been replaced meanwhile. */
+function readPrivateFile(path: string): Buffer | undefined {
+  const descriptor = openSync(path, "r");
+  try {
+    return isPrivate(fstatSync(descriptor)) ? readFileSync(descriptor) : undefined;
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function removeOldest(directory: string): void {
