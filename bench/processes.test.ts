@@ -7,12 +7,16 @@ import { formatProcesses } from "./support/processes-table.ts";
 
 test("benchProcesses() has every row, and no request fails while keys move", async (t) => {
   if (requireServer(t, "redis-benchmark") === undefined) return;
-  const result = await benchProcesses({ runs: 1, scale: 0.02, counts: [2], beside: thisCheckout });
+  const options = { runs: 1, scale: 0.02, counts: [2], isQuotaOptional: true };
+  const result = await benchProcesses({ ...options, beside: thisCheckout });
   assert.ok((result.transactions ?? 0) > 0);
   assert.ok((result.moving?.requests ?? 0) > 0);
   assert.equal(result.moving?.failed, 0);
-  // Both need the right to make cgroups.
-  assert.deepEqual(Object.keys(result.series ?? {}), Object.keys(result.sets ?? {}));
+  for (const load of ["sets", "publishing", "series"] as const) {
+    const figures = Object.entries(result[load]?.[2] ?? {});
+    assert.ok(figures.length > 0, `${load} has no figures for two processes`);
+    for (const [name, value] of figures) assert.ok(value > 0, `${load}: ${name} is ${value}`);
+  }
   const table = formatProcesses(result);
   assert.match(table, /transactions\/s over two shards/);
   assert.match(table, /a GET at depth 16 \| [\d.]+ µs direct/);

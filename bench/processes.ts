@@ -59,6 +59,8 @@ export interface ProcessesOptions {
   /** Default: all. */
   readonly only?: readonly Part[];
   readonly beside?: Checkout | undefined;
+  /** Measures without a quota where cgroups cannot be made, instead of leaving figures out. */
+  readonly isQuotaOptional?: boolean;
 }
 
 export async function benchProcesses(options: ProcessesOptions): Promise<ProcessesFigures> {
@@ -98,7 +100,9 @@ async function onShares(options: ProcessesOptions, load: typeof spreadLoad): Pro
       const measure = async (server: ServerProcess): Promise<Figures> => {
         if (count > 1) await whenAtRest(addressesOf(server));
         const pids = count === 1 ? [server.pid] : server.shards.map(({ pid }) => pid);
-        const limit = (): boolean => pids.every((pid) => quotas.limit(pid, SHARE));
+        const limit = (): boolean => {
+          return pids.every((pid) => quotas.limit(pid, SHARE)) || options.isQuotaOptional === true;
+        };
         return load(server, { pids, limit, scale: options.scale });
       };
       rounds.push(await served(count, measure).finally(() => quotas.remove()));
