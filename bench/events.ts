@@ -33,7 +33,7 @@ import { formatFigure, medianFigures } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
 import { measureLibrary } from "./support/library-load.ts";
 import { commitOf, formatMachine, machine } from "./support/machine.ts";
-import { cpuPercent, rssMb } from "./support/process-usage.ts";
+import { cpuMs, cpuPercent, rssMb } from "./support/process-usage.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 import { measureWork } from "./support/work-load.ts";
 
@@ -143,8 +143,9 @@ function measureStart(_scale: number, checkout: Checkout): Promise<Figures> {
     const start = performance.now();
     const server = await ServerProcess.start(directory, [], { program: serverProgram(checkout) });
     const readyMs = performance.now() - start;
+    const figures = { readyMs, cpuMs: cpuMs(server.pid) };
     await server.stop();
-    return { readyMs };
+    return figures;
   });
 }
 

@@ -26,5 +26,8 @@ export function serverProgram(checkout: Checkout): string {
 
 /** What `import "cronosdb"` gives in a checkout. */
 export async function libraryOf(checkout: Checkout): Promise<typeof import("../../src/index.ts")> {
-  return import(pathToFileURL(join(checkout, "dist/src/index.js")).href);
+  const bundled = join(checkout, "dist/lib/index.js");
+  // The first release has no bundle.
+  const path = existsSync(bundled) ? bundled : join(checkout, "dist/src/index.js");
+  return import(pathToFileURL(path).href);
 }
