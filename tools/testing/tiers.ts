@@ -16,6 +16,7 @@ type ByPath<T> = Readonly<Record<string, T>>;
 export const endToEnd: readonly string[] = [
   "test/clients/influx-node.test.ts",
   "test/crash/kill-events.test.ts",
+  "test/docs/demo.test.ts",
   "test/end-to-end/database-clock.test.ts",
   "test/end-to-end/grpc-events.test.ts",
   "test/http/http-api.test.ts",
