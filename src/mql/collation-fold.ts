@@ -1,272 +1,314 @@
 /**
- * Texts that a collation takes for equal as one text, for index keys and sets.
+ * Folds texts for one level of a collation: texts that compare as equal become the same text.
  *
- * Intl does not give the weights of characters. So all characters are sorted once by the collation:
- * equal ones are neighbours and have the first of them as their sign. A character that is equal to
- * several, such as "æ" to "ae", has their signs. Several characters that the locale takes for one
- * letter, such as "aa" in Danish, have a sign of their own. ASCII needs no table of all characters.
+ * A text is cut into clusters, which are characters and contractions, and each cluster is replaced
+ * by its units (collation-speller.ts). The collator then checks that the units are equal to the
+ * text. If they are not, the clusters are searched for again, more thoroughly; if that fails too,
+ * the text stands for itself.
+ *
+ *   a unit of one character       the character
+ *   a contraction or a number     01, its characters, 02
+ *   a text without units          03, the text as JSON
+ *
+ * Invariants: texts with the same folded text compare as equal, because of the check. The result
+ * depends only on the text, never on what is remembered of other texts.
+ * Folded texts are stored in indexes: a change of any result needs a new FOLD_VERSION.
  */
 import type { CompareText } from "../bson/compare.ts";
-import { composedCharacters, plainCharacters } from "./collation-characters.ts";
-import { KanaSigns } from "./collation-kana.ts";
-import type { CollationLevel } from "./collation-order.ts";
+import { SEPARATOR } from "./collation-characters.ts";
+import { areJoined, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
+import type { Speller } from "./collation-speller.ts";
+import { codesOf, TextBuilder } from "./text-builder.ts";
 
-export interface FoldOptions extends CollationLevel {
-  /** Compares by letters alone, as the same locale does. */
+/** Indexes with another version are rebuilt. Version 1 was not stored. */
+export const FOLD_VERSION = 2;
+
+export interface FoldOptions {
+  readonly compare: CompareText;
+  /** Compares by base letters alone. */
   readonly compareBase: CompareText;
-  /** Compares without hiding anything. */
-  readonly compareOpen: CompareText;
+  readonly speller: Speller;
   /** Runs of digits are numbers. */
   readonly hasNumbers: boolean;
-  /** Chinese characters may be equal to others. */
-  readonly hasHan: boolean;
 }
 
-/** The sign of what is hidden together with the accents that follow it. */
-const HIDDEN = "\0";
-
-/** Begins the sign of several characters that are one letter; in a text it would not count. */
-const JOINT = "\u0001";
+interface Cluster {
+  readonly text: string;
+  /** These two are UTF-16 code units. */
+  readonly folded: readonly number[];
+  /** Its units, each followed by SEPARATOR. */
+  readonly spelled: readonly number[];
+  /** It has no base letter. */
+  readonly isAccent: boolean;
+  readonly hidesAccents: boolean;
+  /** By the code of a character: the cluster that both form, or null if they form none. */
+  longer: Map<number, Cluster | null> | undefined;
+}
 
 const ASCII_END = 0x80;
-const ascii = Array.from({ length: ASCII_END }, (_, code) => String.fromCharCode(code));
+/** From here on most characters are ideographs, and there are too many pairs to remember. */
+const IDEOGRAPHS_START = 0x3400;
+/** Clusters and pairs of characters that are remembered. */
+const KNOWN_MAX = 50_000;
+/** Different contractions in one text. Spelling takes time, and no language has nearly as many. */
+const CONTRACTIONS_MAX = 4_000;
+/** Characters of a cluster: more than a number can have. */
+const CLUSTER_LENGTH_MAX = 1_000;
+
+const digits = /\p{Nd}+/uy;
+const number = /^\p{Nd}+$/u;
+/** What can take part in a contraction with the characters before it. */
+const ahead = new RegExp(`[^]{1,${CONTRACTION_LENGTH_MAX}}\\p{M}{0,30}`, "uy");
+
+const builders = { folded: new TextBuilder(), spelled: new TextBuilder() };
 
 export class TextFolder {
   readonly #options: FoldOptions;
-  /** Undefined: the locale has letters of several ASCII characters. */
+  /** Undefined: the locale has contractions of ASCII characters. */
   readonly #ascii: readonly string[] | undefined;
-  #table: SignTable | undefined;
-  #kana: KanaSigns | undefined;
+  readonly #characters = new Map<number, Cluster>();
+  #known = 0;
 
   constructor(options: FoldOptions) {
     this.#options = options;
-    if (letterPairs.some((pair) => isJoint(pair, options.compareBase))) return;
-    const { signs } = new SignTable(ascii, [], options);
-    this.#ascii = ascii.map((character) => {
-      const sign = signs.get(character) ?? character;
-      return sign === HIDDEN ? "" : sign;
+    if (hasAsciiContractions(options)) return;
+    this.#ascii = Array.from({ length: ASCII_END }, (_, code) => {
+      return String.fromCharCode(...this.#character(code).folded);
     });
   }
 
   fold(text: string): string {
-    return this.#foldAscii(text) ?? this.#foldAny(text);
+    return this.#foldAscii(text) ?? this.#foldAny(text) ?? `\u0003${JSON.stringify(text)}`;
   }
 
+  /** True only if fold() is the same for both. It is much faster, but knows ASCII alone. */
+  areSameAscii(a: string, b: string): boolean {
+    const ascii = this.#ascii;
+    if (ascii === undefined || a.length !== b.length) return false;
+    for (let at = 0; at < a.length; at++) {
+      const ofA = a.charCodeAt(at);
+      const ofB = b.charCodeAt(at);
+      if ((ofA | ofB) >= ASCII_END) return false;
+      if (ofA !== ofB && ascii[ofA] !== ascii[ofB]) return false;
+    }
+    return true;
+  }
+
+  #foldAny(text: string): string | undefined {
+    if (canHangIcu(text)) return undefined;
+    return (
+      this.#checked(text, this.#clustersByPairs(text)) ??
+      this.#checked(text, this.#clustersByCuts(text.normalize("NFD"))) ??
+      // ICU does not always compare a text as its normal form.
+      this.#checked(text, this.#clustersByCuts(text))
+    );
+  }
+
+  /** No check is needed: each character is equal to its units, and none affects another one. */
   #foldAscii(text: string): string | undefined {
-    if (this.#ascii === undefined) return undefined;
-    const source = this.#options.hasNumbers ? withPlainNumbers(text) : text;
+    const ascii = this.#ascii;
+    if (ascii === undefined) return undefined;
+    const { hasNumbers } = this.#options;
     let folded = "";
-    for (let at = 0; at < source.length; at++) {
-      const code = source.charCodeAt(at);
+    for (let at = 0; at < text.length; at++) {
+      const code = text.charCodeAt(at);
       if (code >= ASCII_END) return undefined;
-      folded += this.#ascii[code] as string;
+      if (hasNumbers && isAsciiDigit(code)) {
+        const start = at;
+        while (isAsciiDigit(text.charCodeAt(at + 1))) at++;
+        for (const each of numbersIn(text.slice(start, at + 1))) folded += enclosed(each);
+      } else {
+        folded += ascii[code] as string;
+      }
     }
     return folded;
   }
 
-  #foldAny(text: string): string {
-    this.#table ??= fullTable(this.#options);
-    const table = this.#table;
-    this.#kana ??= new KanaSigns(this.#options.compare, (each) =>
-      table.fold(each.normalize("NFD")),
-    );
-    const decomposed = text.normalize("NFD");
-    const source = this.#options.hasNumbers ? withPlainNumbers(decomposed) : decomposed;
-    return this.#kana.replaceIn(table.fold(source));
+  /** Undefined: the clusters are not those that the collator sees. */
+  #checked(text: string, clusters: readonly Cluster[] | undefined): string | undefined {
+    if (clusters === undefined) return undefined;
+    const { folded, spelled } = builders;
+    let hidesAccents = false;
+    for (const cluster of clusters) {
+      if (hidesAccents && cluster.isAccent) continue;
+      hidesAccents = cluster.hidesAccents;
+      folded.add(cluster.folded);
+      spelled.add(cluster.spelled);
+    }
+    const result = folded.take();
+    return this.#options.compare(spelled.take(), text) === 0 ? result : undefined;
   }
+
+  /** Fast, but misses a contraction whose beginning is not one, such as "c'h" in Breton. */
+  #clustersByPairs(text: string): readonly Cluster[] | undefined {
+    const clusters: Cluster[] = [];
+    let contractions: Set<string> | undefined;
+    let last: Cluster | undefined;
+    for (let at = 0; at < text.length; ) {
+      const code = text.codePointAt(at) as number;
+      const run = this.#options.hasNumbers ? matchAt(digits, text, at) : undefined;
+      if (run !== undefined) {
+        clusters.push(this.#number(run));
+        last = undefined;
+        at += run.length;
+        continue;
+      }
+      at += code > 0xffff ? 2 : 1;
+      const longer = last === undefined ? null : this.#longer(last, code);
+      last = longer ?? this.#character(code);
+      if (longer !== null) {
+        contractions ??= new Set();
+        if (contractions.add(longer.text).size > CONTRACTIONS_MAX) return undefined;
+        clusters.pop();
+      }
+      clusters.push(last);
+    }
+    return clusters;
+  }
+
+  /** Cuts wherever a separator makes no difference. */
+  #clustersByCuts(text: string): readonly Cluster[] | undefined {
+    const clusters: Cluster[] = [];
+    const contractions = new Map<string, Cluster>();
+    let start = 0;
+    for (let at = 0; at < text.length; ) {
+      const code = text.codePointAt(at) as number;
+      const length = code > 0xffff ? 2 : 1;
+      at += length;
+      const own = text.slice(start, at);
+      if (own.length > CLUSTER_LENGTH_MAX || contractions.size > CONTRACTIONS_MAX) return undefined;
+      if (areJoined(own, matchAt(ahead, text, at) ?? "", this.#options.compare)) continue;
+      start = at;
+      if (this.#options.hasNumbers && number.test(own)) {
+        clusters.push(this.#number(own));
+      } else if (own.length === length) {
+        clusters.push(this.#character(code));
+      } else {
+        const cluster = contractions.get(own) ?? this.#cluster(own);
+        contractions.set(own, cluster);
+        clusters.push(cluster);
+      }
+    }
+    return clusters;
+  }
+
+  #character(code: number): Cluster {
+    let cluster = this.#characters.get(code);
+    if (cluster === undefined) {
+      this.#makeRoom();
+      cluster = this.#cluster(String.fromCodePoint(code));
+      this.#characters.set(code, cluster);
+    }
+    return cluster;
+  }
+
+  #longer(cluster: Cluster, code: number): Cluster | null {
+    if (code >= IDEOGRAPHS_START || cluster.text.length >= CONTRACTION_LENGTH_MAX) return null;
+    let longer = cluster.longer?.get(code);
+    if (longer === undefined) {
+      this.#makeRoom();
+      const character = String.fromCodePoint(code);
+      const isJoined = areJoined(cluster.text, character, this.#options.compare);
+      longer = isJoined ? this.#cluster(cluster.text + character) : null;
+      cluster.longer ??= new Map();
+      cluster.longer.set(code, longer);
+    }
+    return longer;
+  }
+
+  #makeRoom(): void {
+    if (++this.#known < KNOWN_MAX) return;
+    this.#characters.clear();
+    this.#known = 0;
+  }
+
+  #cluster(text: string): Cluster {
+    const { speller, compareBase } = this.#options;
+    const units = speller.spell(text);
+    const hidesAccents = speller.hidesAccents(text);
+    // The second half of "Ǌ" exists only as "🄙", whose parenthesis can hide the next accent.
+    const isUsable = hidesAccents || !speller.hidesAccents(units.at(-1) ?? "");
+    return {
+      text,
+      folded: codesOf(units.map((unit) => (isCharacter(unit) ? unit : enclosed(unit)))),
+      spelled: codesOf((isUsable ? units : [text]).map((unit) => unit + SEPARATOR)),
+      isAccent: compareBase(text, "") === 0,
+      hidesAccents,
+      longer: undefined,
+    };
+  }
+
+  #number(text: string): Cluster {
+    const { speller } = this.#options;
+    const numbers = numbersIn(text.replaceAll(/\D/gu, (digit) => speller.spell(digit).join("")));
+    return {
+      text,
+      folded: codesOf(numbers.map(enclosed)),
+      spelled: codesOf(numbers.map((each) => each + SEPARATOR)),
+      isAccent: false,
+      hidesAccents: false,
+      longer: undefined,
+    };
+  }
+}
+
+const surrogate = /[\ud800-\udfff]/;
+
+/**
+ * ICU can read for ever in three or more accents that it has to normalize, if one is a surrogate
+ * pair. An example is "и", U+0301, U+1D165, U+0344. Storing such a text must not stop the database.
+ */
+function canHangIcu(text: string): boolean {
+  if (!surrogate.test(text)) return false;
+  return (text.match(/\P{M}?\p{M}+/gu) ?? []).some((run) => {
+    const normal = run.normalize("NFD");
+    return normal !== run && /\p{M}{3}/u.test(normal) && [...normal].some(isMovablePair);
+  });
+}
+
+/** Normalization puts all other accents that it can move before U+0345. */
+function isMovablePair(character: string): boolean {
+  return character.length === 2 && `\u0345${character}`.normalize("NFD").endsWith("\u0345");
+}
+
+/** Half of a surrogate pair does not count: two halves would merge in a folded text. */
+function isCharacter(text: string): boolean {
+  return /^\P{Cs}$/u.test(text);
+}
+
+function enclosed(unit: string): string {
+  return `\u0001${unit}\u0002`;
+}
+
+function matchAt(sticky: RegExp, text: string, at: number): string | undefined {
+  sticky.lastIndex = at;
+  return sticky.exec(text)?.[0];
+}
+
+function isAsciiDigit(code: number): boolean {
+  return code >= 0x30 && code <= 0x39;
 }
 
 /** ICU takes so many digits for one number. */
 const DIGITS_MAX = 254;
 
-/** Numbers in ASCII digits, without zeros at their beginning. */
-function withPlainNumbers(text: string): string {
-  return text.replaceAll(/\p{Nd}+/gu, (run) => {
-    let rest = Array.from(run, digitOf).join("");
-    let result = "";
-    while (rest !== "") {
-      rest = rest.replace(/^0+(?=\d)/, "");
-      result += rest.slice(0, DIGITS_MAX);
-      rest = rest.slice(DIGITS_MAX);
-    }
-    return result;
+/** The numbers in a run of ASCII digits, without leading zeros. */
+function numbersIn(run: string): readonly string[] {
+  const numbers: string[] = [];
+  for (let at = 0; at < run.length; at += DIGITS_MAX) {
+    while (run[at] === "0" && at < run.length - 1) at++;
+    numbers.push(run.slice(at, at + DIGITS_MAX));
+  }
+  return numbers;
+}
+
+function hasAsciiContractions({ compare, hasNumbers }: FoldOptions): boolean {
+  if (hasNumbers && compare("001234567890", "1234567890") !== 0) return true;
+  const printable = Array.from({ length: 0x5f }, (_, at) => String.fromCharCode(0x20 + at));
+  return printable.some((first) => {
+    const isNumber = hasNumbers && number.test(first);
+    const seconds = isNumber ? printable.filter((each) => !number.test(each)) : printable;
+    const pairs = (between: string) => seconds.map((each) => first + between + each);
+    return compare(pairs("").join(SEPARATOR), pairs(SEPARATOR).join(SEPARATOR)) !== 0;
   });
-}
-
-/** Unicode has the digits of a script in their order, from 0 to 9. */
-function digitOf(character: string): string {
-  const code = character.codePointAt(0) as number;
-  if (code < ASCII_END) return character;
-  let first = code;
-  while (/^\p{Nd}$/u.test(String.fromCodePoint(first - 1))) first--;
-  return String((code - first) % 10);
-}
-
-function fullTable(options: FoldOptions): SignTable {
-  const joint = [...composedCharacters(), ...letterPairs];
-  const isOne = (text: string) => isJoint(text, options.compareBase);
-  return new SignTable(plainCharacters(options.hasHan), joint.filter(isOne), options);
-}
-
-/** Between two characters it keeps them from being one letter, and does not count itself. */
-const JOINER = "\u034f";
-
-/** Whether several characters mean something else together than one after the other. */
-function isJoint(text: string, compareBase: CompareText): boolean {
-  return compareBase(text, Array.from(text).join(JOINER)) !== 0;
-}
-
-const small = [..."abcdefghijklmnopqrstuvwxyz", "z\u030c"];
-const large = small.map((letter) => letter.toUpperCase());
-const letterPairs: readonly string[] = small.flatMap((first, at) => {
-  const pairs = (one: string, others: readonly string[]) => others.map((other) => one + other);
-  const capital = large[at] as string;
-  return [first, capital].flatMap((one) => [...pairs(one, small), ...pairs(one, large)]);
-});
-
-function compareCodes(a: string, b: string): number {
-  return a.length - b.length || (a < b ? -1 : Number(a > b));
-}
-
-/** What stands for characters, and for several that are one letter. */
-class SignTable {
-  /** Those that are not their own. */
-  readonly signs = new Map<string, string>();
-  /** Lengths of joint characters by the first of them, the longest first. */
-  readonly #lengths = new Map<string, number[]>();
-
-  constructor(characters: readonly string[], joint: readonly string[], options: FoldOptions) {
-    const { compare, compareBase } = options;
-    const visible: string[] = [...joint];
-    for (const character of characters) {
-      if (compare(character, "") !== 0) visible.push(character);
-      else this.signs.set(character, isHidden(character, options) ? HIDDEN : "");
-    }
-    for (const text of joint) this.#addLength(text);
-    const letters = new Letters(visible, compareBase);
-    const spelled = new Map<string, string>();
-    for (const group of groupsOf(visible, compare)) {
-      const [first = ""] = group;
-      const same = letters.spellings(first).find((each) => compare(each, first) === 0);
-      const sign = joint.length > 0 && this.#isJoint(first) ? JOINT + first : first;
-      for (const character of group) {
-        if (same !== undefined) spelled.set(character, same);
-        else if (sign !== character) this.signs.set(character, sign);
-      }
-    }
-    // Signs that are several characters are spelled with the signs of these.
-    const signs = [...spelled].map(([character, text]) => [character, this.fold(text)] as const);
-    for (const [character, sign] of signs) this.signs.set(character, sign);
-  }
-
-  #isJoint(text: string): boolean {
-    return String.fromCodePoint(text.codePointAt(0) as number) !== text;
-  }
-
-  #addLength(text: string): void {
-    const first = text.charAt(0);
-    const lengths = this.#lengths.get(first) ?? [];
-    if (!lengths.includes(text.length)) lengths.push(text.length);
-    this.#lengths.set(
-      first,
-      lengths.sort((a, b) => b - a),
-    );
-  }
-
-  fold(text: string): string {
-    let folded = "";
-    let hidesAccents = false;
-    for (let at = 0; at < text.length;) {
-      const character = this.#characterAt(text, at);
-      at += character.length;
-      if (hidesAccents && /^\p{M}$/u.test(character)) continue;
-      const sign = this.signs.get(character) ?? character;
-      hidesAccents = sign === HIDDEN;
-      if (!hidesAccents) folded += sign;
-    }
-    return folded;
-  }
-
-  /** The next character, or several that are one letter. */
-  #characterAt(text: string, at: number): string {
-    for (const length of this.#lengths.get(text.charAt(at)) ?? []) {
-      const several = text.slice(at, at + length);
-      if (this.signs.has(several)) return several;
-    }
-    return String.fromCodePoint(text.codePointAt(at) as number);
-  }
-}
-
-/** Whether accents that follow a character are hidden with it. */
-function isHidden(character: string, { isShifted, compareOpen }: FoldOptions): boolean {
-  return isShifted && compareOpen(character, "") !== 0 && !/^\p{M}$/u.test(character);
-}
-
-/** Characters that are equal, the simplest first. */
-function groupsOf(characters: readonly string[], compare: CompareText): readonly string[][] {
-  const sorted = [...characters].sort((a, b) => compare(a, b) || compareCodes(a, b));
-  const groups: string[][] = [];
-  for (const character of sorted) {
-    const last = groups.at(-1);
-    if (last !== undefined && compare(last[0] as string, character) === 0) last.push(character);
-    else groups.push([character]);
-  }
-  return groups;
-}
-
-/** A character above all others. */
-const LAST = "\uffff";
-const SPELLED_MAX = 18;
-
-/** Characters as the letters that they consist of. */
-class Letters {
-  /** Those that consist of one, in their order. */
-  readonly #single: string[] = [];
-  readonly #compare: CompareText;
-  readonly #isSingle = new Set<string>();
-
-  constructor(characters: readonly string[], compare: CompareText) {
-    this.#compare = compare;
-    let last: string | undefined;
-    for (const group of groupsOf(characters, compare)) {
-      const [first = ""] = group;
-      if (compare(first, "") === 0) continue;
-      // What is between a letter and all that begin with it begins with it, too.
-      if (last !== undefined && compare(last + LAST, first) > 0) continue;
-      last = first;
-      this.#single.push(first);
-      for (const character of group) this.#isSingle.add(character);
-    }
-  }
-
-  /** Several characters that may be equal to one. */
-  spellings(character: string): readonly string[] {
-    if (this.#isSingle.has(character)) return [];
-    const spelled = this.#spell(character);
-    const all = [spelled, spelled.toLowerCase(), character.normalize("NFKD")];
-    return all.filter((each) => each !== character);
-  }
-
-  #spell(character: string): string {
-    let spelled = "";
-    for (let count = 0; count < SPELLED_MAX; count++) {
-      const next = this.#lastUpTo(spelled, character);
-      if (next === undefined) return character;
-      spelled += next;
-      if (this.#compare(spelled, character) === 0) return spelled;
-    }
-    return character;
-  }
-
-  /** The last letter that can follow a beginning without coming behind the character. */
-  #lastUpTo(start: string, character: string): string | undefined {
-    let [low, high] = [0, this.#single.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      const text = start + (this.#single[middle] as string);
-      if (this.#compare(text, character) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    return this.#single[low - 1];
-  }
 }

@@ -4,6 +4,7 @@
  */
 import type { CompareText } from "../bson/compare.ts";
 import { compareUtf8 } from "../bson/compare.ts";
+import { consistentCompare } from "./collation-collator.ts";
 
 /** The options of a collation, with all defaults. */
 export interface CollationOptions {
@@ -17,14 +18,15 @@ export interface CollationOptions {
   readonly backwards: boolean;
 }
 
+export type Sensitivity = "base" | "accent" | "case" | "variant";
+
 /** One comparison of a collation. Texts are equal if they are to all of them. */
 export interface CollationLevel {
-  readonly compare: CompareText;
-  /** Spaces, and perhaps punctuation, do not count. */
-  readonly isShifted: boolean;
+  readonly locale: string;
+  readonly options: Intl.CollatorOptions & { readonly sensitivity: Sensitivity };
+  /** Spaces are removed before the collator gets a text. */
+  readonly hidesSpace: boolean;
 }
-
-type Sensitivity = "base" | "accent" | "case" | "variant";
 
 /** What each strength asks for, beginning with what counts most. */
 const sensitivities: Readonly<
@@ -37,12 +39,16 @@ const sensitivities: Readonly<
 
 const caseFirsts = { upper: "upper", lower: "lower", off: "false" } as const;
 
-/** `tag` is the locale as Intl has it. */
+/** `tag` is the locale as Intl has it. The last step of strength 5 is not a level. */
 export function collationLevels(options: CollationOptions, tag: string): readonly CollationLevel[] {
-  const { strength, caseLevel, alternate, backwards } = options;
+  const { strength, caseLevel, alternate, backwards, numericOrdering: numeric } = options;
   const isShifted = alternate === "shifted";
+  const caseFirst = caseFirsts[options.caseFirst];
+  /** `isOpen`: spaces and punctuation count. */
   const level = (sensitivity: Sensitivity, isOpen = !isShifted, locale = tag): CollationLevel => {
-    return { compare: compareBy(options, { sensitivity, isOpen, locale }), isShifted: !isOpen };
+    const hidesSpace = !isOpen && options.maxVariable === "space";
+    const ignorePunctuation = !isOpen && !hidesSpace;
+    return { locale, options: { sensitivity, numeric, caseFirst, ignorePunctuation }, hidesSpace };
   };
   const [plain, cased] = sensitivities[Math.min(strength, 3)] as [Sensitivity[], Sensitivity[]];
   const levels = (caseLevel ? cased : plain).map((sensitivity) => level(sensitivity));
@@ -51,48 +57,30 @@ export function collationLevels(options: CollationOptions, tag: string): readonl
     levels.unshift(level("base"), level("accent", !isShifted, BACKWARDS));
   }
   if (strength > 3 && isShifted) levels.push(level("variant", true));
-  if (strength > 4) levels.push({ compare: compareDecomposed, isShifted: false });
   return levels;
 }
 
 const BACKWARDS = "fr-CA";
 
-interface LevelOptions {
-  readonly sensitivity: Sensitivity;
-  /** Spaces and punctuation count. */
-  readonly isOpen: boolean;
-  readonly locale: string;
-}
-
-function compareBy(
-  options: CollationOptions,
-  { sensitivity, isOpen, locale }: LevelOptions,
-): CompareText {
-  const hidesSpaceOnly = !isOpen && options.maxVariable === "space";
-  const { compare } = new Intl.Collator(locale, {
-    sensitivity,
-    numeric: options.numericOrdering,
-    caseFirst: caseFirsts[options.caseFirst],
-    ignorePunctuation: !isOpen && !hidesSpaceOnly,
-  });
-  if (!hidesSpaceOnly) return compare;
-  return (a, b) => compare(withoutSpace(a), withoutSpace(b));
+/** The comparison of a level, for texts that are without spaces if it hides them. */
+export function collatorOf({ locale, options }: CollationLevel): CompareText {
+  return consistentCompare(locale, options);
 }
 
 /** With the accents on the spaces. */
-function withoutSpace(text: string): string {
+export function withoutSpace(text: string): string {
   return text.replaceAll(/\s\p{M}*/gu, "");
-}
-
-function compareDecomposed(a: string, b: string): number {
-  return compareUtf8(a.normalize("NFD"), b.normalize("NFD"));
 }
 
 /** The first difference. */
 export function compareLevels(levels: readonly CollationLevel[]): CompareText {
-  const [first, ...others] = levels.map(({ compare }) => compare);
-  if (first === undefined) return compareUtf8;
+  const [level, ...others] = levels;
+  if (level === undefined) return compareUtf8;
+  const compare = collatorOf(level);
+  const first: CompareText = level.hidesSpace
+    ? (a, b) => compare(withoutSpace(a), withoutSpace(b))
+    : compare;
   if (others.length === 0) return first;
-  const rest = compareLevels(levels.slice(1));
+  const rest = compareLevels(others);
   return (a, b) => first(a, b) || rest(a, b);
 }

@@ -1,9 +1,9 @@
 /** Collation documents such as {locale: "en", strength: 2}. */
 import { Double, isNumeric, typeName } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
-import { TextFolder } from "./collation-fold.ts";
-import { collationLevels, compareLevels } from "./collation-order.ts";
-import type { CollationLevel, CollationOptions } from "./collation-order.ts";
+import { compareAndFold } from "./collation-equality.ts";
+import { collationLevels } from "./collation-order.ts";
+import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
 import { mqlError } from "./mql-error.ts";
 import { showValue } from "./show-value.ts";
@@ -151,8 +151,7 @@ function collationOf(
   const levels = collationLevels(options, order);
   const { normalization, backwards, ...others } = options;
   return {
-    compareText: compareLevels(levels),
-    foldText: foldOf(levels, { options, tag: order }),
+    ...compareAndFold(levels, options.strength),
     options: new Map<string, BsonValue>([
       ...Object.entries(others),
       ["normalization", normalization],
@@ -160,29 +159,4 @@ function collationOf(
       ["version", VERSION],
     ]),
   };
-}
-
-interface FoldPlace {
-  readonly options: CollationOptions;
-  readonly tag: string;
-}
-
-/** One text for all levels: each of them tells texts apart that are equal to the others. */
-function foldOf(levels: readonly CollationLevel[], place: FoldPlace): (text: string) => string {
-  const { options, tag } = place;
-  if (options.strength > 4) return (text) => text.normalize("NFD");
-  const compareBase = new Intl.Collator(tag, { sensitivity: "base" }).compare;
-  const compareOpen = new Intl.Collator(tag, { ignorePunctuation: false }).compare;
-  const rules = {
-    compareBase,
-    compareOpen,
-    hasNumbers: options.numericOrdering,
-    hasHan: /^(?:ja|ko|zh|yue)\b/.test(tag),
-  };
-  const folders = levels.map((level) => {
-    return new TextFolder({ ...level, ...rules });
-  });
-  const [first, ...others] = folders;
-  if (first === undefined || others.length === 0) return (text) => first?.fold(text) ?? text;
-  return (text) => folders.map((folder) => folder.fold(text)).join("\0");
 }

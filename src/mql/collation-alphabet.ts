@@ -1,0 +1,52 @@
+/** All characters and contractions in the order of a locale, by their base letters alone. */
+import type { CompareText } from "../bson/compare.ts";
+import { allCharacters, SEPARATOR } from "./collation-characters.ts";
+
+/** ICU sorts this character after all others. */
+export const LAST = "\uffff";
+
+export class Alphabet {
+  readonly #compare: CompareText;
+  readonly #characters: readonly string[];
+  /** One character for each base letter: "a", but neither "A" nor "æ". */
+  readonly #letters: string[] = [];
+
+  constructor(compareBase: CompareText, contractions: readonly string[]) {
+    this.#compare = compareBase;
+    this.#characters = allCharacters().concat(contractions).sort(compareBase);
+    let end = SEPARATOR;
+    for (const character of this.#characters) {
+      // A character that sorts before the end of a letter begins with that letter.
+      if (compareBase(character, end) <= 0) continue;
+      this.#letters.push(character);
+      end = character + LAST;
+    }
+  }
+
+  /** The characters that have the same base letters as a text. */
+  equalTo(text: string): readonly string[] {
+    const characters = this.#characters;
+    const start = countWhile(characters, (each) => this.#compare(each, text) < 0);
+    let end = start;
+    while (end < characters.length && this.#compare(characters[end] as string, text) === 0) end++;
+    return characters.slice(start, end);
+  }
+
+  /** The only letter that can come next in `text`, which begins with the letters of `start`. */
+  letterAfter(start: string, text: string): string | undefined {
+    const count = countWhile(this.#letters, (each) => this.#compare(start + each, text) <= 0);
+    return this.#letters[count - 1];
+  }
+}
+
+/** Binary search: `holds` is true for the first items, and false for the rest. */
+function countWhile(items: readonly string[], holds: (item: string) => boolean): number {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(items[middle] as string)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

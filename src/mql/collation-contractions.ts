@@ -1,0 +1,90 @@
+/**
+ * Contractions: characters that mean something else together than one after the other, such as "aa"
+ * in Danish. Intl has no list of them, so the collator is asked about candidates.
+ */
+import type { CompareText } from "../bson/compare.ts";
+import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
+
+/** No contraction of ICU has more characters. */
+export const CONTRACTION_LENGTH_MAX = 8;
+
+/** Whether two texts mean something else together than apart. */
+export function areJoined(first: string, second: string, compare: CompareText): boolean {
+  return compare(first + second, first + SEPARATOR + second) !== 0;
+}
+
+function isContraction(characters: readonly string[], compare: CompareText): boolean {
+  return compare(characters.join(""), characters.join(SEPARATOR)) !== 0;
+}
+
+/**
+ * The contractions that some of the characters of a text form, the shortest first. They need not be
+ * adjacent, because a contraction can skip an accent.
+ */
+export function contractionsIn(text: string, compare: CompareText): readonly string[] {
+  const characters = [...text.normalize("NFD")];
+  if (characters.length > CONTRACTION_LENGTH_MAX) return [];
+  const found = new Set<string>();
+  for (let chosen = 1; chosen < 2 ** characters.length; chosen++) {
+    const some = characters.filter((_, at) => (chosen & (1 << at)) !== 0);
+    if (some.length > 1 && isContraction(some, compare)) found.add(some.join(""));
+  }
+  return [...found].sort(compareSimplicity);
+}
+
+/** The characters from `first` to `last`. */
+function range(first: number, last: number): readonly string[] {
+  return Array.from({ length: last - first + 1 }, (_, at) => String.fromCodePoint(first + at));
+}
+
+const asciiLetters = [...range(0x41, 0x5a), ...range(0x61, 0x7a)];
+const accents = range(0x300, 0x331);
+
+/** Whether a Latin letter with an accent can be another letter, as "å" is in Danish. */
+export function hasAccentedLetters(locale: string): boolean {
+  const { compare } = new Intl.Collator(locale, { sensitivity: "base" });
+  const all = (between: string): string => {
+    const starts = asciiLetters.map((letter) => letter + between);
+    return starts.map((start) => start + accents.join(start)).join("");
+  };
+  return compare(all(""), all(SEPARATOR)) !== 0;
+}
+
+/** For each position, what can be there. */
+type Shape = readonly (readonly string[])[];
+
+/**
+ * Where locales have contractions that are equal to other ones, such as "o'" and "oʻ" in Uzbek. A
+ * text with one of them does not show the other. Contractions without an equal need no shape.
+ */
+function shapes(): readonly Shape[] {
+  const latin = [...asciiLetters, ..."ŊŋĦħ'ʻʼ‘’"];
+  const kana = [...range(0x3041, 0x30fa), ...range(0x31f0, 0x31ff), ...range(0xff66, 0xff9d)];
+  const burmeseVowels = ["", ...range(0x1023, 0x1031), "\u102d\u102f", "\u1031\u102b"];
+  const tibetanPrefixes = ["", ..."\u0f42\u0f51\u0f56\u0f58\u0f60\u0f68"];
+  const adlam = range(0x1e900, 0x1e946);
+  const skinTones = ["", ...range(0x1f3fb, 0x1f3ff)];
+  return [
+    [latin, [...latin, ...accents]],
+    [[..."CcDdNn"], [..."'ʼ’GgZz"], [..."BbHhSs\u030c"]],
+    [kana, ["", "\u3099", "\u309a"], [..."ーゝヽ"], ["", "\u3099"]],
+    [burmeseVowels, ["", "\u102c"], range(0x1000, 0x1021), ["\u1039", "\u103a", "\u103a\u1039"]],
+    [burmeseVowels, range(0x102b, 0x103f)],
+    [tibetanPrefixes, range(0xf40, 0xf6a), ["\u0f58", "\u0f7e"]],
+    [tibetanPrefixes, ["\u0f62", "\u0f6a"], ["\u0f78", ...range(0xf90, 0xfb3)]],
+    [range(0xc95, 0xcb9), ["\u0ccd"]], // Kannada
+    [range(0x1780, 0x17b3), ["\u17cc"]], // Khmer
+    [adlam, adlam],
+    [[..."👫👬👭"], skinTones],
+    [[..."👨👩"], skinTones, ["\u200d🤝\u200d"], [..."👨👩"]],
+  ];
+}
+
+/** The contractions of a locale that have one of the shapes. */
+export function contractionsOf(compare: CompareText): readonly string[] {
+  const append = (starts: readonly string[], ends: readonly string[]): readonly string[] => {
+    return starts.flatMap((start) => ends.map((end) => start + end));
+  };
+  const candidates = shapes().flatMap((shape) => shape.reduce(append));
+  return candidates.filter((each) => isContraction([...each], compare));
+}

@@ -1,0 +1,77 @@
+/**
+ * Finds units that together compare as equal to a text, with comparisons alone.
+ *
+ * The outline of the text is known: its spelling at a coarser sensitivity. Every candidate covers a
+ * part of the outline. A beginning is right if the text sorts between its lowest and its highest
+ * continuation, so wrong candidates are rejected at once.
+ */
+import type { CompareText } from "../bson/compare.ts";
+import { SEPARATOR } from "./collation-characters.ts";
+
+export interface Candidate {
+  readonly unit: string;
+  /** The position in the outline after it. An accent ends where it starts. */
+  readonly end: number;
+}
+
+/** The lowest and the highest text for the rest of the outline. */
+interface Bounds {
+  readonly low: string;
+  readonly high: string;
+}
+
+/** `candidates` has an element for each position in the outline, and one for its end. */
+export function findUnits(
+  text: string,
+  candidates: readonly (readonly Candidate[])[],
+  compare: CompareText,
+): readonly string[] | undefined {
+  const bounds = boundsOf(text, candidates, compare);
+  const last = candidates.length - 1;
+  // Equal beginnings have the same continuations. Trying each would take exponential time.
+  const tried = candidates.map((): string[] => []);
+  const search = (start: string, at: number): readonly string[] | undefined => {
+    const rest = bounds[at];
+    if (rest === undefined) return undefined;
+    if (compare(start + rest.low, text) > 0 || compare(start + rest.high, text) < 0) {
+      return undefined;
+    }
+    if (at === last && compare(start, text) === 0) return [];
+    if (tried[at]?.some((other) => compare(other, start) === 0) === true) return undefined;
+    tried[at]?.push(start);
+    // There are hundreds of accents, and most letters have none.
+    for (const { unit, end } of candidates[at]?.toReversed() ?? []) {
+      const units = search(start + unit + SEPARATOR, end);
+      if (units !== undefined) return [unit, ...units];
+    }
+    return undefined;
+  };
+  return search("", 0);
+}
+
+/** Undefined at positions from which the candidates do not reach the end. */
+function boundsOf(
+  text: string,
+  candidates: readonly (readonly Candidate[])[],
+  compare: CompareText,
+): readonly (Bounds | undefined)[] {
+  const bounds: (Bounds | undefined)[] = [];
+  const last = candidates.length - 1;
+  for (let at = last; at >= 0; at--) {
+    let low = at === last ? "" : undefined;
+    let high = low;
+    let highestAccent = "";
+    for (const { unit, end } of candidates[at] ?? []) {
+      if (end === at && compare(unit, highestAccent) > 0) highestAccent = unit;
+      const rest = bounds[end];
+      if (rest === undefined) continue;
+      const [lower, higher] = [unit + SEPARATOR + rest.low, unit + SEPARATOR + rest.high];
+      if (low === undefined || compare(lower, low) < 0) low = lower;
+      if (high === undefined || compare(higher, high) > 0) high = higher;
+    }
+    if (low === undefined || high === undefined) continue;
+    // An accent weighs more than any letter, and these are more than the text can have.
+    bounds[at] = { low, high: (highestAccent + SEPARATOR).repeat(text.length + 1) + high };
+  }
+  return bounds;
+}

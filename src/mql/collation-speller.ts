@@ -1,0 +1,140 @@
+/**
+ * Spells a short text in the smallest units that a collator knows: "ß" is "s", "s" if accents do
+ * not count. A unit is a character, or a contraction such as "ch" in Czech.
+ *
+ * Intl does not reveal the weights of characters, so the units are searched for by comparing
+ * candidates with the text. Equal texts give the same results of comparisons, and so get the same
+ * units. Each sensitivity refines the spelling of a coarser one: letters first, then accents, then
+ * case.
+ *
+ * Invariant: the units, with SEPARATOR between them, compare as equal to the text.
+ */
+import type { CompareText } from "../bson/compare.ts";
+import { LAST } from "./collation-alphabet.ts";
+import type { Alphabet } from "./collation-alphabet.ts";
+import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
+import { contractionsIn } from "./collation-contractions.ts";
+import { findUnits } from "./collation-search.ts";
+import type { Candidate } from "./collation-search.ts";
+
+export interface SpellerOptions {
+  readonly compare: CompareText;
+  /** Undefined: `compare` looks at base letters alone. */
+  readonly coarser: Speller | undefined;
+  /** A function, because ASCII does not need it and it takes time to make. */
+  readonly alphabet: () => Alphabet;
+}
+
+/** The longest text that is searched, and the most letters in it: "ﷺ" has 18. */
+const TEXT_LENGTH_MAX = 32;
+const LETTERS_MAX = 32;
+/** Results that are remembered, of each kind. */
+const KNOWN_MAX = 20_000;
+
+const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code));
+const ACCENT = "\u0301";
+
+export class Speller {
+  readonly compare: CompareText;
+  readonly #coarser: Speller | undefined;
+  readonly #alphabet: () => Alphabet;
+  readonly #spellings = new Map<string, readonly string[]>();
+  readonly #variants = new Map<string, readonly string[]>();
+
+  constructor({ compare, coarser, alphabet }: SpellerOptions) {
+    this.compare = compare;
+    this.#coarser = coarser;
+    this.#alphabet = alphabet;
+  }
+
+  spell(text: string): readonly string[] {
+    return remembered(this.#spellings, text, () => this.#spell(text));
+  }
+
+  /** Whether accents after a text are ignored, as after punctuation with `alternate: "shifted"`. */
+  hidesAccents(text: string): boolean {
+    if (this.compare(ACCENT, "") === 0) return false;
+    return this.compare(text + SEPARATOR + ACCENT, text) === 0;
+  }
+
+  #spell(text: string): readonly string[] {
+    if (this.compare(text, "") === 0) return [];
+    if (text.length > TEXT_LENGTH_MAX) return [text];
+    if (ascii.includes(text)) return [ascii.find((each) => this.compare(each, text) === 0) ?? text];
+    const contractions = contractionsIn(text, this.compare);
+    const units = this.#split(text, contractions);
+    if (units !== undefined) return units.flatMap((unit) => this.spell(unit));
+    const simplestOf = (candidates: readonly string[]): string | undefined => {
+      const equal = candidates.filter((each) => this.compare(each, text) === 0);
+      return equal.sort((a, b) => this.#comparePreference(a, b))[0];
+    };
+    const known = simplestOf(this.#alphabet().equalTo(text));
+    if (known !== undefined) return [known];
+    // A contraction that the alphabet lacks can only be compared with its own other forms.
+    return [simplestOf(contractions.flatMap((each) => [each, each.toUpperCase()])) ?? text];
+  }
+
+  /** Two or more units that together are equal to the text; undefined: there are none. */
+  #split(text: string, contractions: readonly string[]): readonly string[] | undefined {
+    const coarser = this.#coarser;
+    const parts = contractions.filter((each) => this.compare(each, text) !== 0);
+    if (coarser === undefined) return this.#letters(text, parts, []);
+    const outline = coarser.spell(text);
+    const candidates = Array.from({ length: outline.length + 1 }, (_, start) => {
+      const found: Candidate[] = [];
+      for (let end = start; end <= outline.length; end++) {
+        const span = outline.slice(start, end).join(SEPARATOR);
+        const fitting = parts.filter((each) => coarser.compare(each, span) === 0);
+        for (const unit of [...this.#variantsOf(span, coarser), ...fitting]) {
+          const isWhole = end - start === outline.length && this.compare(unit, text) === 0;
+          if (!isWhole) found.push({ unit, end });
+        }
+      }
+      return found;
+    });
+    return findUnits(text, candidates, this.compare);
+  }
+
+  /** The base letters of a text, which begins with `found`. */
+  #letters(
+    text: string,
+    contractions: readonly string[],
+    found: readonly string[],
+  ): readonly string[] | undefined {
+    const start = found.map((letter) => letter + SEPARATOR).join("");
+    if (this.compare(start, text) === 0) return found.length > 1 ? found : undefined;
+    if (found.length === LETTERS_MAX) return undefined;
+    const next = [this.#alphabet().letterAfter(start, text), ...contractions].find((letter) => {
+      if (letter === undefined || this.compare(letter, "") === 0) return false;
+      const longer = start + letter;
+      return this.compare(longer, text) <= 0 && this.compare(text, longer + LAST) < 0;
+    });
+    return next === undefined ? undefined : this.#letters(text, contractions, [...found, next]);
+  }
+
+  /** Characters that only this speller can tell from a text; one of each set of equal ones. */
+  #variantsOf(text: string, coarser: Speller): readonly string[] {
+    return remembered(this.#variants, text, () => {
+      const sorted = this.#alphabet()
+        .equalTo(text)
+        .filter((each) => this.compare(each, "") !== 0 && coarser.compare(each, text) === 0)
+        .sort((a, b) => this.compare(a, b) || this.#comparePreference(a, b));
+      return sorted.filter((each, at) => this.compare(each, sorted[at - 1] ?? "") !== 0);
+    });
+  }
+
+  /** A character that hides accents cannot stand for one that does not. */
+  #comparePreference(a: string, b: string): number {
+    return Number(this.hidesAccents(a)) - Number(this.hidesAccents(b)) || compareSimplicity(a, b);
+  }
+}
+
+function remembered<T>(known: Map<string, T>, text: string, make: () => T): T {
+  let value = known.get(text);
+  if (value === undefined) {
+    value = make();
+    if (known.size >= KNOWN_MAX) known.clear();
+    known.set(text, value);
+  }
+  return value;
+}
