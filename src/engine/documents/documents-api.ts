@@ -84,7 +84,7 @@ export interface IndexInfo extends IndexRequest {
   /** How much of the documents a build has read, from 0 to 1. */
   readonly progress: number;
   readonly isMultikey: boolean;
-  /** Entries; counted when it is asked for, up to a bound. */
+  /** Why the build failed; of a unique index that is ready, a duplicate that it has. */
   readonly error?: string | undefined;
 }
 

@@ -21,6 +21,7 @@ import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import { IndexChanges } from "./index-changes.ts";
+import { IndexRebuilds } from "./index-rebuilds.ts";
 import { VectorImages } from "./vector-images.ts";
 import { beginIndexes, createIndexes, dropIndexes } from "./index-definitions.ts";
 import { listIndexes } from "./index-definitions.ts";
@@ -60,6 +61,7 @@ export class DocumentsService implements Documents {
   readonly #parts;
   readonly #definitions: BucketDefinitions;
   readonly #indexChanges: IndexChanges;
+  readonly #rebuilds: IndexRebuilds;
   readonly #keeper: DocumentsKeeper;
 
   constructor(given: DocumentsServiceParts) {
@@ -76,6 +78,7 @@ export class DocumentsService implements Documents {
     this.#parts = { ...parts, builder };
     this.#definitions = new BucketDefinitions(buckets);
     this.#indexChanges = new IndexChanges(parts);
+    this.#rebuilds = new IndexRebuilds(parts, builder);
     this.#keeper = new DocumentsKeeper(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip);
@@ -91,12 +94,14 @@ export class DocumentsService implements Documents {
   start(): void {
     this.#parts.images.start();
     dropUnfinished(this.#parts);
+    this.#rebuilds.start();
     this.#parts.builder.resume();
     this.#keeper.start();
   }
 
   async close(): Promise<void> {
     this.#parts.signal.close();
+    this.#rebuilds.close();
     await this.#keeper.close();
     await this.#parts.builder.close();
     await this.#parts.images.close();
@@ -220,7 +225,10 @@ export class DocumentsService implements Documents {
   }
 
   insert(...[session, request]: Parameters<Documents["insert"]>): ReturnType<Documents["insert"]> {
-    return insertDocuments(this.#parts, session, request);
+    const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
+    return this.#rebuilds.guard(session, write, () => {
+      return insertDocuments(this.#parts, session, request);
+    });
   }
 
   find(...[session, request]: Parameters<Documents["find"]>): ReturnType<Documents["find"]> {
@@ -269,7 +277,10 @@ export class DocumentsService implements Documents {
   }
 
   update(...[session, request]: Parameters<Documents["update"]>): ReturnType<Documents["update"]> {
-    return updateDocuments(this.#parts, session, request);
+    const { bucket, maxTimeMs, isMulti } = request;
+    return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: !isMulti }, () => {
+      return updateDocuments(this.#parts, session, request);
+    });
   }
 
   delete(...[session, request]: Parameters<Documents["delete"]>): ReturnType<Documents["delete"]> {
@@ -279,7 +290,10 @@ export class DocumentsService implements Documents {
   findAndModify(
     ...[session, request]: Parameters<Documents["findAndModify"]>
   ): ReturnType<Documents["findAndModify"]> {
-    return findAndModify(this.#parts, session, request);
+    const { bucket, maxTimeMs } = request;
+    return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: true }, () => {
+      return findAndModify(this.#parts, session, request);
+    });
   }
 
   endOnce(sessions: Parameters<Documents["endOnce"]>[0]): Promise<void> {

@@ -7,12 +7,17 @@
  *   building ──┬── ready
  *              ├── failed      beginIndexes(): the index stays, with its error
  *              └── (dropped)   createIndexes(), which throws the error
+ *
+ * A rebuild (index-rebuilds.ts) is such a build. But its index was in use: it is never dropped,
+ * duplicates do not make it fail, and those who watch the bucket are not told of it.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { mqlError } from "../../mql/mql-error.ts";
-import { withIndex } from "../../models/documents/bucket.ts";
+import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
+import { built, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropEntries, bufferOf } from "../../models/documents/catalog.ts";
+import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
+import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -25,6 +30,11 @@ import { WritePace } from "./write-pace.ts";
 
 /** When something else than a document was in the way, such as a full disk. */
 const RETRY_MS = 1_000;
+/** Of the error about a duplicate, which is stored and has its key. */
+const ERROR_LENGTH_MAX = 1_000;
+const HAS_DUPLICATES =
+  "has documents whose keys are equal under its collation. All of them are kept, and new " +
+  "duplicates are refused. Change or delete the extra ones (see docs/upgrading.md). The first is";
 
 export interface IndexBuilderParts extends WriteParts {
   readonly namespaceName: (id: number) => string | undefined;
@@ -36,6 +46,13 @@ interface Build {
   readonly done: Promise<void>;
   /** Somebody waits for it, and gets the error. */
   isAwaited: boolean;
+  /** Called when the index has all entries, or will not have them soon. */
+  readonly onFilled: (() => void)[];
+}
+
+interface BucketName {
+  readonly namespaceId: number;
+  readonly name: string;
 }
 
 /** A bucket of today with the index that is being built. */
@@ -61,25 +78,40 @@ export class IndexBuilder {
     return this.#builds.size;
   }
 
-  /** Goes on with what was not finished. */
+  /** Goes on with new indexes that were not finished. */
   resume(): void {
     const { buckets, shard } = this.#parts;
     for (const { indexes } of buckets.catalog.list(shard.tip)) {
-      for (const { id, state } of indexes) if (state === "building") this.build(id, false);
+      for (const { id, state, isRebuilding } of indexes) {
+        if (state === "building" && isRebuilding !== true) this.build(id, false);
+      }
     }
   }
 
-  /** Builds an index that is defined; resolves when it is ready. */
-  build(indexId: number, isAwaited: boolean): Promise<void> {
+  /** Builds an index that is defined; resolves when it is ready. `name` saves a search. */
+  build(indexId: number, isAwaited: boolean, name?: BucketName): Promise<void> {
     const running = this.#builds.get(indexId);
     if (running !== undefined) {
       running.isAwaited ||= isAwaited;
       return running.done;
     }
-    const done = this.#build(indexId).finally(() => this.#builds.delete(indexId));
-    this.#builds.set(indexId, { indexId, done, isAwaited });
+    const done = this.#build(indexId, name).finally(() => {
+      this.#tellFilled(indexId);
+      this.#builds.delete(indexId);
+    });
+    this.#builds.set(indexId, { indexId, done, isAwaited, onFilled: [] });
     if (!isAwaited) done.catch(() => {});
     return done;
+  }
+
+  /** Builds a unique index now; resolves when it has all entries, or its build ends or pauses. */
+  filled(indexId: number, name: BucketName): Promise<void> {
+    void this.build(indexId, false, name);
+    return new Promise((resolve) => this.#builds.get(indexId)?.onFilled.push(resolve));
+  }
+
+  #tellFilled(indexId: number): void {
+    for (const tell of this.#builds.get(indexId)?.onFilled.splice(0) ?? []) tell();
   }
 
   async close(): Promise<void> {
@@ -88,27 +120,28 @@ export class IndexBuilder {
     await Promise.allSettled([...this.#builds.values()].map(({ done }) => done));
   }
 
-  async #build(indexId: number): Promise<void> {
+  async #build(indexId: number, known: BucketName | undefined): Promise<void> {
     const { shard } = this.#parts;
     const pace = new WritePace(this.#parts);
-    let name: { readonly namespaceId: number; readonly name: string } | undefined;
+    let name = known;
     for (;;) {
       try {
         await pace.next();
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
         const place = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);
-          if (found !== undefined) this.#slice(tx, found);
-          return found;
+          return found && { ...found, isDone: this.#slice(tx, found) };
         });
         if (place === undefined) throw dropped();
         const { state, error = "" } = place.index;
         if (state === "failed") throw mqlError("CannotCreateIndex", error);
         name = place.bucket;
-        if (this.#isReady(indexId, place.bucket)) return await shard.tipDurable();
+        if (place.isDone) return await shard.tipDurable();
+        if (!lacksUniqueEntries(shard.tip, place.index)) this.#tellFilled(indexId);
       } catch (error) {
         if (isOfDocument(error)) await this.#fail(indexId, error.message);
         if (!canPass(error)) throw error;
+        this.#tellFilled(indexId);
         await this.#pause(error);
       }
     }
@@ -131,17 +164,8 @@ export class IndexBuilder {
     });
   }
 
-  #isReady(indexId: number, { namespaceId, name }: Bucket): boolean {
-    const bucket = this.#parts.buckets.catalog.find(this.#parts.shard.tip, namespaceId, name);
-    return bucket?.indexes.find(({ id }) => id === indexId)?.state === "ready";
-  }
-
   /** Buckets can be renamed meanwhile. */
-  #find(
-    view: ReadView,
-    indexId: number,
-    known: { readonly namespaceId: number; readonly name: string } | undefined,
-  ): Place | undefined {
+  #find(view: ReadView, indexId: number, known: BucketName | undefined): Place | undefined {
     const { catalog } = this.#parts.buckets;
     const bucket = known && catalog.find(view, known.namespaceId, known.name);
     for (const each of bucket === undefined ? catalog.list(view) : [bucket]) {
@@ -151,17 +175,41 @@ export class IndexBuilder {
     return known === undefined ? undefined : this.#find(view, indexId, undefined);
   }
 
-  /** Adds or checks entries for a few milliseconds; at the end the index is ready. */
-  #slice(tx: Transaction, { bucket, index }: Place): void {
-    if (index.state !== "building") return;
-    const { clock, buckets, namespaceName } = this.#parts;
+  /** Works for a few milliseconds; true: nothing is left to do. */
+  #slice(tx: Transaction, place: Place): boolean {
+    const { bucket, index } = place;
+    if (index.state !== "building" && !hasDuplicates(index)) return true;
+    if (index.hasStaleEntries === true) {
+      dropStaleEntries(tx, this.#parts.buckets.catalog, bucket);
+      return false;
+    }
+    const namespace = this.#namespaceOf(bucket);
+    let duplicate: string | undefined;
+    try {
+      const last = this.#advance(tx, place);
+      if (last !== undefined) {
+        tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
+        return false;
+      }
+    } catch (error) {
+      const isDuplicate = isCronosError(error) && mongoCodeOf(error) === mongoCodes.DuplicateKey;
+      if (!isDuplicate || !wasInUse(index)) throw error;
+      duplicate = error.message.slice(0, ERROR_LENGTH_MAX);
+      const warning = `Unique index ${this.#nameOf(place)} ${HAS_DUPLICATES}: ${duplicate}`;
+      tx.onDurable(() => this.#parts.warn(warning));
+    }
+    finishBuild(this.#parts, tx, { namespace, bucket, index, duplicate });
+    return true;
+  }
+
+  /** Adds or checks entries. Returns where it has stopped; undefined: at the end. */
+  #advance(tx: Transaction, { bucket, index }: Place): string | undefined {
+    const { clock, buckets } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentsHead(bucket.id);
-    const stored = tx.get(buildKey(index.id));
-    const reached = stored && bufferOf(stored).toString("latin1");
-    const namespace = { id: bucket.namespaceId, name: namespaceName(bucket.namespaceId) ?? "" };
-    const last = buckets.write(tx, { namespace, bucket }, (writer) => {
+    const reached = reachedBy(tx, index) ?? (hasDuplicates(index) ? CHECKING : undefined);
+    return buckets.write(tx, { namespace: this.#namespaceOf(bucket), bucket }, (writer) => {
       if (reached?.startsWith(CHECKING) === true) {
         const key = writer.checkEntries(index.id, reached.slice(CHECKING.length), isOver);
         return key === undefined ? undefined : CHECKING + key;
@@ -173,39 +221,54 @@ export class IndexBuilder {
       }
       return index.isUnique ? CHECKING : undefined;
     });
-    if (last === undefined) finishBuild(this.#parts, tx, { namespace, bucket, index });
-    else tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
+  }
+
+  #namespaceOf({ namespaceId: id }: Bucket): SessionNamespace {
+    return { id, name: this.#parts.namespaceName(id) ?? "" };
+  }
+
+  #nameOf({ bucket, index }: Place): string {
+    return `'${index.name}' of ${this.#namespaceOf(bucket).name}.${bucket.name}`;
   }
 
   async #fail(indexId: number, error: string): Promise<void> {
     const isAwaited = this.#builds.get(indexId)?.isAwaited === true;
-    const isThere = await this.#parts.shard.execute((tx) => {
+    const kept = await this.#parts.shard.execute((tx) => {
       const place = this.#find(tx, indexId, undefined);
-      if (place === undefined) return false;
+      if (place === undefined) return undefined;
       const { bucket, index } = place;
       const { catalog } = this.#parts.buckets;
       dropEntries(tx, index.id);
-      if (isAwaited) catalog.save(tx, withoutIndex(bucket, index.id));
-      else catalog.save(tx, withIndex(bucket, { ...index, state: "failed", error }));
-      return true;
+      const isKept = !isAwaited || wasInUse(index);
+      const failed = built(index, "failed", error);
+      catalog.save(tx, isKept ? withIndex(bucket, failed) : withoutIndex(bucket, index.id));
+      return isKept ? place : undefined;
     });
-    if (isThere && !isAwaited) this.#parts.warn(`Index could not be built: ${error}`);
+    if (kept === undefined) return;
+    const isRebuild = wasInUse(kept.index);
+    const what = isRebuild ? `${this.#nameOf(kept)} could not be rebuilt` : "could not be built";
+    this.#parts.warn(`Index ${what}: ${error}`);
   }
+}
+
+function wasInUse(index: Index): boolean {
+  return index.isRebuilding === true || index.state === "ready";
 }
 
 /** Makes an index ready whose entries are all there. */
 export function finishBuild(
   { buckets }: WriteParts,
   tx: Transaction,
-  place: Place & { readonly namespace: SessionNamespace },
+  place: Place & { readonly namespace: SessionNamespace; readonly duplicate?: string | undefined },
 ): void {
   const { catalog } = buckets;
   const { namespaceId, name } = place.bucket;
   const bucket = catalog.find(tx, namespaceId, name) as Bucket;
   const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
-  const ready = { ...index, state: "ready" } as const;
+  const ready = built(index, "ready", place.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
   tx.delete(buildKey(index.id));
+  if (wasInUse(index)) return;
   const target = { namespace: place.namespace, bucket };
   buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });
 }

@@ -9,6 +9,7 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { checkUnique } from "../../models/documents/define-index.ts";
 import { findDuplicates } from "../../models/documents/find-duplicates.ts";
 import type { Duplicate } from "../../models/documents/find-duplicates.ts";
+import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -57,8 +58,9 @@ export class IndexChanges {
         buckets.noteDefinition(tx, { namespace: session.namespace, bucket }, told);
       });
     };
-    if (change.isUnique !== true || place.index.isUnique) return save();
-    checkPrepared(place.index);
+    const isKnownUnique = place.index.isUnique && !hasDuplicates(place.index);
+    if (change.isUnique !== true || isKnownUnique) return save();
+    if (!place.index.isUnique) checkPrepared(place.index);
     this.#searched.add(place.index.id);
     return this.#checkEntries(session, place)
       .then(save)
@@ -114,5 +116,7 @@ function changed(index: Index, change: IndexChange): Index {
   const { expireAfterSeconds = index.expireAfterSeconds, isHidden = index.isHidden } = change;
   const { isUnique = index.isUnique, preparesUnique = index.preparesUnique } = change;
   const isPrepared = preparesUnique && !isUnique;
-  return { ...index, expireAfterSeconds, isHidden, isUnique, preparesUnique: isPrepared };
+  // The entries were just searched for duplicates, or the index may have them from now on.
+  const error = hasDuplicates(index) && change.isUnique !== undefined ? undefined : index.error;
+  return { ...index, expireAfterSeconds, isHidden, isUnique, preparesUnique: isPrepared, error };
 }

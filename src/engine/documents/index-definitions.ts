@@ -3,6 +3,7 @@ import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { bufferOf, dropEntries, takeId } from "../../models/documents/catalog.ts";
@@ -23,10 +24,6 @@ import { checked } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
 import { isOfDocument } from "./insert-documents.ts";
 import type { WriteParts } from "./insert-documents.ts";
-
-/** Indexes of smaller buckets are built at once. */
-const SMALL_DOCUMENTS = 500;
-const SMALL_BYTES = 500_000;
 
 export interface IndexParts extends WriteParts {
   readonly builder: IndexBuilder;
@@ -246,7 +243,7 @@ export function dropIndexes(
       dropEntries(tx, each.id);
       now = withoutIndex(now, each.id);
       // Nobody was told of the others.
-      if (each.state !== "ready") continue;
+      if (each.state !== "ready" && each.isRebuilding !== true) continue;
       const change = { kind: "dropIndexes", was: { index: each } } as const;
       buckets.noteDefinition(tx, { namespace, bucket }, change);
     }

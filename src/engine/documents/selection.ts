@@ -16,6 +16,7 @@ import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
 import type { Steps } from "../../mql/steps.ts";
 import { rulesOf } from "../../models/documents/bucket-rules.ts";
+import type { IndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import type { AccessPath } from "../../models/documents/plan/access-path.ts";
@@ -110,7 +111,9 @@ export class Selection {
     this.#context = context;
     const { filter = everything, sort, hint } = request;
     this.#hint = readHint(bucket, hint, sort);
-    this.filter = compileFilter(filter, context);
+    const compiled = compileFilter(filter, context);
+    const { rebuilt } = this.#hint;
+    this.filter = rebuilt === undefined ? compiled : withinIndex(compiled, rebuilt);
     const spec = this.#sortSpec(sort);
     this.order = spec && compileSort(spec, { ...context, filter: this.filter });
     const isOfFields = spec !== undefined && ![...spec.values()].some(isDocument);
@@ -148,7 +151,7 @@ export class Selection {
     const scan = {
       view,
       bucketId: bucket.id,
-      filter: filter.node.kind === "always" ? undefined : filter,
+      filter: filter.node.kind === "always" && !this.#hint.rebuilt ? undefined : filter,
       counts,
     };
     let documents = documentsOf(plan.read, scan);
@@ -165,7 +168,7 @@ export class Selection {
     const isOfAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
     if (isOfAll && this.#bucket !== undefined) return { kind: "figures" };
     const plan = this.plan(view, { isCount: true });
-    const isCovered = plan?.read.kind === "path" && plan.read.path.isCovered;
+    const isCovered = plan?.read.kind === "path" && plan.read.path.isCovered && !this.#hint.rebuilt;
     return isCovered ? { kind: "index", path: plan.read.path, plan } : { kind: "documents", plan };
   }
 
@@ -235,6 +238,16 @@ interface Hint {
   readonly isReversed?: boolean;
   /** Documents that the index lacks are not to be found. */
   readonly mayLack?: boolean;
+  /** Such an index that is being rebuilt, so that the documents are read instead. */
+  readonly rebuilt?: IndexRules | undefined;
+}
+
+/** The filter for only those documents that have an entry in the index. */
+function withinIndex(filter: Filter, rules: IndexRules): Filter {
+  const matches = (document: Buffer): boolean => {
+    return filter.matches(document) && rules.storedKeysOf(document).length > 0;
+  };
+  return { ...filter, matches };
 }
 
 function readHint(
@@ -250,7 +263,9 @@ function readHint(
   const index = bucket.indexes.find(({ name, key }) => name === hint || areEqual(key, hint));
   if (index !== undefined) {
     const mayLack = index.isSparse || index.partialFilter !== undefined;
-    return { index: index.name, mayLack };
+    const isRebuilt = mayLack && index.isRebuilding === true && !index.isHidden;
+    const rules = isRebuilt ? rulesOf(bucket).indexes : [];
+    return { index: index.name, mayLack, rebuilt: rules.find((each) => each.index === index) };
   }
   throw mqlError(
     "BadValue",

@@ -14,6 +14,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { PipelineEnd } from "../../mql/pipeline/pipeline.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
+import { built } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { withId } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
@@ -154,8 +155,7 @@ class OutWriter implements ResultWriter {
       const bucket = buckets.create(tx, namespace, { name, settings });
       // All entries are written from the first document on: there is nothing left to build.
       const indexes = old?.indexes.map((index) => {
-        const state = index.state === "building" ? "ready" : index.state;
-        return { ...index, state, id: takeId(tx) };
+        return { ...(index.state === "failed" ? index : built(index, "ready")), id: takeId(tx) };
       });
       buckets.catalog.save(tx, { ...bucket, indexes: indexes ?? [] });
     });
@@ -219,8 +219,10 @@ class MergeWriter implements ResultWriter {
     const { parts, session, namespace } = this.#target;
     const bucket = parts.buckets.findIn(session.view(), namespace, this.#name);
     if (this.#on.length === 1 && this.#on[0] === "_id") return;
-    const index = bucket?.indexes.find(({ isUnique, fields, partialFilter, state }) => {
-      if (!isUnique || partialFilter !== undefined || state !== "ready") return false;
+    const index = bucket?.indexes.find((each) => {
+      const { isUnique, fields, partialFilter, state, isRebuilding } = each;
+      if (!isUnique || partialFilter !== undefined) return false;
+      if (state !== "ready" && isRebuilding !== true) return false;
       const paths = fields.map(({ path }) => path);
       return paths.length === this.#on.length && this.#on.every((on) => paths.includes(on));
     });

@@ -3,6 +3,7 @@
  * figures. finish() must be called at the end; a throw before it leaves work for a savepoint.
  */
 import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyAfterPrefix } from "../../base/key.ts";
 import { orderedKeyOf } from "../../bson/ordered-key.ts";
@@ -16,21 +17,26 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { rulesOf, without } from "./bucket-rules.ts";
 import type { BucketRules, IndexRules } from "./bucket-rules.ts";
 import { withIndex } from "./bucket.ts";
-import type { Bucket } from "./bucket.ts";
+import type { Bucket, Index } from "./bucket.ts";
 import { bufferOf } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 import { addFigures } from "./figures.ts";
 import type { DocumentKeys } from "./index-keys.ts";
+import { lacksUniqueEntries, reachedBy } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
 import { documentsHead, entriesHead, entryValue, ID_KEY_BYTES_MAX, idKeyAt } from "./rows.ts";
-import { HEAD_BYTES, rangeOf, shortKey } from "./rows.ts";
+import { buildKey, CHECKING, HEAD_BYTES, rangeOf, shortKey } from "./rows.ts";
 
 /** Largest document, in bytes, as in MongoDB. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Entries that are compared between two questions whether it is time to stop. */
 const CHECKED_ENTRIES = 64;
+
+/** So much of a bucket is indexed in one operation. */
+export const SMALL_DOCUMENTS = 500;
+export const SMALL_BYTES = 500_000;
 
 export const idName = Buffer.from("_id");
 
@@ -175,7 +181,9 @@ export class BucketWriter {
     const { tx, catalog, bucket } = this.#options;
     const documents = this.counts.inserted - this.counts.deleted;
     addFigures(tx, bucket.id, { documents, bytes: this.#bytes });
-    if (this.#bucket !== bucket) catalog.save(tx, this.#bucket);
+    // Saving notes that stale entries are now mixed with new ones, for the version that wrote them.
+    const isStale = bucket.indexes.some((index) => index.hasStaleEntries);
+    if (this.#bucket !== bucket || isStale) catalog.save(tx, this.#bucket);
   }
 
   #changeVectors(idKey: Key, before: Buffer | undefined, after: Buffer | undefined): void {
@@ -253,6 +261,7 @@ export class BucketWriter {
     { index, finder }: IndexRules,
     entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[] },
   ): void {
+    if (lacksUniqueEntries(this.#options.tx, index)) this.#addRemainingEntries(index);
     for (const key of entry.keys) {
       const start = entriesHead(index.id) + key;
       for (const [row, value] of this.#options.tx.range(start, keyAfterPrefix(start))) {
@@ -264,6 +273,26 @@ export class BucketWriter {
         });
       }
     }
+  }
+
+  /** Completes a unique index that is being rebuilt; throws OVERLOADED if too much is left. */
+  #addRemainingEntries(index: Index): void {
+    const { tx, fullName } = this.#options;
+    const refusal = (): Error => {
+      const state = `its unique index '${index.name}' is being rebuilt`;
+      return new CronosError("OVERLOADED", `Cannot add a key to ${fullName} now: ${state}`);
+    };
+    if (index.hasStaleEntries === true) throw refusal();
+    const reached = reachedBy(tx, index);
+    const start = reached === undefined ? this.#head : `${this.#head}${reached}\0`;
+    const documents: Buffer[] = [];
+    let bytes = 0;
+    for (const [, value] of tx.range(start, rangeOf(this.#head).end)) {
+      bytes += value.length;
+      if (documents.push(bufferOf(value)) > SMALL_DOCUMENTS || bytes > SMALL_BYTES) throw refusal();
+    }
+    for (const document of documents) this.addEntries(document, index.id);
+    tx.put(buildKey(index.id), Buffer.from(CHECKING, "latin1"));
   }
 
   /** The planner must know of arrays and long keys before the entries are there. */

@@ -6,6 +6,7 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { storedDefinition } from "./text-definition.ts";
 
 /** A field of an index. */
@@ -41,7 +42,12 @@ export interface Index {
   /** What clients gave and is only returned. */
   readonly others: BsonDocument | undefined;
   readonly state: IndexState;
+  /** Why it has failed; of a unique one that is ready, a duplicate that a rebuild has found. */
   readonly error: string | undefined;
+  /** It is "building", but was ready before: see rebuilt-index.ts. */
+  readonly isRebuilding?: boolean;
+  /** It is "building", and its entries have another folding: see stored-collation.ts. */
+  readonly hasStaleEntries?: boolean;
   /** Some entries have a hash in place of an end: their order is not that of the values. */
   readonly hasLongKeys: boolean;
 }
@@ -96,6 +102,8 @@ export function withIndex(bucket: Bucket, index: Index): Bucket {
 }
 
 const subtypeUuid = 4;
+/** Stored instead of "building", which earlier versions would try to go on with. */
+const REBUILDING = "rebuilding";
 
 export function encodeBucket(bucket: Bucket): Buffer {
   const { id, uuid, settings, indexes, isRemoved, hasLongIds } = bucket;
@@ -117,6 +125,9 @@ export function encodeBucket(bucket: Bucket): Buffer {
 
 function encodeIndex(index: Index): BsonDocument {
   const flags = index.fields.map(({ isMultikey }) => isMultikey);
+  const { collation, hasStaleEntries: isStale = false } = index;
+  const isFolded = collation !== undefined && index.fields.length > 0;
+  const state = index.isRebuilding === true ? REBUILDING : index.state;
   return defined({
     id: index.id,
     name: index.name,
@@ -127,11 +138,11 @@ function encodeIndex(index: Index): BsonDocument {
     sparse: index.isSparse || undefined,
     partial: index.partialFilter,
     expire: index.expireAfterSeconds,
-    collation: index.collation,
+    collation: isFolded ? encodeCollation({ collation, isStale }) : collation,
     hidden: index.isHidden || undefined,
     types: index.types,
     others: index.others,
-    state: index.state === "ready" ? undefined : index.state,
+    state: state === "ready" ? undefined : state,
     error: index.error,
     long: index.hasLongKeys || undefined,
   });
@@ -183,14 +194,31 @@ function decodeIndex(row: BsonDocument): Index {
     isSparse: row.get("sparse") === true,
     partialFilter: documentIn(row, "partial"),
     expireAfterSeconds: numberIn(row, "expire"),
-    collation: documentIn(row, "collation"),
     isHidden: row.get("hidden") === true,
     types: row.get("types") as readonly number[] | undefined,
     others,
-    state: (row.get("state") as IndexState | undefined) ?? "ready",
+    ...decodeState(row, fields.length > 0),
     error: row.get("error") as string | undefined,
     hasLongKeys: row.get("long") === true,
   };
+}
+
+/** An index with stale entries is not ready, whatever its row says. */
+function decodeState(
+  row: BsonDocument,
+  hasEntries: boolean,
+): Pick<Index, "collation" | "state" | "isRebuilding" | "hasStaleEntries"> {
+  const state = (row.get("state") as IndexState | typeof REBUILDING | undefined) ?? "ready";
+  const stored = documentIn(row, "collation");
+  const { collation, isStale = false } = (stored && decodeCollation(stored)) ?? {};
+  const hasStaleEntries = isStale && hasEntries && state !== "failed";
+  if (state !== REBUILDING && !hasStaleEntries) return { collation, state };
+  return { collation, state: "building", isRebuilding: state !== "building", hasStaleEntries };
+}
+
+/** The index after its build. */
+export function built(index: Index, state: "ready" | "failed", error?: string): Index {
+  return { ...index, state, error, isRebuilding: false, hasStaleEntries: false };
 }
 
 function documentIn(row: BsonDocument, name: string): BsonDocument | undefined {

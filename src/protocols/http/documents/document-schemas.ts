@@ -140,7 +140,7 @@ export const IndexState = object(
     partialFilter: optional({ json: { type: "object" } }),
     expireAfterSeconds: optional(integer()),
     collation: optional({ json: { type: "object" } }),
-    error: optional(string({ description: "Why the build failed" })),
+    error: optional(string({ description: "Why the build failed, or a duplicate that it found" })),
   },
   { title: "Index" },
 );

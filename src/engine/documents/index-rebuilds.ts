@@ -1,0 +1,140 @@
+/**
+ * Rebuilds indexes whose entries another version has folded, when the database is opened or a node
+ * becomes the leader. The builds themselves are those of index-builder.ts.
+ *
+ * A unique index cannot tell whether a key is new until it has all entries again. Writes wait for
+ * that here if they can wait; BucketWriter refuses the others.
+ */
+import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
+import { lacksUniqueEntries } from "../../models/documents/rebuilt-index.ts";
+import type { Session } from "../sessions/session.ts";
+import type { Soon } from "./documents-api.ts";
+import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
+import { isOfDocument } from "./insert-documents.ts";
+
+/** Indexes that are rebuilt at a time: each takes a few milliseconds of every turn. */
+const RUNNING_MAX = 2;
+/** Writes that wait; further ones are refused. */
+const WAITING_MAX = 10_000;
+
+interface Place {
+  readonly bucket: Bucket;
+  readonly index: Index;
+}
+
+export interface GuardedWrite {
+  readonly bucket: string;
+  readonly maxTimeMs?: number | undefined;
+  /** It changes nothing if it fails, so it can be tried before it waits. */
+  readonly isWhole: boolean;
+}
+
+export class IndexRebuilds {
+  readonly #parts: IndexBuilderParts;
+  readonly #builder: IndexBuilder;
+  /** Queues of rebuilds that have not ended. Usually none, and then writes pay nothing. */
+  #running = 0;
+  #waiting = 0;
+  #isClosed = false;
+
+  constructor(parts: IndexBuilderParts, builder: IndexBuilder) {
+    this.#parts = parts;
+    this.#builder = builder;
+  }
+
+  /** Only on a leader, and before its first write. */
+  start(): void {
+    const { buckets, shard, warn } = this.#parts;
+    const places: Place[] = [];
+    for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
+      if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
+      for (const index of bucket.indexes) {
+        if (index.isRebuilding === true || hasDuplicates(index)) places.push({ bucket, index });
+      }
+    }
+    const count = places.filter(({ index }) => index.isRebuilding).length;
+    if (count > 0) {
+      const reason = "another version of CronosDB or Node.js wrote them";
+      warn(`Rebuilding indexes with a collation in the background, because ${reason}: ${count}`);
+    }
+    // Taken from the end: writes wait for the unique ones.
+    places.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
+    const queues = Math.min(RUNNING_MAX, places.length);
+    for (let queue = 0; queue < queues; queue++) void this.#run(places);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Runs a write of documents, later if a unique index of its bucket is being rebuilt. */
+  guard<T>(session: Session, write: GuardedWrite, run: () => Soon<T>): Soon<T> {
+    // A transaction would go on reading its snapshot.
+    if (this.#running === 0 || session.isAtomic || session.transaction !== undefined) return run();
+    const places = this.#incomplete(session, write.bucket);
+    if (places.length === 0) return run();
+    const later = (): Promise<T> => this.#wait(places, write).then(run);
+    if (!write.isWhole) return later();
+    const retry = (error: unknown): Promise<T> => {
+      if (isCronosError(error, "OVERLOADED")) return later();
+      throw error;
+    };
+    try {
+      const result = run();
+      return result instanceof Promise ? result.catch(retry) : result;
+    } catch (error) {
+      return retry(error);
+    }
+  }
+
+  #dropStale({ namespaceId, name }: Bucket): void {
+    const { buckets: { catalog }, shard } = this.#parts;
+    const dropped = shard.execute((tx) => {
+      const bucket = catalog.find(tx, namespaceId, name);
+      if (bucket !== undefined) dropStaleEntries(tx, catalog, bucket);
+    });
+    // The build tries again, and reports why it cannot write.
+    dropped.catch(() => {});
+  }
+
+  async #run(places: Place[]): Promise<void> {
+    this.#running++;
+    for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
+      const { bucket, index } = place;
+      await this.#builder.build(index.id, false, bucket).catch((error: unknown) => {
+        // The builder has reported an error of a document.
+        if (this.#isClosed || isOfDocument(error) || isCronosError(error, "CLOSED")) return;
+        const { message } = toCronosError(error);
+        this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
+      });
+    }
+    this.#running--;
+  }
+
+  #incomplete(session: Session, name: string): readonly Place[] {
+    const { buckets, shard } = this.#parts;
+    const namespace = buckets.namespaceOf(session);
+    const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
+    if (bucket === undefined) return [];
+    const indexes = bucket.indexes.filter((index) => lacksUniqueEntries(shard.tip, index));
+    return indexes.map((index) => ({ bucket, index }));
+  }
+
+  /** Ends early if the builds cannot go on, or time is up: the write then gets its own error. */
+  async #wait(places: readonly Place[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
+    if (this.#waiting >= WAITING_MAX) return;
+    this.#waiting++;
+    const filled = places.map(({ bucket, index }) => this.#builder.filled(index.id, bucket));
+    await new Promise<void>((resolve) => {
+      const timer = maxTimeMs > 0 ? this.#parts.clock.after(maxTimeMs, resolve) : undefined;
+      void Promise.all(filled).then(() => {
+        timer?.cancel();
+        resolve();
+      });
+    });
+    this.#waiting--;
+    if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
+  }
+}

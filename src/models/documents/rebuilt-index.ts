@@ -1,0 +1,42 @@
+/**
+ * The states of an index that is built again, because its entries have another folding
+ * (stored-collation.ts). Queries treat the first two as any index that is being built.
+ *
+ *   stale ──▶ rebuilding ──▶ ready
+ *                        └─▶ ready, with duplicates: `error` names one. New ones are refused.
+ */
+import type { ReadView } from "../../store/base-tree.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { withIndex } from "./bucket.ts";
+import type { Bucket, Index } from "./bucket.ts";
+import { bufferOf, dropEntries } from "./catalog.ts";
+import type { BucketCatalog } from "./catalog.ts";
+import { buildKey, CHECKING } from "./rows.ts";
+
+/** Deletes the stale entries of a bucket's indexes, whose builds then start from the beginning. */
+export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): void {
+  let now = bucket;
+  for (const index of bucket.indexes) {
+    if (index.hasStaleEntries !== true) continue;
+    dropEntries(tx, index.id);
+    now = withIndex(now, { ...index, hasStaleEntries: false, error: undefined });
+  }
+  if (now !== bucket) catalog.save(tx, now);
+}
+
+/** Whether an index must refuse duplicates, but does not have the entries of all documents yet. */
+export function lacksUniqueEntries(view: Pick<ReadView, "get">, index: Index): boolean {
+  if (index.isRebuilding !== true || !(index.isUnique || index.preparesUnique)) return false;
+  return index.hasStaleEntries === true || reachedBy(view, index)?.startsWith(CHECKING) !== true;
+}
+
+/** Whether a rebuild has found that a unique index has documents with the same key. */
+export function hasDuplicates({ state, isUnique, error }: Index): boolean {
+  return state === "ready" && isUnique && error !== undefined;
+}
+
+/** Where the build of an index is; undefined: at its beginning. */
+export function reachedBy(view: Pick<ReadView, "get">, { id }: Index): string | undefined {
+  const stored = view.get(buildKey(id));
+  return stored && bufferOf(stored).toString("latin1");
+}

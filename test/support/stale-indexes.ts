@@ -1,0 +1,39 @@
+/** Makes indexes look as if a version with another folding had written them. */
+import { readDocument } from "../../src/bson/read.ts";
+import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
+import { encodeDocument } from "../../src/bson/write.ts";
+import type { Session } from "../../src/engine/sessions/session.ts";
+import { bufferOf } from "../../src/models/documents/catalog.ts";
+import { bucketsOf, entriesHead, HEAD_BYTES, rangeOf } from "../../src/models/documents/rows.ts";
+import type { Transaction } from "../../src/shard/transaction.ts";
+
+/** `changes` are set in the stored definition of each index with a collation. */
+export async function makeIndexesStale(
+  session: Session,
+  changes: Readonly<Record<string, BsonValue>> = {},
+): Promise<void> {
+  session.write((tx) => {
+    const { start, end } = bucketsOf();
+    for (const [row, value] of Array.from(tx.range(start, end))) {
+      const bucket = readDocument(bufferOf(value));
+      const indexes = (bucket.get("indexes") as readonly BsonDocument[]).map((index) => {
+        const stored = index.get("collation") as BsonDocument | undefined;
+        if (stored === undefined) return index;
+        spoilEntries(tx, index.get("id") as number);
+        const collation = new Map([...stored, ["folding", "another version"]]);
+        return new Map([...index, ["collation", collation], ...Object.entries(changes)]);
+      });
+      tx.put(row, encodeDocument(new Map([...bucket, ["indexes", indexes]])));
+    }
+  });
+  await session.settled();
+}
+
+/** No key of a text finds them afterwards. */
+function spoilEntries(tx: Transaction, indexId: number): void {
+  const { start, end } = rangeOf(entriesHead(indexId));
+  for (const [row, value] of Array.from(tx.range(start, end))) {
+    tx.delete(row);
+    tx.put(`${row.slice(0, HEAD_BYTES + 1)}?${row.slice(HEAD_BYTES + 1)}`, Buffer.from(value));
+  }
+}
