@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,10 +34,17 @@ function unpack(t: TestContext, version: string): string {
   return join(parent, "data");
 }
 
+/** Just after the newest file of the archive; tar keeps their times. */
+function writtenAt(path: string): number {
+  const names = readdirSync(path, { recursive: true, encoding: "utf8" });
+  return Math.max(...names.map((name) => statSync(join(path, name)).mtimeMs)) + 2000;
+}
+
 for (const version of [firstReleased, "fd97d36", "records"]) {
   test(`a directory of version ${version} opens whole`, async (t) => {
     const path = unpack(t, version);
-    const db = await open(path);
+    // The ids of its events are remembered for a week from when it was written.
+    const db = await openWith(new SimulatedClock(writtenAt(path)), path, {});
     await check(db);
     if (version !== firstReleased) await checkMore(db);
     await db.close();
