@@ -5,7 +5,7 @@
  *
  * VERSION `first`: PROJECT is the first release, which has less to write; `series`: definitions
  * of time series alone; `documents` and `types`: those alone; `operator`: what operators leave, and
- * a backup beside it.
+ * a backup beside it; `format-2`: everything, by servers (server-directories.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -17,15 +17,22 @@ import { write, writeLast, writeMore } from "./contents.ts";
 import { writeDocuments } from "./document-contents.ts";
 import { writeOperator } from "./operator-contents.ts";
 import { writeSeries } from "./series-contents.ts";
+import { writeServerDirectories } from "./server-directories.ts";
 import { writeTypes } from "./type-contents.ts";
 
 const [project = "", archive = "", version = ""] = process.argv.slice(2);
-const { open } = (await import(
+const { connect, open } = (await import(
   pathToFileURL(resolve(project, "dist/src/index.js")).href
 )) as typeof import("../../src/index.ts");
 const directory = process.env["CRONOSDB_DIRECTORY"];
 
-if (directory === undefined) {
+if (version === "format-2") {
+  const parent = mkdtempSync(join(tmpdir(), "cronosdb-"));
+  await writeServerDirectories(parent, { program: resolve(project, "bin/cronosdb.js"), connect });
+  const owner = ["--owner=0", "--group=0"];
+  execFileSync("tar", ["czSf", resolve(archive), ...owner, "-C", parent, ...readdirSync(parent)]);
+  rmSync(parent, { recursive: true });
+} else if (directory === undefined) {
   const parent = mkdtempSync(join(tmpdir(), "cronosdb-"));
   const env = { ...process.env, CRONOSDB_DIRECTORY: join(parent, "data") };
   const args = [fileURLToPath(import.meta.url), project, archive, version];

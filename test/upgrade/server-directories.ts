@@ -1,0 +1,53 @@
+/**
+ * Has servers of an earlier version write the same contents in each way that data can be left:
+ *
+ *   closed           a server that was stopped, with rows in its base tree and sealed points
+ *   closed.backup    a backup that was made while it ran
+ *   killed           a server that was killed before it flushed: all is in the log alone
+ *   shards           as "closed", with three shards
+ */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { RespLink } from "../../src/cli/transfer/resp-link.ts";
+import type { connect } from "../../src/index.ts";
+import { ServerProcess } from "../support/server-process.ts";
+import { writeCommands, writeFormat2 } from "./format-2-contents.ts";
+
+export interface EarlierVersion {
+  /** The path of its command. */
+  readonly program: string;
+  readonly connect: typeof connect;
+}
+
+/** With the defaults so little data would stay in the log, even when the server is stopped. */
+const flushing = ["--memtable-size", "32KB", "--series-head-size", "16KB"];
+
+const directories = [
+  { name: "closed", flags: flushing, signal: "SIGTERM" },
+  { name: "killed", flags: [], signal: "SIGKILL" },
+  { name: "shards", flags: [...flushing, "--processes", "3"], signal: "SIGTERM" },
+] as const;
+
+export async function writeServerDirectories(
+  parent: string,
+  { program, connect }: EarlierVersion,
+): Promise<void> {
+  const run = (...args: string[]) => execFileSync(process.execPath, [program, ...args]);
+  for (const { name, flags, signal } of directories) {
+    const path = join(parent, name);
+    const server = await ServerProcess.start(path, flags, { program });
+    try {
+      const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
+      await writeCommands(link);
+      link.close();
+      const db = await connect(String(server.ready.grpc));
+      await writeFormat2(db);
+      await db.close();
+      const address = server.url("");
+      if (name === "shards") run("cluster", "move", "--shard", "1", "--topic", "mail", address);
+      if (name === "closed") run("backup", address, `${path}.backup`);
+    } finally {
+      await server.stop(signal);
+    }
+  }
+}
