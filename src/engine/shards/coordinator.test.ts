@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { must } from "../../base/assert.ts";
 
 test("a transaction has keys of all shards and other data, or nothing", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -38,4 +39,26 @@ test("a transaction that a shard has lost with its process does not go on there"
     assert.match(String(answer), /^-NOT_COMMITTED .*shard 2 was not running/);
   }
   assert.equal(await client.call("DBSIZE"), "0");
+});
+
+test("COMMIT succeeds although a shard that it has not used loses a write", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, b, c] = all.keys();
+  const { disk } = must(all.storages[1]);
+  let failWrite = (): void => {};
+  const failing = new Promise<void>((resolve) => (failWrite = resolve));
+  t.mock.method(disk, "passTurns", () => failing);
+  disk.failNext("write", "EIO");
+  const lost = all.connect(1).call(`SET ${b} 1`);
+  assert.equal(await all.waits(lost), true);
+
+  // Its snapshot of shard 1 contains that write.
+  const client = all.connect(1);
+  await client.pipeline("BEGIN", `SET ${a} 1`, `SET ${c} 1`);
+  const committing = client.call("COMMIT");
+  await all.settle();
+  failWrite();
+  assert.match(String(await all.until(lost)), /^-/);
+  assert.equal(await all.until(committing), "OK");
+  assert.deepEqual(await all.connect(0).call(`MGET ${a} ${c}`), ["1", "1"]);
 });

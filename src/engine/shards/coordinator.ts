@@ -274,6 +274,9 @@ export class Coordinator implements Transactions {
       for (const shard of open.links.keys()) if (!open.used.has(shard)) this.#leave(open, shard);
       const committed = await this.#commit(open, shards, token);
       for (const hook of open.hooks) hook();
+      // The session may still depend on writes of this shard that are no part of the transaction.
+      // Their loss would turn the reply into an error, although the transaction is committed.
+      if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {
       throw open.isLocked ? notRun(error) : error;
