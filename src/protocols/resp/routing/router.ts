@@ -268,7 +268,7 @@ export class Router implements CommandRouter {
     const made = this.#state;
     for (let [spread, tries] = [first, 1]; ; tries++) {
       try {
-        return await spread.run(reply);
+        return await spread.run(reply, made.watches);
       } catch (error) {
         const isOvertaken = isCronosError(error) && error.details["why"] === namespacesChanged;
         if (!isOvertaken || tries === EXEC_TRIES_MAX || this.#made !== made) throw error;

@@ -45,3 +45,19 @@ test("an EXEC that fails leaves its client in the namespace where it began", asy
   await client.call(`SET ${b} 2`);
   assert.equal(await all.connect(1).call(`GET ${b}`), "2");
 });
+
+test("EXEC does nothing if the shard of a watched key restarts while it waits", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b, c] = all.keys();
+  const client = all.connect(0);
+  await client.call(`WATCH ${b}`);
+  await all.connect(0).call(`SET ${b} other`);
+  // Shard 2 is locked first, so the EXEC waits there before it asks shard 1 about the watch.
+  all.lives[2]?.clock.pause();
+  const exec = client.pipeline("MULTI", `SET ${b} mine`, `SET ${c} mine`, "EXEC");
+  assert.equal(await all.waits(exec), true);
+  await all.restart(1);
+  all.lives[2]?.clock.resume();
+  assert.equal((await all.until(exec)).at(-1), undefined);
+  assert.deepEqual(await client.call(`MGET ${b} ${c}`), ["other", undefined]);
+});

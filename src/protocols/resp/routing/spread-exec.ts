@@ -29,6 +29,7 @@ import { firstError } from "./read-reply.ts";
 import { routesItself } from "./redirects.ts";
 import { admitted, errorReply, replyOf, runAtCommit } from "./run-here.ts";
 import { runSplit } from "./split-commands.ts";
+import type { Watches } from "./watches.ts";
 
 export class SpreadExec {
   readonly plan: KeyPlan;
@@ -70,11 +71,11 @@ export class SpreadExec {
   }
 
   /** Writes the reply. Rejects if nothing was done, or as Coordinator.end() does. */
-  async run(reply: ReplyWriter): Promise<void> {
+  async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
     const { client, forwarder } = this.#parts;
     const { namespaceName, resets } = client.session;
     try {
-      await this.#run(reply);
+      await this.#run(reply, watches);
     } catch (error) {
       // Otherwise the client would send it again, and go on, in one that it has only passed.
       const hasLeft = client.session.namespaceName !== namespaceName;
@@ -86,13 +87,14 @@ export class SpreadExec {
     }
   }
 
-  async #run(reply: ReplyWriter): Promise<void> {
+  async #run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
     const { coordinator, client, links } = this.#parts;
     const isOwn = !coordinator.isOpen;
     const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
     const atCommit: number[] = [];
     try {
-      if (isOwn && (await this.plan.lock("exec"))) {
+      // A shard that has started again while the locks were taken knows nothing of the watches.
+      if (isOwn && ((await this.plan.lock("exec")) || watches.areLost)) {
         coordinator.rollback();
         return reply.nullArray();
       }
