@@ -41,7 +41,10 @@ export interface NodeConnection {
 }
 
 /** Makes the streams unless they are there. Throws UNAVAILABLE, INVALID_ARGUMENT. */
-export async function connectNode(place: NodePlace): Promise<NodeConnection> {
+export async function connectNode(
+  place: NodePlace,
+  warn?: (message: string) => void,
+): Promise<NodeConnection> {
   const { servers, shard, node, tls } = place;
   const connection = await connectNats(servers, tls).catch((error: unknown) => {
     const text = isError(error) ? error.message : String(error);
@@ -54,18 +57,19 @@ export async function connectNode(place: NodePlace): Promise<NodeConnection> {
     throw new CronosError("UNAVAILABLE", problem, { cause: error, details });
   });
   const replicas = Math.min(servers.length, REPLICAS_MAX);
+  const open = (name: string): Promise<NatsShardStream> => {
+    return NatsShardStream.open(connection, { shard: name, replicas, warn });
+  };
   try {
     checkVersion(connection.info?.version);
-    const log = await NatsShardStream.open(connection, { shard, replicas });
-    const leases = await NatsShardStream.open(connection, { shard: `${shard}-lease`, replicas });
+    const log = await open(shard);
+    const leases = await open(`${shard}-lease`);
     const peers = new NatsPeers(connection, { shard, node });
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();
     const watch = (tell: (message: string) => void) => void watchConnection(connection, tell);
     const allPeers = (name: string) => new NatsPeers(connection, { shard: "shards", node: name });
-    const logOf = (other: number) => {
-      return NatsShardStream.open(connection, { shard: String(other), replicas });
-    };
+    const logOf = (other: number) => open(String(other));
     return { log, logMadeAt: log.madeAt, leases, peers, allPeers, logOf, report, close, watch };
   } catch (error) {
     await connection.close();

@@ -107,7 +107,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     await refuseUnfinishedCopy(disk, path);
     const base = await openFileTree(disk, `${path}/store`, { warn });
     closers.push(() => base.close());
-    const connection = await connectPatiently(() => connectNode(place), options);
+    const connection = await connectPatiently(() => connectNode(place, warn), options);
     closers.push(() => connection.close());
     await refuseDouble(connection.peers, place.node);
     connection.watch(warn);

@@ -12,7 +12,7 @@ import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { openJetstreamLog, openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { streamNameOf } from "../../src/log/jetstream/stream-config.ts";
 import type { Log } from "../../src/log/log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -20,7 +20,6 @@ import { RealRandom } from "../../src/ports/real-random.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { openBusyLog } from "../support/open-busy-log.ts";
 import { findServer } from "../support/real-server.ts";
 import { SimulatedStream, noFaults } from "../support/simulated-stream.ts";
 import { logContract } from "./log-contract.ts";
@@ -76,7 +75,7 @@ describe("JetstreamLog on three servers", { skip }, () => {
 
   function open(shard: string, leadership = 1): Promise<Log> {
     const options = { connection, shard, replicas: 3, epoch: epoch(leadership), clock, random };
-    return openBusyLog(options);
+    return openJetstreamLog(options);
   }
 
   let shards = 0;

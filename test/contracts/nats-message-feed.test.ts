@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { openBusyLog } from "../support/open-busy-log.ts";
 import { requireServer } from "../support/real-server.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import type { Log } from "../../src/log/log.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { openJetstreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
 
@@ -38,7 +38,7 @@ test("a log on three servers is followed while each of them is killed", async (t
   t.after(() => alive.cancel());
   const random = new RealRandom();
   const options = { connection, shard, replicas, epoch: epoch(1), clock, random };
-  const log = await openBusyLog(options);
+  const log = await openJetstreamLog(options);
   const stream = await NatsShardStream.open(connection, { shard, replicas });
   const follower = new StreamFollower({ stream, clock, from: logIndex(1) });
   let seen = 0;

@@ -9,13 +9,12 @@
  * stored. There is one run for each time the log was opened for writing since the oldest record.
  */
 import { must } from "../../base/assert.ts";
-import { isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
-import { fetchMessage } from "./fetch-message.ts";
+import { fetchMessage, isPassing } from "./fetch-message.ts";
 import { fenceOf, isFence, recordOf } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
@@ -23,7 +22,8 @@ import { sleep } from "./sleep.ts";
 import { sequenceUnderFence } from "./stream-tail.ts";
 import type { StreamTail } from "./stream-tail.ts";
 
-const looksMax = 50;
+/** As long as a takeover waits for the servers. */
+const lookMsMax = 30_000;
 const lookAgainMs = 100;
 
 /** The records written under one fence. */
@@ -123,16 +123,17 @@ export async function loadRuns(
 }
 
 /**
- * The oldest message. A server that is behind returns one that was purged; then the request is
- * repeated.
+ * The oldest message. The request is repeated if it gets no answer, as while the servers elect a
+ * leader, and if a server that is behind names a message that was purged.
  */
 async function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage> {
-  for (let looks = 1; ; looks++) {
-    const { firstSequence } = await stream.state();
+  const until = clock.monotonic() + lookMsMax;
+  for (;;) {
     try {
+      const { firstSequence } = await stream.state();
       return await fetchMessage(stream, clock, firstSequence);
     } catch (error) {
-      if (!isCronosError(error, "OUT_OF_RANGE") || looks === looksMax) throw error;
+      if (!isPassing(error) || stream.isClosed() || clock.monotonic() > until) throw error;
       await sleep(clock, lookAgainMs);
     }
   }

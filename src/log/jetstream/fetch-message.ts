@@ -4,7 +4,7 @@
  * "Not there" is retried for a while, because a server that is behind may have answered. After that
  * it is certain, and there are two reasons: the message was purged, or the stream has a hole.
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { streamCorruption } from "./message.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
@@ -58,6 +58,11 @@ export async function* fetchMessages(
     }
   }
   yield* askForMessages(stream, clock, { from: next, to });
+}
+
+/** No answer, or one from a server that is behind: what it shows was purged meanwhile. */
+export function isPassing(error: unknown): boolean {
+  return isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
 }
 
 /** Ends early when a message is missing, or none comes: the others must be requested again. */

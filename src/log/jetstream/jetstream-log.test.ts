@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedStream, noFaults, untilSettled } from "../../../test/support/simulated-stream.ts";
 import type { SimulatedStreamConnection } from "../../../test/support/simulated-stream.ts";
 import { must } from "../../base/assert.ts";
-import { isCronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -180,4 +180,18 @@ test("JetstreamLog.stats() and onSync() tell of what became durable", async () =
   assert.equal(stats.syncCount, 3);
   assert.deepEqual(stats.segments, ["simulated"]);
   assert.equal(stats.headIndex, 3);
+});
+
+test("openStreamLog() succeeds whichever request for the state gets no answer", async (t) => {
+  for (let lost = 0, hasLost = true; hasLost; lost++) {
+    const stream = new SimulatedStream();
+    await fill((await open(stream)).log, 1, 3);
+    const connection = stream.connect({ clock, random, faults: noFaults });
+    const { mock } = t.mock.method(connection, "state");
+    mock.mockImplementationOnce(() => Promise.reject(new CronosError("UNAVAILABLE", "Late")), lost);
+    const options = { stream: connection, clock, random, epoch: epoch(2) };
+    const log = await untilSettled(clock, openStreamLog(options));
+    assert.deepEqual([log.first, log.head], [1, 3]);
+    hasLost = mock.callCount() > lost;
+  }
 });

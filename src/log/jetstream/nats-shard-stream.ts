@@ -10,6 +10,9 @@ import { headers } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { ensureStream } from "./ensure-stream.ts";
+import type { StreamServers } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
 import { fenceHeader } from "./nats-message.ts";
 import { outcomeOfError } from "./publish-outcome.ts";
@@ -20,7 +23,7 @@ import type {
   StreamMessage,
   StreamState,
 } from "./shard-stream.ts";
-import { ensureStream, streamNameOf, subjectOf } from "./stream-config.ts";
+import { streamNameOf, subjectOf } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
 /** Room for NATS' own headers and ours in a message. */
@@ -32,14 +35,14 @@ const headerBytesMax = 256;
  */
 const publishMsMax = 2_000;
 const requestMsMax = 1_000;
-/** Making a stream waits for its leader to be elected. */
-const createMsMax = 15_000;
 
 /**
  * The largest message, whatever the servers take: they drop a connection on which 64 MB wait, to a
  * client or to each other, and with larger messages a few are enough. Such a message was lost.
  */
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
+
+export type NatsStreamOptions = ShardStreamSettings & Pick<StreamServers, "warn">;
 
 export class NatsShardStream implements ShardStream {
   readonly name: string;
@@ -71,17 +74,20 @@ export class NatsShardStream implements ShardStream {
    */
   static async open(
     connection: NatsConnection,
-    settings: ShardStreamSettings,
+    options: NatsStreamOptions,
   ): Promise<NatsShardStream> {
     const payloadBytesMax = connection.info?.max_payload;
     if (payloadBytesMax === undefined) {
       throw new CronosError("UNAVAILABLE", "Cannot open a stream: NATS is not connected");
     }
-    const makes = await jetstreamManager(connection, { timeout: createMsMax, checkAPI: false });
-    const manager = await jetstreamManager(connection, { timeout: requestMsMax, checkAPI: false });
-    const madeAt = await ensureStream({ asks: manager, makes }, settings);
+    const { shard, warn } = options;
+    const managerOf = (timeout: number): Promise<JetStreamManager> => {
+      return jetstreamManager(connection, { timeout, checkAPI: false });
+    };
+    const streams = async (timeoutMs: number) => (await managerOf(timeoutMs)).streams;
+    const madeAt = await ensureStream({ clock: new RealClock(), streams, warn }, options);
+    const manager = await managerOf(requestMsMax);
     const dataBytesMax = Math.min(payloadBytesMax, PAYLOAD_BYTES_MAX) - headerBytesMax;
-    const { shard } = settings;
     return new NatsShardStream(connection, manager, { shard, dataBytesMax, madeAt });
   }
 

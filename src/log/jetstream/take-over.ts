@@ -11,12 +11,13 @@
  * equal ones the latest.
  */
 import { must } from "../../base/assert.ts";
-import { CronosError, isCronosError } from "../../base/errors.ts";
+import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Epoch } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { encodeFence, fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
+import { isPassing } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { sleep } from "./sleep.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
@@ -72,11 +73,6 @@ export async function takeOver(
     await sleep(clock, retryMs);
     retryMs = Math.min(retryMs * 2, retryMsMax);
   }
-}
-
-/** No answer, or one from a server that is behind: what it shows was purged meanwhile. */
-function isPassing(error: unknown): boolean {
-  return isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
 }
 
 function ownFence({ fence }: StreamTail, { writer }: Claim): Fence | undefined {

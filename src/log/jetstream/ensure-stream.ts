@@ -1,0 +1,119 @@
+/**
+ * Finds the stream of a shard, or creates it. While the servers elect a leader, of JetStream or of
+ * this stream, they drop requests or answer that they are unavailable. Both requests can be sent
+ * any number of times, so they are repeated until the election is over.
+ */
+import { JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
+import type { StreamAPI, StreamInfo } from "@nats-io/jetstream";
+import { isError } from "../../base/any-realm.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "./sleep.ts";
+import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
+import type { ShardStreamSettings } from "./stream-config.ts";
+
+/** JetStream system temporarily unavailable. */
+const electingCode = 10008;
+/** Stream name already in use with a different configuration. */
+const nameInUseCode = 10058;
+
+/** An election takes up to 10 s, and that of JetStream may be followed by that of the stream. */
+const OPEN_MS_MAX = 30_000;
+const RETRY_MS = 250;
+/** Doubled for each attempt: a dropped request is soon repeated, and a slow server gets time. */
+const ASK_MS_MIN = 1_000;
+const ASK_MS_MAX = 4_000;
+/** The answer comes when the new stream has its leader. */
+const CREATE_MS_MAX = 15_000;
+
+export interface StreamServers {
+  readonly clock: Clock;
+  /** JetStream's interface, whose requests time out after `timeoutMs`. */
+  readonly streams: (timeoutMs: number) => Promise<Pick<StreamAPI, "add" | "info">>;
+  /** Called once if the servers answer that they have no leader. */
+  readonly warn?: ((message: string) => void) | undefined;
+}
+
+type RequiredConfig = ReturnType<typeof requiredConfig>;
+
+/**
+ * Creates the stream if it does not exist. Throws INVALID_ARGUMENT if it exists with settings that
+ * would not keep the log, naming each, and UNAVAILABLE if it cannot be created. Resolves with the
+ * time at which it was made: one that was deleted and made again is another one.
+ */
+export async function ensureStream(
+  servers: StreamServers,
+  settings: ShardStreamSettings,
+): Promise<string> {
+  checkSettings(settings);
+  const required = requiredConfig(settings);
+  const { config, created } = await afterElections(servers, required).catch((error: unknown) => {
+    const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
+    throw new CronosError("UNAVAILABLE", text, {
+      cause: error,
+      details: { stream: required.name, replicas: settings.replicas },
+    });
+  });
+  checkConfig(config, required);
+  return created;
+}
+
+async function afterElections(
+  servers: StreamServers,
+  required: RequiredConfig,
+): Promise<StreamInfo> {
+  const { clock, warn } = servers;
+  const until = clock.monotonic() + OPEN_MS_MAX;
+  let hasWarned = false;
+  for (let askMs = ASK_MS_MIN; ; askMs = Math.min(2 * askMs, ASK_MS_MAX)) {
+    try {
+      return await findOrCreate(servers, required, askMs);
+    } catch (error) {
+      const isElecting = hasCode(error, electingCode);
+      const isLost = isError(error) && error.name === "TimeoutError";
+      if (!(isElecting || isLost) || clock.monotonic() > until) throw error;
+      if (isElecting && !hasWarned) warn?.(`Waiting for stream ${required.name}: ${String(error)}`);
+      hasWarned ||= isElecting;
+    }
+    await sleep(clock, RETRY_MS);
+  }
+}
+
+async function findOrCreate(
+  { streams }: StreamServers,
+  required: RequiredConfig,
+  askMs: number,
+): Promise<StreamInfo> {
+  const find = async (): Promise<StreamInfo> => (await streams(askMs)).info(required.name);
+  try {
+    return await find();
+  } catch (error) {
+    if (!hasCode(error, JetStreamApiCodes.StreamNotFound)) throw error;
+  }
+  try {
+    return await (await streams(CREATE_MS_MAX)).add(required);
+  } catch (error) {
+    // Another process was faster; the caller checks whether its stream fits.
+    if (hasCode(error, nameInUseCode)) return await find();
+    throw error;
+  }
+}
+
+/** JetStream's numbers of what an operator can change, and how. */
+const advice: ReadonlyMap<number, string> = new Map([
+  [10005, "the copies need as many servers with JetStream: are all of them running?"],
+  [10074, "the servers need a `cluster` block, each with the routes to the others"],
+]);
+
+function adviceFor(error: unknown): string {
+  // The package does not export the class of this error.
+  const isOff = isError(error) && error.name === "JetStreamNotEnabled";
+  const text = isOff
+    ? "add a `jetstream` block to the configuration of every server"
+    : error instanceof JetStreamApiError && advice.get(error.code);
+  return text ? `: ${text}` : "";
+}
+
+function hasCode(error: unknown, code: number): boolean {
+  return error instanceof JetStreamApiError && error.code === code;
+}
