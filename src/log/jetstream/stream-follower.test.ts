@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { seeds } from "../../../test/support/torture.ts";
 import { SimulatedStream, noFaults, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -125,4 +126,18 @@ test("StreamFollower opens another feed when one gives nothing though there is m
   connection.faults = noFaults;
   assert.deepEqual(await readTo(follower, 5), upTo(1, 5));
   follower.close();
+});
+
+test("StreamFollower.close() ends the search for the first record, without a feed", async (t) => {
+  const stream = new SimulatedStream();
+  await write(stream, 3);
+  const connection = stream.connect(calm);
+  const feeds = t.mock.method(connection, "follow");
+  const follower = new StreamFollower({ stream: connection, clock, from: logIndex(4) });
+  const next = follower.next();
+  follower.close();
+  // The clock stands still, so no request is answered.
+  assert.deepEqual(await Promise.race([next, setImmediate("it waits")]), []);
+  await clock.advance(1_000);
+  assert.equal(feeds.mock.callCount(), 0);
 });

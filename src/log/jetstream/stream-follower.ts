@@ -52,6 +52,7 @@ export class StreamFollower implements LogFollower {
   /** The newest message that the stream was known to have when the feed was last quiet. */
   #endAtQuiet = 0;
   #isClosed = false;
+  #endSearch: (() => void) | undefined;
 
   constructor(options: StreamFollowerOptions) {
     this.#options = options;
@@ -61,7 +62,8 @@ export class StreamFollower implements LogFollower {
     const { clock } = this.#options;
     if (this.#isClosed) return [];
     try {
-      const place = (this.#place ??= await this.#find());
+      const place = (this.#place ??= await this.#findUnlessClosed());
+      if (this.isClosed) return [];
       if (place === undefined) return await this.#pause();
       this.#feed ??= this.#options.stream.follow(place.sequence);
       const messages = await within(clock, feedSilenceMsMax, this.#feed.next());
@@ -83,6 +85,7 @@ export class StreamFollower implements LogFollower {
 
   close(): void {
     this.#isClosed = true;
+    this.#endSearch?.();
     this.#reopen();
   }
 
@@ -108,6 +111,14 @@ export class StreamFollower implements LogFollower {
   async #pause(): Promise<readonly LogRecord[]> {
     await sleep(this.#options.clock, RETRY_MS);
     return [];
+  }
+
+  /** A takeover waits for the follower to end, and the search may take as long as an election. */
+  #findUnlessClosed(): Promise<Place | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#endSearch = () => resolve(undefined);
+      this.#find().then(resolve, reject);
+    });
   }
 
   /** Undefined: the server that answered does not know of the records before yet. */
