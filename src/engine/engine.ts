@@ -65,6 +65,7 @@ import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./events/monitor/monitors.ts";
 import { Limits } from "./limits/limits.ts";
 import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
+import { StartingLease } from "./starting-lease.ts";
 import type { MonitorsParts } from "./events/monitor/monitors.ts";
 import { Webhooks } from "./events/webhooks/webhooks.ts";
 import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
@@ -288,10 +289,11 @@ export class Engine implements Database, StatsSource {
     async function startEngine({ metrics, clock, leading }: EngineParts): Promise<Engine> {
       tellIfBehind(parts);
       const started = clock.monotonic();
-      const shard = await Shard.open(shardOptions(parts));
+      const leadership = leading && new StartingLease(leading.leadership);
+      const shard = await Shard.open({ ...shardOptions(parts), leadership });
       metrics.observe("recovery", clock.monotonic() - started);
       try {
-        return startOn(shard, parts);
+        return leadership?.during(() => startOn(shard, parts)) ?? startOn(shard, parts);
       } catch (error) {
         // The replica continues with another leader.
         if (leading !== undefined) await shard.close();
