@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { NodeClock } from "../../test/support/node-clock.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { bytes, rowsOf } from "../../test/support/test-shard.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
+import { sleep } from "../log/jetstream/sleep.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { Shard } from "../shard/shard.ts";
@@ -24,14 +26,14 @@ class World {
   shard: Shard | undefined;
 
   start(name: string, options: Partial<ClusterNodeOptions> = {}): Promise<ClusterNode> {
-    const calm = { clock, random: this.random, faults: noFaults };
+    const calm = { clock: options.clock ?? clock, random: this.random, faults: noFaults };
     return ClusterNode.start({
       name,
       clock,
       random: this.random,
       log: this.log.connect(calm),
       leases: this.leases.connect(calm),
-      peers: this.network.connect(name, clock),
+      peers: this.network.connect(name, calm.clock),
       base: openMemoryTree(new MemoryTreeStorage()),
       copyPlace: { read: async () => undefined, write: async () => {}, remove: async () => {} },
       memtableBytesMax: 10_000,
@@ -100,6 +102,39 @@ test("a node that has just failed to take over says so when it is asked to lead"
   const told = /Node a cannot lead now: it has just failed to take over, and may try again in \d s/;
   await assert.rejects(untilSettled(clock, other.transfer("a")), told);
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
+});
+
+/** A node whose takeovers stall for longer than the lease, and fail because of that. */
+function stallingNode(world: World, stalls: number): Promise<ClusterNode> {
+  const own = new NodeClock(clock);
+  const lead: ClusterNodeOptions["lead"] = async (log) => {
+    if (stalls-- <= 0) return log;
+    own.pause();
+    await sleep(clock, 3_000);
+    own.resume();
+    throw new CronosError("UNAVAILABLE", "This node does not lead the database now");
+  };
+  return world.start("a", { clock: own, lead });
+}
+
+test("a node whose lease ran out during its takeover accepts a hand-over", async () => {
+  const world = new World();
+  const stalled = await stallingNode(world, 1);
+  await clock.advance(100);
+  const other = await world.start("b");
+  await clock.advance(5_000);
+  assert.deepEqual([stalled.role, other.answers], ["following", true]);
+  assert.equal(await untilSettled(clock, other.transfer("a")), "a");
+  await Promise.all([stalled, other].map((node) => untilSettled(clock, node.close())));
+});
+
+test("a node whose lease runs out during every takeover backs off", async () => {
+  const world = new World();
+  const stalled = await stallingNode(world, Infinity);
+  await clock.advance(15_000);
+  const cycle = ["a taking over", "a following"];
+  assert.deepEqual(world.roles, [...cycle, ...cycle]);
+  await untilSettled(clock, stalled.close());
 });
 
 for (const holder of ["leader", "follower"]) {

@@ -36,6 +36,7 @@ import type { ClusterNodeOptions, Leader } from "./node-options.ts";
 import { answerRequest, askNode, requestOf } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
 import { pageOf } from "./row-pages.ts";
+import { TakeoverBackOff } from "./takeover-back-off.ts";
 import { turnMs } from "./whose-turn.ts";
 
 /** The lease is renewed as often, and may miss some renewals. */
@@ -44,9 +45,9 @@ const TICK_MS = 400;
 const ASKING_MAX = 5;
 /** How long a node that joins waits for others before that is an error. */
 const HEAR_TICKS = 25;
-/** Pause after an error, and before a node tries again to lead that could not. */
+/** Pause after an error, and between attempts of a leader with a full disk to hand over. */
 const RETRY_MS = 500;
-const LEAD_AGAIN_MS = 10_000;
+const LEAVE_AGAIN_MS = 10_000;
 /** How long a leader that is closed in order waits for appends in doubt. */
 const CLOSE_MS_MAX = 10_000;
 /** How long a leader prepares its end, and then waits until the next one has what it has. */
@@ -76,7 +77,6 @@ export class ClusterNode {
   /** The lease was taken, and nothing came of it yet. */
   #isElected = false;
   #epochSeen = 0;
-  #leadsNotBefore = 0;
   #flushError: string | undefined;
   #isPaused = false;
   #leavesNotBefore = 0;
@@ -90,6 +90,7 @@ export class ClusterNode {
   #isClosed = false;
   readonly #servers: FollowServers;
   readonly #disk: DiskWatch;
+  readonly #backOff: TakeoverBackOff;
   /** Ends what the loop waits for. */
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
@@ -101,6 +102,7 @@ export class ClusterNode {
     this.#members = new Members(clock, name);
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);
+    this.#backOff = new TakeoverBackOff(clock);
     this.#replica = openReplica(base, memtableBytesMax);
     this.#mustCopy = isCopying;
     peers.onNews((news) => this.#members.hear(news));
@@ -290,7 +292,7 @@ export class ClusterNode {
     const until = clock.monotonic() + READY_MS_MAX;
     while (!this.#mayLead || this.index < index) {
       if (clock.monotonic() > until) {
-        const restS = Math.ceil((this.#leadsNotBefore - clock.monotonic()) / 1_000);
+        const restS = Math.ceil(this.#backOff.leftMs / 1_000);
         const state =
           restS > 0
             ? `it has just failed to take over, and may try again in ${restS} s`
@@ -438,12 +440,13 @@ export class ClusterNode {
         leadership: this.#lease,
         othersNeedFrom: () => logIndex(this.#holds.oldest(this.#members.neededFrom - 1) + 1),
       });
+      this.#backOff.succeeded();
       if (!this.#isClosed) this.#become("leading");
       await ended;
     } catch (error) {
       const { epochInLog } = toCronosError(error).details;
       if (typeof epochInLog === "number") this.#epochSeen = Math.max(this.#epochSeen, epochInLog);
-      else this.#leadsNotBefore = this.#options.clock.monotonic() + LEAD_AGAIN_MS;
+      else this.#backOff.failed({ hadLease: this.#lease.isHeld });
       throw error;
     } finally {
       await this.#endLeading();
@@ -527,7 +530,7 @@ export class ClusterNode {
     const now = this.#options.clock.monotonic();
     if (!this.#disk.isFull || !this.answers || now < this.#leavesNotBefore) return;
     if (!this.#members.live.some(({ isFull, isJoining }) => !isFull && !isJoining)) return;
-    this.#leavesNotBefore = now + LEAD_AGAIN_MS;
+    this.#leavesNotBefore = now + LEAVE_AGAIN_MS;
     void this.#guard(async () => void (await this.#handOver(undefined)));
   }
 
@@ -576,7 +579,7 @@ export class ClusterNode {
 
   get #mayLead(): boolean {
     const isFree = this.#role === "following" && !this.#isClosed && !this.#isElected;
-    return isFree && this.#options.clock.monotonic() >= this.#leadsNotBefore;
+    return isFree && this.#backOff.leftMs === 0;
   }
 
   /** A copy is over when the base tree has all that its pages were ahead of. */

@@ -24,15 +24,8 @@ test("a leader that is asked to hands over, and follows", async (t) => {
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
   const peers = new NatsPeers(connection, { shard: "0", node: "test" });
-  // On a busy machine it may have failed to become the first leader: then it rests for 10 s.
-  const handOver = (tries: number): Promise<unknown> => {
-    return askNode(peers, leader.name, { kind: "transfer", to: next.name }).catch(async (error) => {
-      if (tries === 1 || !/cannot lead now/.test(String(error))) throw error;
-      await sleep(200);
-      return handOver(tries - 1);
-    });
-  };
-  assert.equal(await handOver(50), next.name);
+  const name = await askNode(peers, leader.name, { kind: "transfer", to: next.name });
+  assert.equal(name, next.name);
   while (next.role !== "leading") await sleep(10);
   const toNext = await next.connect();
   await toNext.check("GET k", "$1\r\nv\r\n");
