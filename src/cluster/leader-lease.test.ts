@@ -5,7 +5,11 @@ import { NodeClock } from "../../test/support/node-clock.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { FREE_MS, HOLD_MS, LeaderLease } from "./leader-lease.ts";
+import { defaultDeadlines } from "./deadlines.ts";
+import { LeaderLease } from "./leader-lease.ts";
+
+const HOLD_MS = 2_000;
+const FREE_MS = 2_200;
 
 function open(stream: SimulatedStream, time: SimulatedClock, node: string): LeaderLease {
   const random = new SeededRandom(node.length * 31 + node.charCodeAt(node.length - 1));
@@ -29,6 +33,25 @@ test("LeaderLease ends for its holder before others can take it", async () => {
   assert.equal(b.claim.epoch, 9);
   assert.equal(await untilSettled(time, a.renew()), false);
   assert.equal(a.isOurs, false);
+});
+
+test("LeaderLease lasts as long as its holder has set, whatever others have set", async () => {
+  const time = new SimulatedClock();
+  const stream = new SimulatedStream();
+  const parts = { clock: time, random: new SeededRandom(1) };
+  const connection = stream.connect({ ...parts, faults: noFaults });
+  const deadlines = { ...defaultDeadlines, leaseMs: 10_000 };
+  const a = new LeaderLease({ ...parts, stream: connection, node: "a", deadlines });
+  const b = open(stream, time, "b");
+  await untilSettled(time, a.take(0));
+  await untilSettled(time, b.look());
+  await time.advance(9_900);
+  assert.equal(a.isHeld, true);
+  await time.advance(1_000);
+  assert.equal(a.isHeld, false);
+  assert.equal(await untilSettled(time, b.take(0)), false);
+  await time.advance(100);
+  assert.equal(await untilSettled(time, b.take(0)), true);
 });
 
 test("LeaderLease is free at once when it is given back, and not for a new process", async () => {

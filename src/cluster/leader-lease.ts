@@ -7,12 +7,12 @@
  * subject, which is checked before that: two nodes could pass.)
  *
  *   claims   n1, epoch 7 │ n1, epoch 7 │ n1, epoch 7 │ n2, epoch 8 │ n2, epoch 8 ...
- *                 └ renewed some times each HOLD_MS ┘ └ nothing new for longer than that
+ *                 └ renewed some times each leaseMs ┘ └ nothing new for longer than that
  *
  * No clocks are compared. A holder counts from before it sent its claim; others from when they saw
  * it, and longer. So while anybody may take the lease, nobody holds it.
  *
- * A claim says how long it holds, since another version may count on another time. One without a
+ * A claim says how long it holds, since nodes may have different settings. One without a
  * process gives the lease away: to the node that it names, or to whoever is first.
  */
 import type { Epoch } from "../base/ids.ts";
@@ -22,15 +22,13 @@ import { within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import type { Leadership } from "../shard/shard-options.ts";
+import { defaultDeadlines } from "./deadlines.ts";
+import type { Deadlines } from "./deadlines.ts";
 
-/** How long a claim holds for who wrote it. */
-export const HOLD_MS = 2_000;
 /** Of claims that do not say it: earlier versions wrote them. */
 const OLD_HOLD_MS = 5_000;
 /** Others wait for so much longer, in parts of the time: clocks may differ in speed. */
 const MORE_THAN_HELD = 1.1;
-/** After so long without another claim, others may write one. */
-export const FREE_MS = HOLD_MS * MORE_THAN_HELD;
 /** A look that is answered so long after the one before: the stream had no leader meanwhile. */
 const SILENCE_MS = 1_000;
 /** How long the answer to a claim may take before it is looked for. */
@@ -64,11 +62,13 @@ export interface LeaderLeaseOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly node: string;
+  readonly deadlines?: Deadlines | undefined;
 }
 
 export class LeaderLease implements Leadership {
   readonly #options: LeaderLeaseOptions;
   readonly #process: string;
+  readonly #deadlines: Deadlines;
   #seen: SeenClaim;
   /** When the claim that holds was sent, by both clocks; undefined: none of ours does. */
   #granted: { readonly monotonic: number; readonly wall: number } | undefined;
@@ -82,8 +82,9 @@ export class LeaderLease implements Leadership {
   constructor(options: LeaderLeaseOptions) {
     this.#options = options;
     this.#process = Buffer.from(options.random.bytes(8)).toString("hex");
+    this.#deadlines = options.deadlines ?? defaultDeadlines;
     const seenAt = options.clock.monotonic();
-    this.#seen = { ...noClaim, sequence: 0, seenAt };
+    this.#seen = { ...noClaim, holdMs: 0, sequence: 0, seenAt };
     this.#answered = { since: seenAt, last: seenAt };
   }
 
@@ -91,8 +92,9 @@ export class LeaderLease implements Leadership {
     if (this.#granted === undefined) return false;
     const { clock } = this.#options;
     const { monotonic, wall } = this.#granted;
+    const { leaseMs } = this.#deadlines;
     // The wall clock tells when a machine slept, over which the monotonic one may stand still.
-    return clock.monotonic() - monotonic < HOLD_MS && clock.now() - wall < HOLD_MS;
+    return clock.monotonic() - monotonic < leaseMs && clock.now() - wall < leaseMs;
   }
 
   /** The newest claim that is known. */
@@ -165,7 +167,8 @@ export class LeaderLease implements Leadership {
     this.end();
     // A renewal that was on its way may come first.
     for (let tries = 0; this.isOurs && tries < GIVE_BACK_TRIES; tries++) {
-      const isStored = await this.#publish({ ...noClaim, node: to, epoch: this.#seen.epoch });
+      const { epoch: last, holdMs } = this.#seen;
+      const isStored = await this.#publish({ ...noClaim, node: to, epoch: last, holdMs });
       if (!isStored) await this.look().catch(() => undefined);
     }
   }
@@ -180,7 +183,7 @@ export class LeaderLease implements Leadership {
   async #write(inEpoch: Epoch): Promise<boolean> {
     const { clock, node } = this.#options;
     const sent = { monotonic: clock.monotonic(), wall: clock.now() };
-    const claim = { node, process: this.#process, epoch: inEpoch, holdMs: HOLD_MS };
+    const claim = { node, process: this.#process, epoch: inEpoch, holdMs: this.#deadlines.leaseMs };
     const ends = this.#ends;
     const writing = this.#publish(claim).then((isStored) => {
       // Also when the answer is late: what counts is when the claim was sent.
@@ -211,7 +214,7 @@ export class LeaderLease implements Leadership {
   }
 }
 
-const noClaim: Claim = { node: "", process: "", epoch: epoch(0), holdMs: HOLD_MS };
+const noClaim = { node: "", process: "", epoch: epoch(0) };
 
 function claimOf(data: Buffer): Claim {
   const claim = JSON.parse(data.toString()) as Record<keyof Claim, unknown>;

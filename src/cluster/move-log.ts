@@ -28,6 +28,7 @@ import { recordHeaderBytes } from "../log/record.ts";
 import type { SegmentLog } from "../log/segments/segment-log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
+import type { Deadlines } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
 /** How often the lease is renewed, and looked at while another node has it. */
@@ -42,6 +43,7 @@ export interface MoveLogOptions {
   /** The stream of the lease. */
   readonly leases: ShardStream;
   readonly node: string;
+  readonly deadlines?: Deadlines | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }

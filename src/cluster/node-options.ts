@@ -11,6 +11,7 @@ import type { LeadingParts } from "../shard/shard-options.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
+import type { Deadlines } from "./deadlines.ts";
 import type { Peers } from "./peers.ts";
 
 /** What serves while the node leads. */
@@ -30,6 +31,7 @@ export interface ClusterNodeOptions {
   /** The stream of the lease (leader-lease.ts). */
   readonly leases: ShardStream;
   readonly peers: Peers;
+  readonly deadlines?: Deadlines | undefined;
   /** Stays open when the node is closed. */
   readonly base: BaseTree;
   readonly copyPlace: CopyPlaceFile;

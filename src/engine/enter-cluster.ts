@@ -9,6 +9,7 @@
  * Moving: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until the
  * last step the directory can be opened alone, and every step can be done again.
  */
+import type { Deadlines } from "../cluster/deadlines.ts";
 import { moveLog } from "../cluster/move-log.ts";
 import { isSameLog, nodeFile } from "../cluster/node-file.ts";
 import { CronosError } from "../base/errors.ts";
@@ -35,6 +36,7 @@ export interface EnterOptions {
   /** When the stream of the log was made. */
   readonly logMadeAt: string;
   readonly node: string;
+  readonly deadlines?: Deadlines | undefined;
   readonly info: (message: string) => void;
 }
 

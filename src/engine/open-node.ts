@@ -47,7 +47,7 @@ export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints"
 
 export interface OpenNodeOptions extends Pick<
   ClusterNodeOptions,
-  "onRole" | "onPause" | "onError" | "addresses"
+  "onRole" | "onPause" | "onError" | "addresses" | "deadlines"
 > {
   readonly clock: Clock;
   readonly settings: EngineSettings;
@@ -126,6 +126,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       base,
       memtableBytesMax,
       node: place.node,
+      deadlines: options.deadlines,
       info: options.info ?? (() => {}),
     });
     const streams = new NodeStreams({ ...options, ...connection, random, node: place.node });

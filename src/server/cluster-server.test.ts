@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { must } from "../base/assert.ts";
 import { openPort } from "../protocols/open-port.ts";
 import { ClusterServer } from "./cluster-server.ts";
 import { readSettings } from "./config/read-settings.ts";
@@ -25,7 +26,7 @@ test("ClusterServer gives its ports back when there are no brokers", async (t) =
     "resp-addr": `127.0.0.1:${free.port}`,
   };
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
-  const { cluster = { servers: [] } } = config;
+  const cluster = must(config.cluster);
   const log = (): void => {};
   const parts = { ...serverParts(), log: { info: log, warn: log, error: log } };
   const onReady = (): void => assert.fail("It cannot be ready");

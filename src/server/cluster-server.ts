@@ -6,6 +6,7 @@
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
+import { leaderWaitMs } from "../cluster/deadlines.ts";
 import { missingShard } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
@@ -77,7 +78,12 @@ export class ClusterServer {
     });
     toBackUp.catch(() => undefined);
     this.#backups = new ServerBackups(options.config.dataDir, options.parts, toBackUp);
-    this.#routes = new LeaderRoutes(options.parts.clock, this.#node, this.#cluster);
+    this.#routes = new LeaderRoutes({
+      clock: options.parts.clock,
+      node: this.#node,
+      cluster: this.#cluster,
+      waitMs: leaderWaitMs(options.cluster.deadlines),
+    });
   }
 
   /** Opens the ports and starts to follow. Rejects with a CronosError. */
@@ -124,6 +130,7 @@ export class ClusterServer {
       clock,
       settings: config.engine,
       place: clusterPlace(config, cluster),
+      deadlines: cluster.deadlines,
       isShard: this.#options.shards !== undefined,
       warn: (message) => log.warn({}, message),
       info: (message) => log.info({}, message),

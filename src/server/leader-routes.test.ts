@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { leaderWaitMs } from "../cluster/deadlines.ts";
 import type { OpenNode } from "../engine/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { alone } from "../protocols/http/route.ts";
@@ -9,7 +10,12 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const clock = new SimulatedClock();
   const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
   const node = { leader: undefined as string | undefined, streams };
-  const routes = new LeaderRoutes(clock, Promise.resolve(node as unknown as OpenNode), () => alone);
+  const routes = new LeaderRoutes({
+    clock,
+    node: Promise.resolve(node as unknown as OpenNode),
+    cluster: () => alone,
+    waitMs: leaderWaitMs(),
+  });
   const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
   const refused = assert.rejects(route.connect({}), /No node leads/);

@@ -12,20 +12,28 @@ import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";
 import type { ListenerName } from "./server.ts";
 
-/** How long a connection waits for a node that leads. */
-const WAIT_MS = 15_000;
 const LOOK_MS = 50;
+
+export interface LeaderRoutesOptions {
+  readonly clock: Clock;
+  readonly node: Promise<OpenNode>;
+  readonly cluster: () => ClusterView;
+  /** How long a connection waits for a leader. */
+  readonly waitMs: number;
+}
 
 export class LeaderRoutes {
   readonly #clock: Clock;
   readonly #node: Promise<OpenNode>;
   readonly #cluster: () => ClusterView;
+  readonly #waitMs: number;
   #isWatching = false;
 
-  constructor(clock: Clock, node: Promise<OpenNode>, cluster: () => ClusterView) {
+  constructor({ clock, node, cluster, waitMs }: LeaderRoutesOptions) {
     this.#clock = clock;
     this.#node = node;
     this.#cluster = cluster;
+    this.#waitMs = waitMs;
   }
 
   to(
@@ -50,7 +58,7 @@ export class LeaderRoutes {
   async #connect(port: ListenerName, ends: ConnectionEnds): Promise<RelayedConnection> {
     const node = await this.#node;
     const since = this.#clock.monotonic();
-    while (this.#clock.monotonic() - since < WAIT_MS) {
+    while (this.#clock.monotonic() - since < this.#waitMs) {
       if (node.leader !== undefined) {
         this.#watch(node);
         const stream = node.streams.open(node.leader, { port, ends });

@@ -7,6 +7,7 @@
  *
  * Connections that nobody can take yet wait: at a failover a client needs to connect only once.
  */
+import { leaderWaitMs } from "../cluster/deadlines.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, RelayedConnection } from "../protocols/open-port.ts";
@@ -25,8 +26,7 @@ const portNames = [
   "mongo",
 ] as const satisfies readonly ListenerName[];
 
-/** How long a connection waits for somebody who takes it, and how many may. */
-const WAIT_MS = 15_000;
+/** How many connections may wait for a server that takes them. */
 const WAITING_MAX = 10_000;
 
 interface Waiting {
@@ -52,7 +52,7 @@ export class NodePorts {
     for (const name of portNames) {
       const address = config[name];
       if (address === undefined) continue;
-      const port = new NodePort(clock);
+      const port = new NodePort(clock, leaderWaitMs(config.cluster?.deadlines));
       try {
         await port.open(address, shared?.(name) ?? openPort);
       } catch (error) {
@@ -95,14 +95,16 @@ export class NodePorts {
 
 class NodePort {
   readonly #clock: Clock;
+  readonly #waitMs: number;
   #opened: OpenedPort | undefined;
   #serving: { readonly acceptor: Acceptor; readonly leads: boolean } | undefined;
   readonly #waiting = new Set<Waiting>();
   readonly #sockets = new Set<ClientSocket>();
   #isClosed = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, waitMs: number) {
     this.#clock = clock;
+    this.#waitMs = waitMs;
   }
 
   get address(): ListenAddress | undefined {
@@ -186,7 +188,7 @@ class NodePort {
       return;
     }
     this.#waiting.add(waiting);
-    this.#clock.after(WAIT_MS, () => {
+    this.#clock.after(this.#waitMs, () => {
       if (this.#waiting.delete(waiting)) waiting.refuse();
     });
   }

@@ -14,6 +14,7 @@ import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { parseProcesses, parseShardPorts } from "./shard-settings.ts";
 
@@ -235,6 +236,12 @@ export const declaration = {
     default: "auto",
     help: "Host at which clients reach this node of a cluster; auto: as it listens",
     check: path,
+  },
+  "cluster-lease": {
+    form: "duration",
+    default: formatDuration(defaultDeadlines.leaseMs),
+    help: "Lease of a cluster's leader: how long it may stall, and how long a failover waits",
+    check: duration(2_000, 600_000),
   },
   "cluster-tls-ca": {
     form: "file",

@@ -38,7 +38,8 @@ test("serverConfig: a server makes backups by itself, also as a node of a cluste
 
 test("serverConfig: files for TLS to the cluster need the cluster, and each other", () => {
   const node = { "node-id": "n1", cluster: "tls://a,b" };
-  assert.deepEqual(configOf(node).cluster, { servers: ["tls://a", "b"], tls: {} });
+  const { servers, tls } = configOf(node).cluster ?? {};
+  assert.deepEqual([servers, tls], [["tls://a", "b"], {}]);
   const [cert, key] = [{ "cluster-tls-cert": "c" }, { "cluster-tls-key": "k" }];
   const whole = { ...node, cluster: "a", "cluster-tls-ca": "ca", ...cert, ...key };
   assert.deepEqual(configOf(whole).cluster?.tls, { ca: "ca", cert: "c", key: "k" });
@@ -52,4 +53,10 @@ test("serverConfig: limits of queries are settings", () => {
   assert.equal(engine.queryTimeoutMs, 5_000);
   assert.equal(engine.queryBucketsMax, 10);
   assert.equal(configOf({ "query-timeout": "0s" }).engine.queryTimeoutMs, 0);
+});
+
+test("serverConfig: the deadlines of a cluster can be made longer, not shorter", () => {
+  const node = { "node-id": "n1", cluster: "a" };
+  assert.equal(configOf({ ...node, "cluster-lease": "1m" }).cluster?.deadlines.leaseMs, 60_000);
+  assert.throws(() => configOf({ ...node, "cluster-lease": "1s" }), /from 2s to 10m/);
 });

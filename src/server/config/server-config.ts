@@ -3,6 +3,7 @@
  * checks across settings.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { Deadlines } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/settings.ts";
 import type { EngineSettings } from "../../engine/settings.ts";
 import { isNatsAddress, shownAddress } from "../../log/jetstream/nats-address.ts";
@@ -70,6 +71,7 @@ export interface ClusterConfig {
   readonly advertise?: string;
   /** Absent: the servers decide whether the connections are encrypted. */
   readonly tls?: ClientTlsFiles;
+  readonly deadlines: Deadlines;
 }
 
 /** Paths of PEM files for connections that this server opens. */
@@ -243,6 +245,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
   return {
     cluster: {
       servers,
+      deadlines: { leaseMs: values["cluster-lease"] },
       ...(isTls ? { tls: tls ?? {} } : {}),
       ...(advertise === "auto" ? {} : { advertise }),
     },

@@ -37,6 +37,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     warn,
     settings: config.engine,
     place: clusterPlace(config, cluster, shard),
+    deadlines: cluster.deadlines,
     isShard: true,
     info: (message) => log.info({}, message),
     lead: async (open) => {
