@@ -10,8 +10,9 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
-import type { NatsTls } from "../log/jetstream/connect-nats.ts";
+import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
+import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import { brokerFindings } from "./broker-findings.ts";
 import type {
@@ -22,16 +23,18 @@ import type {
   StreamCopy,
 } from "./broker-findings.ts";
 
+/** Nothing is asked again here, so a request has this many times the timeout. */
+const REPORT_TIMEOUTS = 5;
+
 /** All that is known of the servers, and what follows from it. */
 export interface BrokerReport extends BrokerFacts {
   /** The worst first; empty when all is as it should be. */
   readonly findings: readonly BrokerFinding[];
 }
 
-export interface BrokerPlace {
+export interface BrokerPlace extends NatsOptions {
   /** As in --cluster. */
   readonly servers: readonly string[];
-  readonly tls?: NatsTls | undefined;
   /** Name of the log. */
   readonly shard: string;
 }
@@ -39,12 +42,13 @@ export interface BrokerPlace {
 /** Asks over `connection`, and each server over one of its own. Rejects without an answer. */
 export async function brokerReport(
   connection: NatsConnection,
-  { servers: addresses, tls, shard }: BrokerPlace,
+  place: BrokerPlace,
 ): Promise<BrokerReport> {
+  const { servers: addresses, shard, timeoutMs = REQUEST_MS } = place;
   const names = [streamNameOf(shard), streamNameOf(`${shard}-lease`)];
   const [servers, streams] = await Promise.all([
-    Promise.all(addresses.map((address) => askServer([address, ...addresses], tls))),
-    Promise.all(names.map((name) => copiesOf(connection, name))),
+    Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
+    Promise.all(names.map((name) => copiesOf(connection, name, REPORT_TIMEOUTS * timeoutMs))),
   ]);
   return { servers, streams, findings: brokerFindings({ servers, streams }) };
 }
@@ -52,11 +56,11 @@ export async function brokerReport(
 /** The first of the addresses; user and password may be in another one. */
 async function askServer(
   servers: readonly [string, ...string[]],
-  tls: NatsTls | undefined,
+  options: NatsOptions,
 ): Promise<BrokerServer> {
   const address = shownAddress(servers[0]);
   try {
-    const connection = await connectNatsServer(servers, tls);
+    const connection = await connectNatsServer(servers, options);
     const { info } = connection;
     await connection.close();
     if (info === undefined) return { address, says: undefined, problem: "it said nothing" };
@@ -68,8 +72,12 @@ async function askServer(
   }
 }
 
-async function copiesOf(connection: NatsConnection, stream: string): Promise<StreamCopies> {
-  const manager = await jetstreamManager(connection, { checkAPI: false });
+async function copiesOf(
+  connection: NatsConnection,
+  stream: string,
+  timeout: number,
+): Promise<StreamCopies> {
+  const manager = await jetstreamManager(connection, { timeout, checkAPI: false });
   const { config, cluster } = await manager.streams.info(stream);
   const leader = cluster?.leader ?? connection.info?.server_name;
   const others = (cluster?.replicas ?? []).map(({ name, current, offline = false }): StreamCopy => {

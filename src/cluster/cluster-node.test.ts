@@ -5,7 +5,7 @@ import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { bytes, rowsOf } from "../../test/support/test-shard.ts";
 import { must } from "../base/assert.ts";
-import { CronosError } from "../base/errors.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
 import { sleep } from "../log/jetstream/sleep.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
@@ -136,6 +136,23 @@ test("a node whose lease runs out during every takeover backs off", async () => 
   assert.deepEqual(world.roles, [...cycle, ...cycle]);
   await untilSettled(clock, stalled.close());
 });
+
+for (const [timeoutMs, outcome] of [[1_000, "UNAVAILABLE"], [5_000, "b"]] as const) {
+  test(`transfer() to a node that stalls for 2.2 s, with timeoutMs ${timeoutMs}`, async () => {
+    const world = new World();
+    const deadlines = { leaseMs: 2_000, timeoutMs };
+    const leader = await world.start("a", { deadlines });
+    await clock.advance(2_000);
+    const own = new NodeClock(clock);
+    const follower = await world.start("b", { clock: own, deadlines });
+    await clock.advance(1_000);
+    own.pause();
+    clock.after(2_200, () => own.resume());
+    const transfer = leader.transfer("b").catch((error: unknown) => toCronosError(error).code);
+    assert.equal(await untilSettled(clock, transfer), outcome);
+    await Promise.all([leader, follower].map((node) => untilSettled(clock, node.close())));
+  });
+}
 
 for (const holder of ["leader", "follower"]) {
   test(`ClusterNode.holdLog() on the ${holder} keeps the log until it is released`, async () => {

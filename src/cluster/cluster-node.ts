@@ -26,12 +26,13 @@ import type { Replica } from "../shard/replica.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
 import { copyRows, throttled } from "./copy-rows.ts";
+import { defaultDeadlines } from "./deadlines.ts";
+import { findSuccessor } from "./find-successor.ts";
 import { nodeViews } from "./node-views.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import { LogHolds } from "./log-holds.ts";
 import type { HeldLog } from "./log-holds.ts";
 import { encodeNews, Members } from "./members.ts";
-import type { News } from "./members.ts";
 import type { ClusterNodeOptions, Leader } from "./node-options.ts";
 import { answerRequest, askNode, requestOf } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
@@ -50,18 +51,14 @@ const RETRY_MS = 500;
 const LEAVE_AGAIN_MS = 10_000;
 /** How long a leader that is closed in order waits for appends in doubt. */
 const CLOSE_MS_MAX = 10_000;
-/** How long a leader prepares its end, and then waits until the next one has what it has. */
-const PREPARE_MS_MAX = 2_000;
-const READY_MS_MAX = 1_000;
 const READY_LOOK_MS = 10;
-/** How long the next one may take for the lease that it was given. */
-const GIVEN_MS_MAX = 1_000;
 /** How long a transfer may take, with the answers to requests in progress. */
 const TRANSFER_MS_MAX = 30_000;
 const TRANSFER_LOOK_MS = 50;
 
 export class ClusterNode {
   readonly #options: ClusterNodeOptions;
+  readonly #timeoutMs: number;
   readonly #lease: LeaderLease;
   readonly #members: Members;
   readonly #holds = new LogHolds();
@@ -98,8 +95,9 @@ export class ClusterNode {
   private constructor(options: ClusterNodeOptions, isCopying: boolean) {
     this.#options = options;
     const { base, clock, name, peers, memtableBytesMax } = options;
+    this.#timeoutMs = (options.deadlines ?? defaultDeadlines).timeoutMs;
     this.#lease = new LeaderLease({ ...options, stream: options.leases, node: name });
-    this.#members = new Members(clock, name);
+    this.#members = new Members(clock, name, this.#timeoutMs);
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);
     this.#backOff = new TakeoverBackOff(clock);
@@ -252,30 +250,10 @@ export class ClusterNode {
     return next;
   }
 
-  /** The node that can lead next: `to`, or the most advanced one that is ready. */
-  async #findNext(to?: string): Promise<string> {
+  #findNext(to?: string): Promise<string> {
     const { clock, peers } = this.#options;
-    const isMeant = ({ node, isJoining, isFull }: News): boolean => {
-      return !isJoining && node === (to ?? node) && (isFull !== true || this.#disk.isFull);
-    };
-    const nodes = this.#members.live.filter(isMeant).sort((a, b) => b.index - a.index);
-    if (nodes.length === 0 && to !== undefined) {
-      throw new CronosError("INVALID_ARGUMENT", `No node ${JSON.stringify(to)} can lead now`);
-    }
-    let problem = new CronosError("UNAVAILABLE", "No other node can lead");
-    if (nodes.length === 0) throw problem;
-    const preparing = this.#leader?.prepare?.() ?? Promise.resolve();
-    await within(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);
-    for (const { node } of nodes) {
-      try {
-        const asking = askNode(peers, node, { kind: "ready", index: this.index });
-        const ready = await within(clock, 2 * READY_MS_MAX, asking);
-        if (ready !== undefined) return ready;
-      } catch (error) {
-        problem = toCronosError(error);
-      }
-    }
-    throw problem;
+    const own = { members: this.#members, leader: this.#leader, index: () => this.index };
+    return findSuccessor({ ...own, clock, peers, timeoutMs: this.#timeoutMs }, to);
   }
 
   async #answer(request: NodeRequest): Promise<string> {
@@ -289,8 +267,9 @@ export class ClusterNode {
 
   async #ready(index: number): Promise<void> {
     const { clock, name } = this.#options;
-    const until = clock.monotonic() + READY_MS_MAX;
+    const until = clock.monotonic() + this.#timeoutMs;
     while (!this.#mayLead || this.index < index) {
+      if (this.#isClosed) throw new CronosError("UNAVAILABLE", `Node ${name} is stopping`);
       if (clock.monotonic() > until) {
         const restS = Math.ceil(this.#backOff.leftMs / 1_000);
         const state =
@@ -486,7 +465,7 @@ export class ClusterNode {
     if (next === undefined || !wasOurs) return;
     // It would find out by itself, but later.
     const taking = askNode(peers, next, { kind: "lead" });
-    await within(clock, GIVEN_MS_MAX, taking).catch(() => undefined);
+    await within(clock, this.#timeoutMs, taking).catch(() => undefined);
   }
 
   async #tick(): Promise<void> {

@@ -1,11 +1,14 @@
 /** The times of a cluster that an operator can set. docs/cluster.md lists what depends on each. */
+import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 
 export interface Deadlines {
   /** How long a claim on the lease holds. */
   readonly leaseMs: number;
+  /** How long a NATS server or another node may take to answer a simple request. */
+  readonly timeoutMs: number;
 }
 
-export const defaultDeadlines: Deadlines = { leaseMs: 2_000 };
+export const defaultDeadlines: Deadlines = { leaseMs: 2_000, timeoutMs: REQUEST_MS };
 
 /** How long a client waits for a leader: the lease, an election of the servers, and a takeover. */
 export function leaderWaitMs({ leaseMs }: Pick<Deadlines, "leaseMs"> = defaultDeadlines): number {

@@ -31,8 +31,6 @@ const OLD_HOLD_MS = 5_000;
 const MORE_THAN_HELD = 1.1;
 /** A look that is answered so long after the one before: the stream had no leader meanwhile. */
 const SILENCE_MS = 1_000;
-/** How long the answer to a claim may take before it is looked for. */
-const ANSWER_MS = 1_000;
 const GIVE_BACK_TRIES = 2;
 /** Claims that are kept; only the last one matters. */
 const KEPT_CLAIMS = 64;
@@ -191,7 +189,7 @@ export class LeaderLease implements Leadership {
       if (isStored && isNewest && ends === this.#ends) this.#granted = sent;
       return isStored;
     });
-    const isStored = (await within(clock, ANSWER_MS, writing)) === true;
+    const isStored = (await within(clock, this.#deadlines.timeoutMs, writing)) === true;
     // Somebody's message is in its place, or ours, whose answer was lost.
     if (!isStored) await this.look().catch(() => undefined);
     return isStored;

@@ -7,9 +7,10 @@ import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ClientAddresses, NodeView } from "./cluster-view.ts";
+import { defaultDeadlines } from "./deadlines.ts";
 
-/** A node that was not heard of for so long may be gone ... */
-const LIVE_MS = 3_500;
+/** A node that was not heard of for so long and one timeout may be gone ... */
+const SILENT_MS = 2_500;
 /** ... and after so long the log is not kept for it any more. */
 const KEPT_MS = 3_600_000;
 
@@ -39,13 +40,15 @@ interface Member extends News {
 export class Members {
   readonly #clock: Clock;
   readonly #node: string;
+  readonly #liveMs: number;
   readonly #members = new Map<string, Member>();
   /** The disk of this node is: another one should lead. */
   isFull = false;
 
-  constructor(clock: Clock, node: string) {
+  constructor(clock: Clock, node: string, timeoutMs = defaultDeadlines.timeoutMs) {
     this.#clock = clock;
     this.#node = node;
+    this.#liveMs = SILENT_MS + timeoutMs;
   }
 
   /** Takes what another node told; what cannot be read is nobody's. */
@@ -57,7 +60,7 @@ export class Members {
 
   /** The others that were heard of lately, the most advanced first. */
   get live(): readonly News[] {
-    return this.#heardWithin(LIVE_MS).sort((a, b) => b.applied - a.applied);
+    return this.#heardWithin(this.#liveMs).sort((a, b) => b.applied - a.applied);
   }
 
   /** All others that were heard of within an hour, and whether that was just now. */

@@ -9,24 +9,32 @@
 import type { NatsConnection, Subscription } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
+import { defaultDeadlines } from "./deadlines.ts";
 import type { Peers } from "./peers.ts";
 
-const answerMsMax = 5_000;
+/** The answer to a transfer needs answers of further nodes, so it has this many timeouts. */
+const ANSWER_TIMEOUTS = 5;
+
+export interface PeerPlace {
+  /** Both: letters, digits, "-" and "_". */
+  readonly shard: string;
+  readonly node: string;
+  readonly timeoutMs?: number | undefined;
+}
 
 export class NatsPeers implements Peers {
   readonly #connection: NatsConnection;
   readonly #subject: string;
   readonly #node: string;
+  readonly #answerMsMax: number;
   readonly #subscriptions: Subscription[] = [];
 
-  /** `shard` and `node`: letters, digits, "-" and "_". The connection is not closed from here. */
-  constructor(
-    connection: NatsConnection,
-    place: { readonly shard: string; readonly node: string },
-  ) {
+  /** The connection is not closed from here. */
+  constructor(connection: NatsConnection, place: PeerPlace) {
     this.#connection = connection;
     this.#subject = `cronosdb.nodes.${place.shard}`;
     this.#node = place.node;
+    this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultDeadlines.timeoutMs);
   }
 
   tell(news: Uint8Array): void {
@@ -41,7 +49,8 @@ export class NatsPeers implements Peers {
   async ask(node: string, question: Uint8Array): Promise<Buffer> {
     try {
       const subject = `${this.#subject}.${node}`;
-      const { data } = await this.#connection.request(subject, question, { timeout: answerMsMax });
+      const timeout = this.#answerMsMax;
+      const { data } = await this.#connection.request(subject, question, { timeout });
       return bufferOf(data);
     } catch (error) {
       const text = isError(error) ? error.message : String(error);

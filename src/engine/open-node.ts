@@ -14,6 +14,7 @@ import type { BrokerReport } from "../cluster/broker-report.ts";
 import { connectPatiently } from "../cluster/connect-patiently.ts";
 import type { NodeConnection, NodePlace } from "../cluster/connect-node.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import { defaultDeadlines } from "../cluster/deadlines.ts";
 import type { HeldLog } from "../cluster/log-holds.ts";
 import type { ClusterNodeOptions, Leader } from "../cluster/node-options.ts";
 import type { NodeStream } from "../cluster/node-stream.ts";
@@ -154,7 +155,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     const process = processOf(node, connection, options);
     closers.push(async () => process?.close(), () => node.close(), () => streams.finish());
     closers.push(async () => process?.stopping());
-    return opened(node, { close, streams, process, connection, clock });
+    return opened(node, { close, streams, process, connection }, options);
   } catch (error) {
     await close();
     throw error;
@@ -163,14 +164,17 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
 
 interface OpenedParts extends Pick<OpenNode, "close" | "streams" | "process"> {
   readonly connection: NodeConnection;
-  readonly clock: Clock;
 }
 
-function opened(node: ClusterNode, { connection, clock, ...rest }: OpenedParts): OpenNode {
+function opened(
+  node: ClusterNode,
+  { connection, ...rest }: OpenedParts,
+  { clock, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+): OpenNode {
   return {
     ...rest,
     report: () => connection.report(),
-    catchUp: () => catchUp(node, { peers: connection.peers, clock }),
+    catchUp: () => catchUp(node, { peers: connection.peers, clock, timeoutMs }),
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
     holdLog: (after) => node.holdLog(after),
     holdLogOf: async (shard, after) => {

@@ -5,7 +5,7 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
 /** Throws INVALID_ARGUMENT when a file for TLS cannot be used. */
 export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
-  const { servers, tls } = cluster;
+  const { servers, tls, deadlines: { timeoutMs } } = cluster;
   if (tls !== undefined) checkClientTls(tls);
-  return { servers, tls, shard: String(shard), node: config.engine.nodeId };
+  return { servers, tls, timeoutMs, shard: String(shard), node: config.engine.nodeId };
 }

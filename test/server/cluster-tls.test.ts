@@ -50,5 +50,5 @@ test("connectNats() does not speak plain text when TLS is asked for", async (t) 
   t.after(() => nats.stop());
   const [address = ""] = nats.addresses;
   await assert.rejects(connectNats([`tls://${address}`]), /does not support 'tls'/);
-  await assert.rejects(connectNats([address], {}), /does not support 'tls'/);
+  await assert.rejects(connectNats([address], { tls: {} }), /does not support 'tls'/);
 });

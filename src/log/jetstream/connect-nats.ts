@@ -3,9 +3,10 @@ import { connect } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { readNatsAddress } from "./nats-address.ts";
+import { REQUEST_MS } from "./shard-stream.ts";
 
-/** Timeout of one handshake: a server that hangs must not delay the attempt with the next one. */
-const HANDSHAKE_MS = 2_000;
+/** A handshake has so many times the timeout: a server that hangs must not delay the next one. */
+const HANDSHAKE_TIMEOUTS = 2;
 
 /**
  * Paths of PEM files. They are read for each connection, so a certificate can be replaced while the
@@ -19,6 +20,12 @@ export interface NatsTls {
   readonly key?: string | undefined;
 }
 
+export interface NatsOptions {
+  readonly tls?: NatsTls | undefined;
+  /** Of a request. Default: REQUEST_MS. */
+  readonly timeoutMs?: number | undefined;
+}
+
 /**
  * Connects to a NATS cluster. `servers` are addresses of any of its servers, `host:port` or
  * `nats://user:password@host:port`; the others are learnt. One user is for all of them. With `tls`,
@@ -28,11 +35,11 @@ export interface NatsTls {
  */
 export async function connectNats(
   servers: readonly string[],
-  tls?: NatsTls,
+  options: NatsOptions = {},
 ): Promise<NatsConnection> {
-  await reachOne(servers, tls);
+  await reachOne(servers, options);
   return connect({
-    ...accessOf(servers, tls),
+    ...accessOf(servers, options),
     maxReconnectAttempts: -1,
     reconnectTimeWait: 250,
     // An unreachable server is detected after 2 of these.
@@ -45,9 +52,9 @@ export async function connectNats(
  * Rejects with what is wrong at all servers. A connection that never gives up would not say so: a
  * server that wants another certificate only ends it, again and again.
  */
-async function reachOne(servers: readonly string[], tls: NatsTls | undefined): Promise<void> {
+async function reachOne(servers: readonly string[], options: NatsOptions): Promise<void> {
   const attempts = servers.map(async (server) => {
-    await (await connectNatsServer([server, ...servers], tls)).close();
+    await (await connectNatsServer([server, ...servers], options)).close();
   });
   try {
     await Promise.any(attempts);
@@ -61,14 +68,14 @@ async function reachOne(servers: readonly string[], tls: NatsTls | undefined): P
 /** Connects to the first of the servers and no other, to ask it something. */
 export function connectNatsServer(
   servers: readonly [string, ...string[]],
-  tls?: NatsTls,
+  options: NatsOptions,
 ): Promise<NatsConnection> {
-  const access = accessOf(servers, tls);
+  const access = accessOf(servers, options);
   const one = { servers: access.servers.slice(0, 1), ignoreClusterUpdates: true };
   return connect({ ...access, ...one, reconnect: false });
 }
 
-function accessOf(servers: readonly string[], tls: NatsTls | undefined) {
+function accessOf(servers: readonly string[], { tls, timeoutMs = REQUEST_MS }: NatsOptions) {
   const addresses = servers.map((server) => {
     return readNatsAddress(server) ?? { isTls: false, user: "", password: "", place: server };
   });
@@ -79,7 +86,7 @@ function accessOf(servers: readonly string[], tls: NatsTls | undefined) {
     ...(named === undefined ? {} : { user: named.user, pass: named.password }),
     ...(isTls ? { tls: fileOptions(tls) } : {}),
     name: "cronosdb",
-    timeout: HANDSHAKE_MS,
+    timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
     // A stack trace for each request costs more than the request.
     noAsyncTraces: true,
   };

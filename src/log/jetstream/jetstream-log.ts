@@ -49,6 +49,8 @@ export interface JetstreamLogOptions {
   readonly shard: string;
   /** Copies of the stream, each on another server. */
   readonly replicas: number;
+  /** Of a request to the servers. */
+  readonly timeoutMs?: number;
   /** The leadership in which the log is opened; an error if the stream has seen a newer one. */
   readonly epoch: Epoch;
   readonly clock: Clock;

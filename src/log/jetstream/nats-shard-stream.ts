@@ -16,6 +16,7 @@ import type { StreamServers } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
 import { fenceHeader } from "./nats-message.ts";
 import { outcomeOfError } from "./publish-outcome.ts";
+import { REQUEST_MS } from "./shard-stream.ts";
 import type {
   MessageFeed,
   PublishOutcome,
@@ -29,12 +30,8 @@ import type { ShardStreamSettings } from "./stream-config.ts";
 /** Room for NATS' own headers and ours in a message. */
 const headerBytesMax = 256;
 
-/**
- * Timeout of requests. A busy cluster answers within this time. Requests to a leader that died are
- * given up after it; electing a new leader takes longer.
- */
-const publishMsMax = 2_000;
-const requestMsMax = 1_000;
+/** A publish also waits for the other servers, so it has this many times the timeout. */
+const PUBLISH_TIMEOUTS = 2;
 
 /**
  * The largest message, whatever the servers take: they drop a connection on which 64 MB wait, to a
@@ -42,7 +39,17 @@ const requestMsMax = 1_000;
  */
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
-export type NatsStreamOptions = ShardStreamSettings & Pick<StreamServers, "warn">;
+export interface NatsStreamOptions extends ShardStreamSettings, Pick<StreamServers, "warn"> {
+  /** Of a request. Default: REQUEST_MS. */
+  readonly timeoutMs?: number | undefined;
+}
+
+interface OpenedStream {
+  readonly shard: string;
+  readonly dataBytesMax: number;
+  readonly madeAt: string;
+  readonly timeoutMs: number;
+}
 
 export class NatsShardStream implements ShardStream {
   readonly name: string;
@@ -53,12 +60,9 @@ export class NatsShardStream implements ShardStream {
   readonly #connection: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
+  readonly #publishMsMax: number;
 
-  private constructor(
-    connection: NatsConnection,
-    manager: JetStreamManager,
-    place: { readonly shard: string; readonly dataBytesMax: number; readonly madeAt: string },
-  ) {
+  private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {
     this.name = streamNameOf(place.shard);
     this.dataBytesMax = place.dataBytesMax;
     this.madeAt = place.madeAt;
@@ -66,6 +70,7 @@ export class NatsShardStream implements ShardStream {
     this.#connection = connection;
     this.#publisher = jetstream(connection);
     this.#manager = manager;
+    this.#publishMsMax = PUBLISH_TIMEOUTS * place.timeoutMs;
   }
 
   /**
@@ -80,15 +85,15 @@ export class NatsShardStream implements ShardStream {
     if (payloadBytesMax === undefined) {
       throw new CronosError("UNAVAILABLE", "Cannot open a stream: NATS is not connected");
     }
-    const { shard, warn } = options;
+    const { shard, warn, timeoutMs = REQUEST_MS } = options;
     const managerOf = (timeout: number): Promise<JetStreamManager> => {
       return jetstreamManager(connection, { timeout, checkAPI: false });
     };
-    const streams = async (timeoutMs: number) => (await managerOf(timeoutMs)).streams;
+    const streams = async (timeout: number) => (await managerOf(timeout)).streams;
     const madeAt = await ensureStream({ clock: new RealClock(), streams, warn }, options);
-    const manager = await managerOf(requestMsMax);
+    const manager = await managerOf(timeoutMs);
     const dataBytesMax = Math.min(payloadBytesMax, PAYLOAD_BYTES_MAX) - headerBytesMax;
-    return new NatsShardStream(connection, manager, { shard, dataBytesMax, madeAt });
+    return new NatsShardStream(connection, manager, { shard, dataBytesMax, madeAt, timeoutMs });
   }
 
   isClosed(): boolean {
@@ -100,7 +105,7 @@ export class NatsShardStream implements ShardStream {
     if (fence > 0) ours.set(fenceHeader, String(fence));
     try {
       const expect = { lastSequence: sequence - 1 };
-      const options = { headers: ours, expect, timeout: publishMsMax };
+      const options = { headers: ours, expect, timeout: this.#publishMsMax };
       const ack = await this.#publisher.publish(this.#subject, data, options);
       if (ack.seq === sequence && ack.stream === this.name) return { kind: "stored" };
       const problem = `acknowledged as sequence ${ack.seq} of stream ${ack.stream}`;

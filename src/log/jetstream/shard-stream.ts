@@ -37,6 +37,12 @@ export interface StreamState {
   readonly bytes: number;
 }
 
+/**
+ * The default timeout of a request. A busy cluster answers within this time. Requests to a leader
+ * that died are given up after it; electing a new leader takes longer.
+ */
+export const REQUEST_MS = 1_000;
+
 /** A feed that says nothing for so long is given up; it answers within 2 s when nothing comes. */
 export const feedSilenceMsMax = 6_000;
 

@@ -243,6 +243,12 @@ export const declaration = {
     help: "Lease of a cluster's leader: how long it may stall, and how long a failover waits",
     check: duration(2_000, 600_000),
   },
+  "cluster-timeout": {
+    form: "duration",
+    default: formatDuration(defaultDeadlines.timeoutMs),
+    help: "How long a NATS server or another node may take to answer a simple request",
+    check: duration(1_000, 60_000),
+  },
   "cluster-tls-ca": {
     form: "file",
     default: "off",

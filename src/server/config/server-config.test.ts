@@ -57,6 +57,7 @@ test("serverConfig: limits of queries are settings", () => {
 
 test("serverConfig: the deadlines of a cluster can be made longer, not shorter", () => {
   const node = { "node-id": "n1", cluster: "a" };
-  assert.equal(configOf({ ...node, "cluster-lease": "1m" }).cluster?.deadlines.leaseMs, 60_000);
+  const { cluster } = configOf({ ...node, "cluster-lease": "1m", "cluster-timeout": "5s" });
+  assert.deepEqual(cluster?.deadlines, { leaseMs: 60_000, timeoutMs: 5_000 });
   assert.throws(() => configOf({ ...node, "cluster-lease": "1s" }), /from 2s to 10m/);
 });

@@ -245,7 +245,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
   return {
     cluster: {
       servers,
-      deadlines: { leaseMs: values["cluster-lease"] },
+      deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
       ...(isTls ? { tls: tls ?? {} } : {}),
       ...(advertise === "auto" ? {} : { advertise }),
     },

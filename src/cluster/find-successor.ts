@@ -1,0 +1,48 @@
+/** For a hand-over: finds the node that leads next, and waits until it has all records. */
+import { CronosError, toCronosError } from "../base/errors.ts";
+import { within } from "../log/jetstream/sleep.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Members, News } from "./members.ts";
+import type { Leader } from "./node-options.ts";
+import { askNode } from "./node-request.ts";
+import type { Peers } from "./peers.ts";
+
+/** How long a leader prepares its end. The hand-over also works without. */
+const PREPARE_MS_MAX = 2_000;
+
+export interface Predecessor {
+  readonly clock: Clock;
+  readonly peers: Peers;
+  readonly members: Members;
+  readonly leader: Leader | undefined;
+  /** The newest record. */
+  readonly index: () => number;
+  /** How long the other node waits until it is ready, and how long its answer may take. */
+  readonly timeoutMs: number;
+}
+
+/** `to`, or the most advanced node that is ready. Throws INVALID_ARGUMENT, UNAVAILABLE. */
+export async function findSuccessor(own: Predecessor, to: string | undefined): Promise<string> {
+  const { clock, peers, members, leader, index, timeoutMs } = own;
+  const isMeant = ({ node, isJoining, isFull }: News): boolean => {
+    return !isJoining && node === (to ?? node) && (isFull !== true || members.isFull);
+  };
+  const nodes = members.live.filter(isMeant).sort((a, b) => b.index - a.index);
+  if (nodes.length === 0 && to !== undefined) {
+    throw new CronosError("INVALID_ARGUMENT", `No node ${JSON.stringify(to)} can lead now`);
+  }
+  let problem = new CronosError("UNAVAILABLE", "No other node can lead");
+  if (nodes.length === 0) throw problem;
+  const preparing = leader?.prepare?.() ?? Promise.resolve();
+  await within(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);
+  for (const { node } of nodes) {
+    try {
+      const asking = askNode(peers, node, { kind: "ready", index: index() });
+      const ready = await within(clock, 2 * timeoutMs, asking);
+      if (ready !== undefined) return ready;
+    } catch (error) {
+      problem = toCronosError(error);
+    }
+  }
+  throw problem;
+}
