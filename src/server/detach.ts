@@ -12,9 +12,6 @@ import { clusterPlace } from "./cluster-place.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { ServerParts } from "./server.ts";
 
-/** How long a node that stops reads the logs. Docker waits for 10 s before it kills. */
-const ALIGN_MS_MAX = 4_000;
-
 type Parts = Pick<ServerParts, "clock" | "log">;
 
 /** What happens before the directory is opened alone. */
@@ -33,7 +30,7 @@ export async function alignAtStop(config: ServerConfig, parts: Parts): Promise<v
   await withStoppedShards(config.dataDir, options, async (shards) => {
     // One that has a log of its own was stopped on its way into the cluster.
     if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;
-    await alignShards(shards, { ...options, connect, patienceMs: ALIGN_MS_MAX });
+    await alignShards(shards, { ...options, connect, patienceMs: config.cluster?.alignMs });
   });
 }
 

@@ -249,6 +249,13 @@ export const declaration = {
     help: "How long a NATS server or another node may take to answer a simple request",
     check: duration(1_000, 60_000),
   },
+  "cluster-align-timeout": {
+    form: "duration",
+    // Docker waits for 10 s before it kills.
+    default: "4s",
+    help: "How long a node that stops reads the logs, to bring its shards to one moment",
+    check: duration(1_000, 3_600_000),
+  },
   "cluster-tls-ca": {
     form: "file",
     default: "off",

@@ -123,7 +123,8 @@ test("serverConfig() takes the servers of a cluster, and a name for the node", (
   const flags = { cluster: "nats://a:4222, b:4222,c", "node-id": "n1" };
   const { cluster } = serverConfig(readSettings({ ...nothing, flags }).values);
   const deadlines = { leaseMs: 2_000, timeoutMs: 1_000 };
-  assert.deepEqual(cluster, { servers: ["nats://a:4222", "b:4222", "c"], deadlines });
+  const servers = ["nats://a:4222", "b:4222", "c"];
+  assert.deepEqual(cluster, { servers, deadlines, alignMs: 4_000 });
 });
 
 test("serverConfig() refuses what cannot be served", () => {

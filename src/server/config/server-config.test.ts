@@ -55,9 +55,10 @@ test("serverConfig: limits of queries are settings", () => {
   assert.equal(configOf({ "query-timeout": "0s" }).engine.queryTimeoutMs, 0);
 });
 
-test("serverConfig: the deadlines of a cluster can be made longer, not shorter", () => {
+test("serverConfig: the deadlines of a cluster are settings", () => {
   const node = { "node-id": "n1", cluster: "a" };
   const { cluster } = configOf({ ...node, "cluster-lease": "1m", "cluster-timeout": "5s" });
   assert.deepEqual(cluster?.deadlines, { leaseMs: 60_000, timeoutMs: 5_000 });
+  assert.equal(configOf({ ...node, "cluster-align-timeout": "1m" }).cluster?.alignMs, 60_000);
   assert.throws(() => configOf({ ...node, "cluster-lease": "1s" }), /from 2s to 10m/);
 });

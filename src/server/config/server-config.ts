@@ -72,6 +72,8 @@ export interface ClusterConfig {
   /** Absent: the servers decide whether the connections are encrypted. */
   readonly tls?: ClientTlsFiles;
   readonly deadlines: Deadlines;
+  /** How long a node with several shards reads the logs when it stops. */
+  readonly alignMs: number;
 }
 
 /** Paths of PEM files for connections that this server opens. */
@@ -246,6 +248,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     cluster: {
       servers,
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
+      alignMs: values["cluster-align-timeout"],
       ...(isTls ? { tls: tls ?? {} } : {}),
       ...(advertise === "auto" ? {} : { advertise }),
     },
