@@ -1,4 +1,4 @@
-/** Lets a node that follows wait until it has what the leader has now. */
+/** Lets a follower wait until it has what the leader has now. */
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 import { askNode } from "./node-request.ts";
@@ -13,13 +13,18 @@ export interface CatchUpParts {
   readonly timeoutMs: number;
 }
 
+/**
+ * False: the leader is there, and this node still lacks some of its records. The last known leader
+ * is asked even if its lease seems to be over: a follower that stalled has missed the renewals.
+ */
 export async function catchUp(
-  node: { readonly leader: string | undefined; readonly index: number },
+  node: { readonly lastLeader: string | undefined; readonly index: number },
   { peers, clock, timeoutMs }: CatchUpParts,
-): Promise<void> {
-  if (node.leader === undefined) return;
+): Promise<boolean> {
+  if (node.lastLeader === undefined) return true;
   const until = clock.monotonic() + 2 * timeoutMs;
-  const asking = askNode(peers, node.leader, { kind: "index" });
-  const wanted = Number(await within(clock, 2 * timeoutMs, asking).catch(() => 0));
+  const asking = askNode(peers, node.lastLeader, { kind: "index" });
+  const wanted = Number((await within(clock, 2 * timeoutMs, asking).catch(() => undefined)) ?? 0);
   while (node.index < wanted && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+  return node.index >= wanted;
 }

@@ -11,6 +11,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { Shard } from "../shard/shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
+import { catchUp } from "./catch-up.ts";
 import { ClusterNode } from "./cluster-node.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { Role } from "./cluster-view.ts";
@@ -153,6 +154,26 @@ for (const [timeoutMs, outcome] of [[1_000, "UNAVAILABLE"], [5_000, "b"]] as con
     await Promise.all([leader, follower].map((node) => untilSettled(clock, node.close())));
   });
 }
+
+test("catchUp() asks the leader although the follower has missed its renewals", async () => {
+  const world = new World();
+  const leader = await world.start("a");
+  await clock.advance(2_000);
+  const own = new NodeClock(clock);
+  const follower = await world.start("b", { clock: own });
+  await clock.advance(1_000);
+  own.pause();
+  await untilSettled(clock, must(world.shard).execute((tx) => tx.put("login", bytes("1"))));
+  await clock.advance(3_000);
+  assert.equal(follower.leader, undefined);
+  const parts = { peers: world.network.connect("asker", clock), clock, timeoutMs: 1_000 };
+  assert.equal(await untilSettled(clock, catchUp(follower, parts)), false);
+  const catching = catchUp(follower, parts);
+  own.resume();
+  assert.equal(await untilSettled(clock, catching), true);
+  assert.equal(follower.index, leader.index);
+  await Promise.all([leader, follower].map((node) => untilSettled(clock, node.close())));
+});
 
 for (const holder of ["leader", "follower"]) {
   test(`ClusterNode.holdLog() on the ${holder} keeps the log until it is released`, async () => {

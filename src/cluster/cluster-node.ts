@@ -150,6 +150,11 @@ export class ClusterNode {
     return this.#lease.freeForMs < 0 || this.#lease.isHeld ? this.#lease.claim.node : undefined;
   }
 
+  /** The same, also when its lease is over as far as this node knows. */
+  get lastLeader(): string | undefined {
+    return this.#lease.claim.node || undefined;
+  }
+
   /** How long this node has not had all records that others have. */
   get lagMs(): number {
     const now = this.#options.clock.monotonic();

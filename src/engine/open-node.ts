@@ -79,7 +79,7 @@ export interface OpenNode {
   /** See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
   /** See catchUp(). */
-  catchUp(): Promise<void>;
+  catchUp(): Promise<boolean>;
   /** See ClusterNode.holdLog(). */
   holdLog(after?: number): HeldLog;
   /** What the NATS servers are like now. Rejects without an answer. */

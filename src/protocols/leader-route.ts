@@ -32,8 +32,11 @@ export interface LeaderRoute {
   readonly isPartial: boolean;
   /** As refresh(), for all shards and before an old read. False: the leader must answer it. */
   showAll(): Promise<boolean>;
-  /** Resolves when this node has what the leader has now, or after a short time without. */
-  catchUp(): Promise<void>;
+  /**
+   * Resolves when this node has what the leader has now, or after a short time without. False: the
+   * leader is there, and has more.
+   */
+  catchUp(): Promise<boolean>;
   /** Shows the newest state that this node has; called before it is read: see Engine.refresh(). */
   refresh(what?: RefreshedPart): void;
 }

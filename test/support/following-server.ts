@@ -29,7 +29,7 @@ export async function followingServer(t: TestContext) {
   const leader = await Server.start(config, { ...parts, openEngine: async () => led });
   const passedOn = new Set<RelayedConnection>();
   /** breaks: connections to the node that leads end as soon as they are there. */
-  const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => {} };
+  const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => true };
   const cluster = () => {
     return { ...alone, node: "follower", leader: state.leads ? "leader" : undefined };
   };

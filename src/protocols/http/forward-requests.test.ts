@@ -63,8 +63,17 @@ test("forwardRequests() tells of a session when this node has caught up", async 
     return ((await answer.json()) as { readonly expiresAt?: number }).expiresAt;
   };
   assert.equal(await ask(), expiresAt);
-  state.catchUp = () => old.users.logins.end(token);
+  state.catchUp = () => old.users.logins.end(token).then(() => true);
   assert.equal(await ask(), undefined);
+});
+
+test("forwardRequests() asks the leader about a session while this node is behind", async (t) => {
+  const { http, led, state } = await followingServer(t);
+  const { token, expiresAt } = await led.users.logins.begin("default", undefined);
+  const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
+  state.catchUp = async () => false;
+  const answer = await fetch(`${http}/session`, { headers });
+  assert.equal(((await answer.json()) as { readonly expiresAt?: number }).expiresAt, expiresAt);
 });
 
 test("withoutStale() takes out that parameter and no other", () => {

@@ -29,7 +29,8 @@ export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSe
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
     if (isSession && request.headers.cookie !== undefined) {
       // It may have logged in or out just now, which the leader has stored.
-      return void leader.catchUp().then(() => {
+      return void leader.catchUp().then((isCurrent) => {
+        if (!isCurrent) return pass();
         leader.refresh("logins");
         answer();
       });

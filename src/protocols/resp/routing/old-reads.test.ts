@@ -42,7 +42,7 @@ test("a copy that goes by another map leaves the answer to the leader", async (t
   const { all, keys, node, client, gets } = await behind(t);
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
   const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
-  const leader = { ...route, catchUp: async () => {}, showAll: async () => true };
+  const leader = { ...route, catchUp: async () => true, showAll: async () => true };
   const follower = await node.connect(0, { leader });
   assert.deepEqual(await follower.pipeline("READONLY", ...gets), ["OK", "old", "new", "old"]);
   await all.spreadOver(2);
