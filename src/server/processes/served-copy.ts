@@ -39,6 +39,7 @@ export function copyServer(
     last?.close();
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);
-    return { oldReads, show: () => copies.show(), close: () => copies.close() };
+    const show = () => copies.show(config.cluster?.deadlines.timeoutMs);
+    return { oldReads, show, close: () => copies.close() };
   };
 }

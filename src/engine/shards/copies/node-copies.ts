@@ -5,6 +5,7 @@
  * Each copy is of another moment. That is harmless unless data has moved between them, so each says
  * whether it has what the one who asks expects. If not, the leaders answer.
  */
+import { defaultDeadlines } from "../../../cluster/deadlines.ts";
 import { Links } from "../../../cluster/links.ts";
 import type { LinksParts, Service } from "../../../cluster/links.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -22,8 +23,6 @@ import { hasReached } from "../rows.ts";
 import type { OtherShards } from "../shards.ts";
 import { CopiedKeys } from "./copied-keys.ts";
 
-/** How long a copy is waited for, before the leaders are asked instead. */
-const SHOW_MS_MAX = 2_000;
 const reads = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 
 export type CopiesOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
@@ -71,14 +70,17 @@ export class NodeCopies {
     for (let shard = META; shard < links.own; shard++) links.dial(shard);
   }
 
-  /** On the meta shard, before its database is read. False: the copies cannot answer now. */
-  async show(): Promise<boolean> {
+  /**
+   * On the meta shard, before its database is read. False: the copies cannot answer now, or have
+   * not answered within twice the timeout, and the leaders are asked instead.
+   */
+  async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
     const [{ version, shards }, shares] = [this.keys.map, this.#topics.shares];
     const shown = shards.map((shard) => {
       return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
     });
-    const all = within(this.#engine.shardParts.clock, SHOW_MS_MAX, Promise.all(shown));
+    const all = within(this.#engine.shardParts.clock, 2 * timeoutMs, Promise.all(shown));
     return (await all.catch(() => undefined))?.every(Boolean) === true;
   }
 
