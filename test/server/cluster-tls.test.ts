@@ -14,7 +14,7 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
   const authority = new Authority();
   const files = writeFiles(t, { ...authority.issue(), ca: authority.cert });
   const own = writeFiles(t, { ...authority.issue(), strange: new Authority("Other").cert });
-  const nats = await NatsCluster.start(program, files);
+  const nats = await NatsCluster.start(program, { access: files });
   t.after(() => nats.stop());
   const dataDir = join(dirname(own.cert), "data");
   const servers = nats.addresses.map((address) => `tls://${address}`).join(",");

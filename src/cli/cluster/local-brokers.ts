@@ -26,6 +26,11 @@ export interface NatsUser {
   readonly password: string;
 }
 
+/** One account with JetStream for each user: none sees the streams or subjects of another. */
+export interface NatsAccounts {
+  readonly accounts: readonly NatsUser[];
+}
+
 /** Paths of PEM files: the servers speak only TLS, and ask clients for a certificate. */
 export interface NatsTlsFiles {
   readonly ca: string;
@@ -41,12 +46,20 @@ export interface BrokerRoutes {
   readonly advertised: string;
 }
 
+export interface BrokerOptions {
+  readonly access?: NatsUser | NatsAccounts | NatsTlsFiles;
+  readonly between?: BrokerRoutes;
+  /** In process groups of their own, so that Ctrl-C does not end them before their clients. */
+  readonly isDetached?: boolean;
+}
+
 interface ServerPlan {
   readonly name: string;
   readonly clientPort: number;
   readonly routePort: number;
   readonly monitorPort: number;
   readonly configPath: string;
+  readonly isDetached: boolean;
 }
 
 /** Three servers: LocalBrokers.start() starts them, stop() gives everything back. */
@@ -70,14 +83,10 @@ export class LocalBrokers {
    * Starts all servers and waits until JetStream has a leader and every server is part of it.
    * `program`: the path of nats-server (real-server.ts finds it).
    */
-  static async start(
-    program: string,
-    access?: NatsUser | NatsTlsFiles,
-    between?: BrokerRoutes,
-  ): Promise<LocalBrokers> {
+  static async start(program: string, options: BrokerOptions = {}): Promise<LocalBrokers> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await LocalBrokers.#startOnce(program, access, between);
+        return await LocalBrokers.#startOnce(program, options);
       } catch (error) {
         // Another process may have taken a port meanwhile.
         if (attempt === ATTEMPTS_MAX) throw error;
@@ -85,18 +94,14 @@ export class LocalBrokers {
     }
   }
 
-  static async #startOnce(
-    program: string,
-    access?: NatsUser | NatsTlsFiles,
-    between?: BrokerRoutes,
-  ): Promise<LocalBrokers> {
+  static async #startOnce(program: string, options: BrokerOptions): Promise<LocalBrokers> {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
-    const plans = await planServers(directory, access, between);
+    const plans = await planServers(directory, options);
     const cluster = new LocalBrokers(program, directory, plans);
     try {
       for (const plan of plans) cluster.#spawn(plan);
       await Promise.race([Promise.all(plans.map(waitUntilHealthy)), cluster.#endedEarly()]);
-      await waitUntilComplete(must(plans[0]));
+      await waitUntilComplete(plans);
     } catch (error) {
       await cluster.stop();
       throw error;
@@ -162,8 +167,7 @@ export class LocalBrokers {
   #spawn(plan: ServerPlan): ChildProcess {
     const child = spawn(this.#program, ["-c", plan.configPath], {
       stdio: "ignore",
-      // Ctrl-C ends the whole group of a program, which may still need them.
-      detached: true,
+      detached: plan.isDetached,
     });
     child.unref();
     this.#running.set(plan.name, child);
@@ -173,8 +177,7 @@ export class LocalBrokers {
 
 async function planServers(
   directory: string,
-  access?: NatsUser | NatsTlsFiles,
-  between?: BrokerRoutes,
+  { access, between, isDetached = false }: BrokerOptions,
 ): Promise<ServerPlan[]> {
   const ports = await Promise.all(Array.from({ length: serverCount * 3 }, ownPort));
   const plans: ServerPlan[] = [];
@@ -186,6 +189,7 @@ async function planServers(
       routePort: must(ports[at * 3 + 1]),
       monitorPort: must(ports[at * 3 + 2]),
       configPath: join(directory, `${name}.conf`),
+      isDetached,
     });
   }
   for (const plan of plans) {
@@ -213,8 +217,14 @@ async function routesText(
   return `routes: [${routes.join(", ")}]${told ?? ""}`;
 }
 
-function accessText(access: NatsUser | NatsTlsFiles | undefined): string {
+function accessText(access: BrokerOptions["access"]): string {
   if (access === undefined) return "";
+  if ("accounts" in access) {
+    const accounts = access.accounts.map(({ user, password }) => {
+      return `"${user}": { jetstream: on, users: [{ user: "${user}", password: "${password}" }] }`;
+    });
+    return `accounts {\n${accounts.join("\n")}\n}\n`;
+  }
   if ("user" in access) {
     return `authorization { user: "${access.user}", password: "${access.password}" }\n`;
   }
@@ -242,18 +252,21 @@ async function waitUntilHealthy(plan: ServerPlan): Promise<void> {
   });
 }
 
-/** Streams with three replicas can be made only once all three servers are known. */
-async function waitUntilComplete(plan: ServerPlan): Promise<void> {
-  await poll("JetStream knows all servers", async () => {
-    const answer = await fetch(`http://127.0.0.1:${plan.monitorPort}/jsz`);
-    const body: unknown = await answer.json();
-    return JSON.stringify(body).includes(`"cluster_size":${serverCount}`) && hasLeader(body);
-  });
+/** What /jsz says of the servers of JetStream. Only their leader lists the others. */
+interface JetStreamState {
+  readonly meta_cluster?: { readonly replicas?: readonly { readonly current: boolean }[] };
 }
 
-function hasLeader(body: unknown): boolean {
-  const found = /"leader":"([^"]*)"/.exec(JSON.stringify(body));
-  return found !== null && found[1] !== "";
+/** Streams with three replicas can be made only once the leader has heard of all three servers. */
+async function waitUntilComplete(plans: readonly ServerPlan[]): Promise<void> {
+  const leadsAll = async ({ monitorPort }: ServerPlan): Promise<boolean> => {
+    const answer = await fetch(`http://127.0.0.1:${monitorPort}/jsz`);
+    const others = ((await answer.json()) as JetStreamState).meta_cluster?.replicas ?? [];
+    return others.filter(({ current }) => current).length === serverCount - 1;
+  };
+  await poll("JetStream knows all servers", async () => {
+    return (await Promise.all(plans.map(leadsAll))).includes(true);
+  });
 }
 
 async function poll(what: string, check: () => Promise<boolean>): Promise<void> {

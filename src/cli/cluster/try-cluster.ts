@@ -38,7 +38,7 @@ export async function tryCluster(
   });
   const broker = findBroker();
   print("Starting three NATS servers and three nodes …");
-  const brokers = await LocalBrokers.start(broker);
+  const brokers = await LocalBrokers.start(broker, { isDetached: true });
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-try-"));
   const nodes = names.map((name, at) => {
     return new LocalNode({ name, at, directory, servers: brokers.addresses, print, ports });

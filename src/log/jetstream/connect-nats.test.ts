@@ -29,7 +29,7 @@ test("isNatsAddress() takes a host, with a port and a user if need be", () => {
 test("connectNats() gives name and password to servers that ask for them", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await NatsCluster.start(program, { user: "me", password: "s@cret" });
+  const cluster = await NatsCluster.start(program, { access: { user: "me", password: "s@cret" } });
   t.after(() => cluster.stop());
   const [first = "", ...others] = cluster.addresses;
   await assert.rejects(connectNats(cluster.addresses));

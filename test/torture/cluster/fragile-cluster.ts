@@ -66,12 +66,14 @@ export class FragileCluster {
     };
     const nowhere = await NetworkLink.to(0);
     nowhere.state = "refused";
-    const nats = await NatsCluster.start(program, undefined, {
-      // One of two connects to the other, so that there is one link.
-      route: async (from, to, address) => {
-        return from < to ? between(`broker ${from}`, `broker ${to}`, address) : nowhere.address;
+    const nats = await NatsCluster.start(program, {
+      between: {
+        // One of two connects to the other, so that there is one link.
+        route: async (from, to, address) => {
+          return from < to ? between(`broker ${from}`, `broker ${to}`, address) : nowhere.address;
+        },
+        advertised: nowhere.address,
       },
-      advertised: nowhere.address,
     });
     links.push({ from: "", to: "", link: nowhere });
     const disks = await makeDisks();
