@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { ownPort } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
+import { patient } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";
 import { endOf, startCommand } from "./server-process.ts";
 import type { ProcessEnd } from "./server-process.ts";
@@ -21,6 +22,9 @@ export interface NodeOptions {
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
+
+/** For a node that is expected not to start: it opens its ports before it finds out. */
+export const anyPorts = ["--grpc-addr=:0", "--http-addr=:0", "--resp-addr=:0"];
 
 /** Of a process that was not running. */
 const noEnd: ProcessEnd = { code: null, signal: null, stdout: "", stderr: "" };
@@ -139,7 +143,7 @@ export class NodeProcess {
 
   /** The cluster as this node sees it; undefined: it does not answer. */
   async view(): Promise<ClusterView | undefined> {
-    const signal = AbortSignal.timeout(1_000);
+    const signal = AbortSignal.timeout(patient.timeoutMs);
     const asked = fetch(this.url("/api/v1/cluster"), { signal });
     return asked.then((answer) => answer.json() as Promise<ClusterView>).catch(() => undefined);
   }

@@ -12,6 +12,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { Follower } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
+import { patient } from "./cluster-deadlines.ts";
 
 /**
  * A hash of all rows for each data directory, with the rest of the log applied to them. No node may
@@ -21,9 +22,9 @@ export async function rowsOfNodes(
   servers: readonly string[],
   directories: readonly string[],
 ): Promise<readonly string[]> {
-  const connection = await connectNats(servers);
+  const connection = await connectNats(servers, patient);
   try {
-    const stream = await NatsShardStream.open(connection, { shard: "0", replicas: 3 });
+    const stream = await NatsShardStream.open(connection, { ...patient, shard: "0", replicas: 3 });
     const { head } = await readTail(stream, new RealClock());
     const index = head?.record.index ?? 0;
     return await Promise.all(directories.map((directory) => rowsAt(index, directory, stream)));

@@ -2,43 +2,46 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import type { NatsAccount } from "./nats-account.ts";
 import type { NatsCluster } from "./nats-cluster.ts";
 import { NodeProcess } from "./node-process.ts";
 import type { NodeOptions } from "./node-process.ts";
+import { until } from "./until.ts";
 
 const names = ["n1", "n2", "n3"];
-const waitMsMax = 120_000;
-const lookMs = 10;
-const settledLookMs = 100;
+const LOG_CHARACTERS_MAX = 4_000;
 
 export interface ClusterOptions {
   /** For all nodes. */
   readonly flags?: readonly string[];
-  /** What is different for one of them. */
+  /** What is different for one of them. Its flags come after those for all. */
   readonly optionsOf?: (name: string) => Promise<Partial<NodeOptions>>;
 }
 
-export class ServerCluster {
-  readonly nats: NatsCluster;
+export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
+  readonly nats: Nats;
   readonly directory: string;
   readonly nodes: readonly NodeProcess[];
 
-  private constructor(nats: NatsCluster, directory: string, nodes: readonly NodeProcess[]) {
+  private constructor(nats: Nats, directory: string, nodes: readonly NodeProcess[]) {
     this.nats = nats;
     this.directory = directory;
     this.nodes = nodes;
   }
 
   /** Resolves when all nodes serve clients. */
-  static async start(nats: NatsCluster, options: ClusterOptions = {}): Promise<ServerCluster> {
+  static async start<Nats extends NatsAccount>(
+    nats: Nats,
+    options: ClusterOptions = {},
+  ): Promise<ServerCluster<Nats>> {
     const { flags = [], optionsOf } = options;
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-cluster-"));
     const nodes: NodeProcess[] = [];
     for (const name of names) {
       const own = await optionsOf?.(name);
       const place = { name, directory: join(directory, name), servers: nats.addresses };
-      nodes.push(await NodeProcess.plan({ ...place, flags, ...own }));
+      const allFlags = [...flags, ...(own?.flags ?? [])];
+      nodes.push(await NodeProcess.plan({ ...place, ...own, flags: allFlags }));
     }
     const cluster = new ServerCluster(nats, directory, nodes);
     try {
@@ -50,13 +53,9 @@ export class ServerCluster {
     return cluster;
   }
 
-  /** Waits for a node that leads, other than `not`. */
-  async leader(not?: NodeProcess): Promise<NodeProcess> {
-    for (const until = performance.now() + waitMsMax; ; await sleep(lookMs)) {
-      const found = this.nodes.find((node) => node !== not && node.role === "leading");
-      if (found !== undefined) return found;
-      if (performance.now() > until) throw new Error(`No node leads: ${this.#roles}`);
-    }
+  /** Waits for a leader other than `not`. */
+  leader(not?: NodeProcess): Promise<NodeProcess> {
+    return this.until(() => this.nodes.find((node) => node !== not && node.role === "leading"));
   }
 
   /** All others that run. */
@@ -64,33 +63,46 @@ export class ServerCluster {
     return this.nodes.filter((node) => node !== leader && node.isRunning);
   }
 
-  /** Waits until one leads, and the others have what it had when it was asked. */
-  async settled(): Promise<NodeProcess> {
-    let newest: number | undefined;
-    for (const until = performance.now() + waitMsMax; ; await sleep(settledLookMs)) {
+  /**
+   * Waits until all nodes know the leader and one another, and have what the leader had when it
+   * was asked. Resolves with the leader.
+   */
+  settled(): Promise<NodeProcess> {
+    let wanted: number | undefined;
+    return this.until(async () => {
       const leader = await this.leader();
-      const told = (await leader.view())?.nodes ?? [];
-      const live = told.filter(({ role }) => role === "leading" || role === "following");
-      if (live.length === names.length) {
-        newest ??= Math.max(...live.map(({ index }) => index));
-        const wanted = newest;
-        if (live.every(({ index }) => index >= wanted)) return leader;
+      for (const node of [leader, ...this.nodes.filter((each) => each !== leader)]) {
+        const view = await node.view();
+        if (view?.leader !== leader.name) return undefined;
+        const live = view.nodes.filter(({ name, role }) => {
+          return role === (name === leader.name ? "leading" : "following");
+        });
+        if (live.length < names.length) return undefined;
+        const indexes = live.map(({ index }) => index);
+        wanted ??= Math.max(...indexes);
+        if (Math.min(...indexes) < wanted) return undefined;
       }
-      if (performance.now() > until) throw new Error(`Nodes do not settle: ${this.#roles}`);
-    }
+      return leader;
+    });
   }
 
-  /** Ends all processes, those of NATS too, and removes what they stored. */
+  /** As until(); a failure shows the logs of the nodes. */
+  until<T>(probe: Parameters<typeof until<T>>[0]): Promise<T> {
+    return until(probe, { explain: () => this.logs });
+  }
+
+  /** The end of what each node has logged. */
+  get logs(): string {
+    const logs = this.nodes.map(({ name, isRunning, role = "following", log }) => {
+      return `== ${name}: ${isRunning ? role : "not running"}\n${log.slice(-LOG_CHARACTERS_MAX)}`;
+    });
+    return logs.join("\n");
+  }
+
+  /** Ends all processes, those of NATS too unless they are shared, and removes what they stored. */
   async close(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.stop("SIGKILL")));
     await this.nats.stop();
     await rm(this.directory, { recursive: true, force: true });
-  }
-
-  get #roles(): string {
-    const roles = this.nodes.map(({ name, isRunning, role = "following" }) => {
-      return `${name} ${isRunning ? role : "not running"}`;
-    });
-    return roles.join(", ");
   }
 }

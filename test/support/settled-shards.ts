@@ -1,0 +1,27 @@
+/** Waiting for a real cluster with two shards. */
+import { isCronosError } from "../../src/base/errors.ts";
+import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import type { ShardsStatus } from "../../src/engine/shards/shard-control.ts";
+import type { NodeProcess } from "./node-process.ts";
+import { until } from "./until.ts";
+
+export const twoShards: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
+
+/** Waits until nothing moves, and each shard has a leader and so many followers. */
+export function settledShards(node: NodeProcess, followers: number): Promise<ShardsStatus> {
+  let last: unknown;
+  const probe = async (): Promise<ShardsStatus | false> => {
+    const status = await readShards(node.url("")).catch((error: unknown) => {
+      // While the meta shard has no leader.
+      if (!isCronosError(error, "UNAVAILABLE")) throw error;
+      last = error.message;
+    });
+    if (status === undefined) return false;
+    last = status;
+    const ready = status.shards.filter((each) => {
+      return each.isUp && each.leader !== undefined && each.followers.length === followers;
+    });
+    return !status.isMoving && ready.length === 2 && status;
+  };
+  return until(probe, { explain: () => `${JSON.stringify(last)}\n${node.log}` });
+}
