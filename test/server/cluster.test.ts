@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
 import { Page } from "../support/browser.ts";
-import { NatsCluster } from "../support/nats-cluster.ts";
+import { failoverFlags, steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import type { RespConnection } from "../support/resp-connection.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
+import { until, untilEqual } from "../support/until.ts";
 
 /** Small, so that rows are written to disk and the log is trimmed behind them. */
 const small = ["--memtable-size", "64kB", "--series-head-size", "64kB"];
@@ -16,7 +18,8 @@ const points = 2_000;
 
 /** Points of ten series. */
 async function writePoints(node: NodeProcess): Promise<void> {
-  await fetch(node.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
+  const created = await fetch(node.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
+  assert.equal(created.status, 200);
   const lines = Array.from({ length: points }, (_, at) => `m,host=h${at % 10} v=${at} ${at + 1}`);
   const body = lines.join("\n");
   const { status } = await fetch(node.url("/write?db=db"), { method: "POST", body });
@@ -34,24 +37,25 @@ async function countPoints(node: NodeProcess, more = ""): Promise<unknown> {
 /** Writes until the log does not begin with its first record any more. */
 async function trimLog(node: NodeProcess, connection: RespConnection): Promise<void> {
   const large = "x".repeat(8_000);
-  for (;;) {
+  await until(async () => {
     for (let writes = 0; writes < 10; writes++) {
       connection.ask(["SET", "large", large]);
       await connection.expect("+OK\r\n");
     }
     const answer = await fetch(node.url("/api/v1/stats"));
     const { logFirstIndex } = (await answer.json()) as { readonly logFirstIndex: number };
-    if (logFirstIndex > 1) return;
-  }
+    return logFirstIndex > 1;
+  });
 }
 
 test("another process goes on when the one that leads is killed or paused", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags: small });
+  const flags = [...small, ...failoverFlags];
+  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags });
   t.after(() => cluster.close());
 
-  const first = await cluster.leader();
+  const first = await cluster.settled();
   const toFirst = await first.connect();
   for (let value = 1; value <= 300; value++) {
     toFirst.ask(`SET k ${value}`, `SET k${value} x`);
@@ -78,7 +82,6 @@ test("another process goes on when the one that leads is killed or paused", asyn
   const moved = page.beside({}, second.url(""));
   assert.equal((await moved.ask("GET /session")).json()["expiresAt"], expiresAt);
   assert.match((await moved.ask("GET /api/v1/changes")).text, /"paused the topic"/);
-  await first.start();
 
   second.signal("SIGSTOP");
   const third = await cluster.leader(second);
@@ -91,25 +94,29 @@ test("another process goes on when the one that leads is killed or paused", asyn
   await toSecond.closed;
   assert.match(toSecond.received, /^(-TRYAGAIN .*\r\n)?$/);
 
-  const ended = await third.stop();
-  assert.equal(ended.code, 0, ended.stderr);
-  // The one that was paused is left, and the one that lost its disk.
-  await second.stop();
+  // It starts only now, so that it has not led before it is the last one.
+  await first.start();
+  await cluster.until(() => first.role === "following");
+  assert.deepEqual(first.roles.map(({ role }) => role), ["joining", "following"]);
+  await cluster.settled();
+  for (const node of [third, second]) {
+    const ended = await node.stop();
+    assert.equal(ended.code, 0, ended.stderr);
+  }
   const last = await cluster.leader();
+  assert.equal(last, first);
   const toLast = await last.connect();
   toLast.ask("GET k", "DBSIZE");
   await toLast.expect("$3\r\nnew\r\n:302\r\n");
   assert.equal(await countPoints(last), points);
-  const { stderr } = await last.stop();
-  assert.match(last === first ? stderr : ended.stderr, /Node is joining/);
 });
 
 test("a node that follows passes on what it may not answer", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await NatsCluster.start(program));
+  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
   t.after(() => cluster.close());
-  const leader = await cluster.leader();
+  const leader = await cluster.settled();
   const [follower] = cluster.followers(leader) as [NodeProcess];
 
   // A second node of this name would be in the way of the first.
@@ -117,7 +124,7 @@ test("a node that follows passes on what it may not answer", async (t) => {
   const place = ["--data-dir", `${cluster.directory}/twice`, "--resp-addr", ":0"];
   const off = ["--grpc-addr", "off", "--http-addr", "off"];
   const twice = ["--cluster", servers, "--node-id", follower.name, ...place, ...off];
-  const refused = await runCommand(["serve", ...twice]);
+  const refused = await runCommand(["serve", ...twice, ...steadyFlags]);
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /^cronosdb: Node n\d runs already: .*--node-id\n$/m);
 
@@ -125,13 +132,19 @@ test("a node that follows passes on what it may not answer", async (t) => {
   const moving = await follower.connect();
   moving.ask("CLIENT SETNAME me", "PING", "SET k 1", "CLIENT GETNAME", "GET k");
   await moving.expect("+OK\r\n+PONG\r\n+OK\r\n$2\r\nme\r\n$1\r\n1\r\n");
-  moving.ask("WAIT 2 10000");
+  moving.ask("WAIT 2 60000");
   await moving.expect(":2\r\n");
 
   // What may be old is read here; clients of Redis Cluster are sent to the other node.
   const reading = await follower.connect();
-  reading.ask("READONLY", "GET k", "DBSIZE", "SET k 2");
-  await reading.expect("+OK\r\n$1\r\n1\r\n:1\r\n");
+  await reading.check("READONLY", "+OK\r\n");
+  // The follower has the record, but shows a new state only for a share of its time.
+  await until(async () => {
+    reading.ask("DBSIZE");
+    return (await reading.line()) === ":1";
+  });
+  reading.ask("GET k", "SET k 2");
+  await reading.expect("$1\r\n1\r\n");
   const moved = await reading.line();
   assert.ok(/^-MOVED \d+ /.test(moved) && moved.endsWith(` 127.0.0.1:${leader.ports.resp}`), moved);
   reading.ask("ROLE");
@@ -139,9 +152,7 @@ test("a node that follows passes on what it may not answer", async (t) => {
 
   await writePoints(follower);
   assert.equal(await countPoints(follower), points);
-  while ((await countPoints(follower, "&stale=true")) !== points) {
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  await untilEqual(() => countPoints(follower, "&stale=true"), points);
 
   // Events go through both nodes.
   const db = await connect(follower.ready.grpc);
@@ -161,10 +172,14 @@ test("a node that follows passes on what it may not answer", async (t) => {
   assert.equal(stream.status, 200, await (stream.status === 200 ? "" : stream.text()));
   abort.abort();
 
-  // When the leader ends, a new connection waits for the next one.
+  // A change of the leader closes connections, and new ones wait for its end.
+  const others = cluster.followers(leader);
   const ending = leader.stop();
-  const waiting = await follower.connect();
-  waiting.ask("SET k 3", "GET k");
-  await waiting.expect("+OK\r\n$1\r\n3\r\n");
+  await cluster.until(() => others.some(({ role = "following" }) => role !== "following"));
+  await Promise.all(others.map(async (node) => {
+    const waiting = await node.connect();
+    waiting.ask("SET k 3", "GET k");
+    await waiting.expect("+OK\r\n$1\r\n3\r\n");
+  }));
   assert.equal((await ending).code, 0);
 });
