@@ -7,7 +7,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { NatsCluster } from "../support/nats-cluster.ts";
+import { failoverFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
+import type { NatsAccount } from "../support/nats-account.ts";
 import { rowsOfNodes } from "../support/node-rows.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -16,14 +18,13 @@ import { RespWriter } from "./resp-writer.ts";
 
 const writerCount = 4;
 const lifeMsMax = 1_500;
-const looksMax = 100;
 
 class Hunt {
-  readonly #cluster: ServerCluster;
+  readonly #cluster: ServerCluster<NatsAccount>;
   readonly #random: SeededRandom;
   readonly #writers: readonly RespWriter[];
 
-  constructor(cluster: ServerCluster, seed: number) {
+  constructor(cluster: ServerCluster<NatsAccount>, seed: number) {
     this.#cluster = cluster;
     this.#random = new SeededRandom(seed);
     this.#writers = Array.from({ length: writerCount }, (_, n) => {
@@ -35,38 +36,25 @@ class Hunt {
     return this.#writers.reduce((sum, { ledger }) => sum + ledger.acknowledgedCount, 0);
   }
 
-  /** Writes, kills the node that leads, and holds what the next one has against what was sent. */
+  /** Writes, kills the leader, and compares what the next one has with what was sent. */
   async round(): Promise<void> {
-    const leader = await this.#cluster.leader();
-    const writing = this.#writers.map((writer) => writer.write(leader.ports.resp).catch(refused));
-    await Promise.race([sleep(this.#random.below(lifeMsMax)), Promise.all(writing)]);
+    const cluster = this.#cluster;
+    const leader = await cluster.leader();
+    const before = this.acknowledged;
+    const writing = Promise.all(this.#writers.map((writer) => writer.write(leader.ports.resp)));
+    await Promise.race([cluster.until(() => this.acknowledged > before), writing]);
+    await Promise.race([sleep(this.#random.below(lifeMsMax)), writing]);
     await leader.stop("SIGKILL");
-    await Promise.all(writing);
-    await Promise.all(this.#writers.map((writer) => this.#verify(writer)));
+    await writing;
+    const { ports } = await cluster.leader();
+    await Promise.all(this.#writers.map((writer) => writer.verify(ports.resp)));
     await leader.start();
   }
-
-  /** Again, if the leader was another one in the middle of it. */
-  async #verify(writer: RespWriter): Promise<void> {
-    for (let looks = 1; ; looks++) {
-      const { ports } = await this.#cluster.leader();
-      const isDone = await writer.verify(ports.resp).then(() => true, refused);
-      if (isDone) return;
-      if (looks === looksMax) throw new Error(`Leaders refused to answer ${looksMax} times`);
-      await sleep(100);
-    }
-  }
-}
-
-/** A leader whose lease ends on a busy machine refuses what comes then, or ends. */
-function refused(error: unknown): false {
-  const { message } = error instanceof Error ? error : new Error(String(error));
-  if (!/^TRYAGAIN|^Connection is closed/.test(message)) throw error;
-  return false;
 }
 
 async function hunt(context: TestContext, program: string, seed: number): Promise<void> {
-  const cluster = await ServerCluster.start(await NatsCluster.start(program));
+  const nats = await openNatsAccount(program);
+  const cluster = await ServerCluster.start(nats, { flags: failoverFlags });
   try {
     const run = new Hunt(cluster, seed);
     const count = rounds(2, 100);
