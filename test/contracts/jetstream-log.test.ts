@@ -4,29 +4,35 @@
  * a stream is full, and when two writers meet.
  */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { jetstreamManager } from "@nats-io/jetstream";
+import type { JetStreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { openJetstreamLog, openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { REQUEST_MS } from "../../src/log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../../src/log/jetstream/stream-config.ts";
 import type { Log } from "../../src/log/log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { findServer } from "../support/real-server.ts";
+import { programs, requireServer } from "../support/real-server.ts";
 import { SimulatedStream, noFaults } from "../support/simulated-stream.ts";
+import { until } from "../support/until.ts";
 import { logContract } from "./log-contract.ts";
 
-const program = findServer("nats-server");
-const isCi = process.env["CI"] === "true";
-const skip = program === undefined && !isCi ? "nats-server is not installed" : false;
+/** The other tests use only the newest one, and operators also run that of their distribution. */
+const programByVersion = new Map(programs("nats-server").map((program) => {
+  return [execFileSync(program, ["--version"], { encoding: "utf8" }).trim(), program];
+}));
 
 /** Each of 16 writers rests between its appends, or there would be tens of thousands to verify. */
 const pauseMs = 20;
@@ -60,26 +66,50 @@ logContract("JetstreamLog on SimulatedStream", async () => {
   };
 });
 
-describe("JetstreamLog on three servers", { skip }, () => {
-  let cluster: NatsCluster;
-  let connection: NatsConnection;
+test("nats-server is installed", (t) => void requireServer(t, "nats-server"));
 
-  before(async () => {
-    cluster = await NatsCluster.start(must(program, "nats-server is not installed"));
-    connection = await connectNats(cluster.addresses);
-  });
-  after(async () => {
-    await connection?.close();
-    await cluster?.stop();
-  });
+/** Three servers, which run during the tests of one suite. */
+class Servers {
+  #cluster: NatsCluster | undefined;
+  #connection: NatsConnection | undefined;
 
-  function open(shard: string, leadership = 1): Promise<Log> {
-    const options = { connection, shard, replicas: 3, epoch: epoch(leadership), clock, random };
-    return openJetstreamLog(options);
+  constructor(program: string) {
+    before(async () => {
+      this.#cluster = await NatsCluster.start(program);
+      this.#connection = await connectNats(this.#cluster.addresses, patient);
+    });
+    after(async () => {
+      await this.#connection?.close();
+      await this.#cluster?.stop();
+    });
   }
 
+  get cluster(): NatsCluster {
+    return must(this.#cluster);
+  }
+
+  manager(timeout: number = patient.timeoutMs): Promise<JetStreamManager> {
+    return jetstreamManager(must(this.#connection), { timeout, checkAPI: false });
+  }
+
+  readonly open = (shard: string, leadership = 1, timeoutMs: number = patient.timeoutMs) => {
+    const place = { connection: must(this.#connection), shard, replicas: 3, timeoutMs };
+    return openJetstreamLog({ ...place, epoch: epoch(leadership), clock, random });
+  };
+}
+
+for (const [version, program] of programByVersion) {
+  describe(`JetstreamLog on three servers, ${version}`, () => {
+    const servers = new Servers(program);
+    testContract(servers, version);
+    testRefusals(servers);
+    testKills(servers);
+  });
+}
+
+function testContract({ open }: Servers, version: string): void {
   let shards = 0;
-  logContract("JetstreamLog", async () => {
+  logContract(`JetstreamLog on ${version}`, async () => {
     const shard = `contract-${++shards}`;
     let log = await open(shard, 9);
     return {
@@ -94,6 +124,10 @@ describe("JetstreamLog on three servers", { skip }, () => {
       },
     };
   });
+}
+
+function testRefusals(servers: Servers): void {
+  const { open } = servers;
 
   test("append() and recover() of a deposed writer are FENCED", async () => {
     const old = await open("fenced", 1);
@@ -118,7 +152,7 @@ describe("JetstreamLog on three servers", { skip }, () => {
   });
 
   test("append() to a full stream is DISK_FULL until there is room and recover()", async () => {
-    const manager = await jetstreamManager(connection);
+    const manager = await servers.manager();
     const log = await open("full");
     await append(log, 1, "one");
     await manager.streams.update(streamNameOf("full"), { max_bytes: 2_000 });
@@ -134,7 +168,7 @@ describe("JetstreamLog on three servers", { skip }, () => {
   });
 
   test("openJetstreamLog() refuses a stream with other settings, naming them", async () => {
-    const manager = await jetstreamManager(connection);
+    const manager = await servers.manager();
     await manager.streams.add({
       name: streamNameOf("foreign"),
       subjects: ["foreign"],
@@ -147,15 +181,21 @@ describe("JetstreamLog on three servers", { skip }, () => {
       return true;
     });
   });
+}
 
+function testKills(servers: Servers): void {
   test("JetstreamLog keeps what it acknowledged once, in order, while servers die", async () => {
-    const log = await open("killed");
-    const load = new Load(log);
-    const manager = await jetstreamManager(connection);
+    const { cluster, open } = servers;
+    // With the default timeout, after which appends to a dead server are sent again.
+    const load = new Load(await open("killed", 1, REQUEST_MS));
+    const manager = await servers.manager(2 * REQUEST_MS);
     await load.more(200);
 
-    const streamLeader = async (): Promise<string> =>
-      must((await manager.streams.info(streamNameOf("killed"))).cluster?.leader);
+    // During an election the request gets no answer, or one without a leader.
+    const streamLeader = (): Promise<string> => until(async () => {
+      const info = await manager.streams.info(streamNameOf("killed")).catch(() => undefined);
+      return info?.cluster?.leader;
+    });
     const leader = await streamLeader();
     await cluster.kill(leader);
     await load.more(200);
@@ -170,7 +210,7 @@ describe("JetstreamLog on three servers", { skip }, () => {
 
     assert.deepEqual(await texts(await open("killed", 2)), load.acknowledged);
   });
-});
+}
 
 function recordOf(index: number, text: string) {
   const chunks = [Buffer.from(text)];
