@@ -4,20 +4,33 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { ownPortRange } from "../../src/cli/cluster/own-port.ts";
+import type { ClusterView } from "../../src/cluster/cluster-view.ts";
+import { steadyEnvironment } from "../support/cluster-deadlines.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
+import { untilEqual } from "../support/until.ts";
 
 const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
+/** Undefined without an answer: a node closes its connections when it takes over. */
+async function rolesAt(url: string): Promise<string[] | undefined> {
+  const answer = await fetch(`${url}/api/v1/cluster`).catch(() => undefined);
+  const view = (await answer?.json()) as ClusterView | undefined;
+  return view?.leader === undefined ? undefined : view.nodes.map(({ role }) => role).sort();
+}
+
 test("cronosdb cluster try runs three nodes, until it is interrupted", async (t) => {
   if (requireServer(t, "nats-server") === undefined) return;
-  // Below those that connections get.
-  const first = 20_000 + (process.pid % 10_000);
+  const first = await ownPortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
   const child = spawn(process.execPath, [program, "cluster", "try", ...ports], {
     stdio: ["ignore", "pipe", "inherit"],
+    env: { ...process.env, ...steadyEnvironment },
   });
-  t.after(() => child.kill("SIGKILL"));
+  const exit = once(child, "exit");
+  // Its servers are in process groups of their own, so only it can end them.
+  t.after(() => child.kill("SIGTERM") && exit);
   const lines: string[] = [];
   for await (const line of createInterface(child.stdout)) {
     lines.push(line);
@@ -25,13 +38,14 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   }
   assert.match(lines.at(-1) ?? "", /^Ctrl-C/, lines.join("\n"));
   const url = /http:\S+/.exec(lines.find((line) => line.startsWith("n2  http")) ?? "")?.[0] ?? "";
-  let status = await runCommand(["cluster", "status", url]);
-  while (status.code !== 0) status = await runCommand(["cluster", "status", url]);
+  await untilEqual(() => rolesAt(url), ["following", "following", "leading"]);
+  const status = await runCommand(["cluster", "status", url]);
+  assert.equal(status.code, 0, status.stderr);
   assert.match(status.stdout, /^NODE .*\nn1 .*\nn2 .*\nn3 .*\n\nn\d leads; .*\nNATS 127/);
   const transfer = await runCommand(["cluster", "transfer", url, "--to", "n2"]);
   assert.equal(transfer.stdout, "n2 leads\n", transfer.stderr);
   const none = await runCommand(["cluster", "transfer", url, "--to", "n9"]);
   assert.match(none.stderr, /^cronosdb: .*No node "n9" can lead now\n$/);
   child.kill("SIGINT");
-  assert.deepEqual(await once(child, "exit"), [0, null]);
+  assert.deepEqual(await exit, [0, null]);
 });

@@ -12,18 +12,28 @@ const portMin = 20_000;
 const portMax = 32_000;
 const TRIES_MAX = 1_000;
 
-export async function ownPort(): Promise<number> {
+export function ownPort(): Promise<number> {
+  return ownPortRange(1);
+}
+
+/** The first of `count` consecutive ports. */
+export async function ownPortRange(count: number): Promise<number> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const port = randomInt(portMin, portMax);
-    const name = await listenOn({ path: `\0cronosdb-port-${port}` });
-    name?.unref();
-    const holder = name && (await listenOn({ host: "127.0.0.1", port }));
-    if (holder === undefined) continue;
-    holder.close();
-    await once(holder, "close");
-    return port;
+    const first = randomInt(portMin, portMax - count + 1);
+    const claims = Array.from({ length: count }, (_, n) => claim(first + n));
+    if ((await Promise.all(claims)).every(Boolean)) return first;
   }
   throw new Error(`No port from ${portMin} to ${portMax} is free`);
+}
+
+async function claim(port: number): Promise<boolean> {
+  const name = await listenOn({ path: `\0cronosdb-port-${port}` });
+  name?.unref();
+  const holder = name && (await listenOn({ host: "127.0.0.1", port }));
+  if (holder === undefined) return false;
+  holder.close();
+  await once(holder, "close");
+  return true;
 }
 
 /** Undefined when somebody else listens there. */
