@@ -12,17 +12,17 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { requireServer } from "../support/real-server.ts";
 import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 import { EventClients } from "./cluster/event-clients.ts";
 import { Faults } from "./cluster/faults.ts";
 import { FragileCluster } from "./cluster/fragile-cluster.ts";
 import { RegisterClients } from "./cluster/register-clients.ts";
-import { connectTo, visitNodes } from "./cluster/visit-nodes.ts";
+import { connectTo, outcomeOf, visitNodes } from "./cluster/visit-nodes.ts";
 
 const clientsOfKind = 4;
 const transactionsOfVisit = 30;
 const offsetMsMax = 60_000;
 const settleMsMax = 60_000;
-const readsMax = 10;
 
 type Use = (redis: Redis, random: SeededRandom) => Promise<void>;
 
@@ -92,9 +92,7 @@ class Run {
     const apartMs = Math.max(...this.#world.offsetsMs) - Math.min(...this.#world.offsetsMs);
     await this.events.drained(() => connectTo(ports.resp), settleMsMax + apartMs);
     // On a busy machine even now another node may take over.
-    for (let reads = 1; !(await this.#readAll()); reads++) {
-      assert.ok(reads < readsMax, "The cluster must answer when all has healed");
-    }
+    await until(() => this.#readAll(), { timeoutMs: settleMsMax });
   }
 
   async #readAll(): Promise<boolean> {
@@ -102,7 +100,8 @@ class Run {
     const redis = connectTo(ports.resp);
     try {
       if (!(await this.registers.readAll(redis))) return false;
-      return await this.transactions.readAll(redis).then(() => true, () => false);
+      const reading = this.transactions.readAll(redis);
+      return (await outcomeOf(reading)) !== undefined;
     } finally {
       redis.disconnect();
     }

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
+import { until } from "../../support/until.ts";
 import { outcomeOf } from "./visit-nodes.ts";
 
 const topic = "due";
@@ -69,9 +70,12 @@ export class EventClients {
 
   /** Waits until each stored event is done; handlers must go on meanwhile. */
   async drained(connect: () => Redis, msMax: number): Promise<void> {
-    const until = performance.now() + msMax;
     let redis = connect();
-    while (this.open.length > 0) {
+    const states = new Map<string, unknown>();
+    const explain = (): string => {
+      return this.open.map((id) => `${id} is not handed out: ${states.get(id)}`).join("\n");
+    };
+    await until(async () => {
       for (const id of this.open) {
         const outcome = await outcomeOf(redis.call("EVENT.STATE", topic, id));
         if (outcome === undefined) {
@@ -83,11 +87,10 @@ export class EventClients {
         // Its acknowledgement may have been stored, though nobody was told.
         if (event !== undefined && state === "acknowledged") event.doneAt = this.#moment++;
         if (outcome !== undefined) assert.notEqual(state, null, `${id} is lost`);
-        if (performance.now() > until) assert.fail(`${id} is not handed out: ${state}`);
+        states.set(id, state);
       }
-      await sleep(100);
-    }
-    redis.disconnect();
+      return this.open.length === 0;
+    }, { explain, timeoutMs: msMax }).finally(() => redis.disconnect());
   }
 
   async #take(redis: Redis, random: SeededRandom): Promise<boolean> {

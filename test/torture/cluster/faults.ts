@@ -10,7 +10,6 @@ const shortMsMax = 1_500;
 const longMsMin = 4_000;
 const longMsMax = 12_000;
 const restMsMax = 3_000;
-const lookMs = 50;
 /** At a time. */
 const faultsMax = 2;
 const delayMsMax = 150;
@@ -50,7 +49,7 @@ export class Faults {
       // Most faults come while the cluster works, and some upon others.
       const isWorking = (): boolean => this.#leader !== undefined;
       if (this.#random.below(4) > 0) {
-        while (!isWorking() && !signal.aborted) await sleep(lookMs);
+        await this.#world.cluster.until(() => isWorking() || signal.aborted);
       }
       await sleep(this.#random.below(restMsMax));
       if (this.#lasting.size < faultsMax && !signal.aborted) this.#begin(this.#next(), signal);
