@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { patient } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { connectNode } from "./connect-node.ts";
@@ -10,7 +11,8 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
   const { addresses, serverNames } = cluster;
-  const connection = await connectNode({ servers: addresses, shard: "s", node: "n" });
+  const place = { ...patient, servers: addresses, shard: "s", node: "n" };
+  const connection = await connectNode(place);
   t.after(() => connection.close());
   const { servers, streams, findings } = await connection.report();
   assert.deepEqual(servers.map(({ address }) => address), addresses);
@@ -27,7 +29,7 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
 
   const madeAt = connection.logMadeAt;
   await cluster.kill("n2");
-  const again = await connectNode({ servers: addresses, shard: "s", node: "n" });
+  const again = await connectNode(place);
   t.after(() => again.close());
   // Whoever answers: it is the same stream.
   assert.equal(again.logMadeAt, madeAt);

@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NatsCluster } from "../../test/support/nats-cluster.ts";
+import { patient } from "../../test/support/cluster-deadlines.ts";
+import { openNatsAccount } from "../../test/support/nats-account.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
+import { until } from "../../test/support/until.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import { NatsPeers } from "./nats-peers.ts";
 
 test("NatsPeers tells all nodes and asks one", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await NatsCluster.start(program);
+  const cluster = await openNatsAccount(program);
   t.after(() => cluster.stop());
   const nodes = await Promise.all(
     ["a", "b", "c"].map(async (node) => {
-      const connection = await connectNats(cluster.addresses);
+      const connection = await connectNats(cluster.addresses, patient);
       t.after(() => connection.close());
-      const peers = new NatsPeers(connection, { shard: "s", node });
+      const peers = new NatsPeers(connection, { shard: "s", node, timeoutMs: 3_000 });
       const heard: string[] = [];
       const hear = new Promise<void>((resolve) => {
         peers.onNews((news) => {
@@ -33,6 +35,10 @@ test("NatsPeers tells all nodes and asks one", async (t) => {
   );
   const [a, , c] = nodes;
   assert.ok(a !== undefined && c !== undefined);
+  // A subscription takes a moment to reach the other servers.
+  for (const node of ["b", "c"]) {
+    await until(() => a.peers.ask(node, Buffer.from("?")).then(() => true, () => false));
+  }
   assert.equal(String(await a.peers.ask("b", Buffer.from("hello"))), "b heard hello");
   await assert.rejects(a.peers.ask("nobody", Buffer.from("hello")), hasCode("UNAVAILABLE"));
   a.peers.tell(Buffer.from("news"));

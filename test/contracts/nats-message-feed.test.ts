@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { requireServer } from "../support/real-server.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
@@ -31,7 +32,7 @@ test("a log on three servers is followed while each of them is killed", async (t
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
-  const connection = await connectNats(cluster.addresses);
+  const connection = await connectNats(cluster.addresses, patient);
   t.after(() => connection.close());
   const clock = new RealClock();
   const alive = clock.keepAlive();

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Long, MongoClient } from "mongodb";
-import { NatsCluster } from "../support/nats-cluster.ts";
+import { failoverFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
 import { freePort, requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
@@ -10,20 +11,26 @@ test("clients go on with the next node that leads, and any node takes commands",
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const addresses = new Map<string, string>();
-  const cluster = await ServerCluster.start(await NatsCluster.start(program), {
+  const cluster = await ServerCluster.start(await openNatsAccount(program), {
+    flags: failoverFlags,
     optionsOf: async (name) => {
       const address = `127.0.0.1:${await freePort()}`;
       addresses.set(name, address);
       return { flags: ["--mongo-addr", address] };
     },
   });
-  t.after(() => cluster.close());
+  const clients: MongoClient[] = [];
+  t.after(async () => {
+    // A client that is closed after its servers looks for one until its timeout.
+    await Promise.all(clients.map((each) => each.close()));
+    await cluster.close();
+  });
   const first = await cluster.settled();
   const client = new MongoClient(`mongodb://${[...addresses.values()].join(",")}/?replicaSet=rs0`, {
     serverSelectionTimeoutMS: 60_000,
     heartbeatFrequencyMS: 500,
   });
-  t.after(() => client.close());
+  clients.push(client);
   const items = client.db("shop").collection<{ _id: number }>("items");
   await items.insertOne({ _id: 1 });
 
@@ -32,7 +39,7 @@ test("clients go on with the next node that leads, and any node takes commands",
     directConnection: true,
     readPreference: "secondaryPreferred",
   });
-  t.after(() => direct.close());
+  clients.push(direct);
   const { me, secondary, hosts, primary } = await direct.db("admin").command({ hello: 1 });
   assert.deepEqual([me, secondary], [addresses.get(other?.name ?? ""), true]);
   assert.deepEqual(hosts.toSorted(), [...addresses.values()].toSorted());

@@ -12,15 +12,19 @@ import { checkFiles, restoreFiles } from "../../src/cli/backup/restore-file.ts";
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import { open } from "../../src/engine/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { NatsCluster } from "../support/nats-cluster.ts";
+import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
+import type { NatsAccount } from "../support/nats-account.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 /** Small, so that rows and points are in files, and the log is trimmed behind them. */
 const small = ["--memtable-size", "64kB", "--series-head-size", "64kB", "--log-keep", "20MB"];
-const waitMsMax = 120_000;
+/** The backups are of a database that is being written to, but not of a large one. */
+const WRITE_PAUSE_MS = 10;
 const points = 5_000;
 const value = "v".repeat(2_000);
 
@@ -40,7 +44,7 @@ function keepWriting(link: RespLink) {
     while (!writer.isStopped) {
       await link.run([["MULTI"], ["INCR", "count"], ["SET", writer.count, value], ["EXEC"]]);
       writer.count++;
-      await sleep(2);
+      await sleep(WRITE_PAUSE_MS);
     }
   })();
   return Object.assign(writer, { done });
@@ -60,15 +64,9 @@ async function countIn(files: readonly string[], to: string): Promise<number> {
   }
 }
 
-async function until(isSo: () => Promise<boolean> | boolean): Promise<void> {
-  for (const end = performance.now() + waitMsMax; !(await isSo()); await sleep(50)) {
-    assert.ok(performance.now() < end, `It never became so: ${String(isSo)}`);
-  }
-}
-
 /** The servers are then like new ones. */
-async function deleteStreams(nats: NatsCluster): Promise<void> {
-  const connection = await connectNats(nats.addresses);
+async function deleteStreams(nats: NatsAccount): Promise<void> {
+  const connection = await connectNats(nats.addresses, patient);
   const { streams } = await jetstreamManager(connection, { timeout: 60_000 });
   for (const name of ["cronosdb-log-0", "cronosdb-log-0-lease"]) await streams.delete(name);
   await connection.close();
@@ -79,9 +77,9 @@ test("any node backs a cluster up, which is restored with another size", async (
   if (program === undefined) return;
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-cluster-backup-"));
   const at = (name: string): string => join(directory, name);
-  const nats = await NatsCluster.start(program);
+  const nats = await openNatsAccount(program);
   const optionsOf = async (name: string) => ({ flags: [...small, "--backup-dir", at(name)] });
-  const cluster = await ServerCluster.start(nats, { optionsOf });
+  const cluster = await ServerCluster.start(nats, { flags: steadyFlags, optionsOf });
   const restored: NodeProcess[] = [];
   t.after(async () => {
     await Promise.all(restored.map((node) => node.stop("SIGKILL")));
@@ -96,7 +94,7 @@ test("any node backs a cluster up, which is restored with another size", async (
 
   const link = await linkTo(leader);
   const writer = keepWriting(link);
-  await until(() => writer.count > 100);
+  await cluster.until(() => writer.count > 100);
   const before = writer.count;
   const made = await runCommand(["backup", follower.url(""), at("full")]);
   assert.equal(made.code, 0, made.stderr);
@@ -110,7 +108,7 @@ test("any node backs a cluster up, which is restored with another size", async (
 
   for (const { name } of cluster.nodes) {
     const own = async () => (await readdir(at(name))).filter((file) => file.endsWith(".backup"));
-    await until(async () => (await own()).length > 0);
+    await cluster.until(async () => (await own()).length > 0);
     await checkFiles((await own()).map((file) => join(at(name), file)));
   }
 
@@ -118,7 +116,8 @@ test("any node backs a cluster up, which is restored with another size", async (
   await deleteStreams(nats);
   await restoreFiles([at("other"), at("newer")], { to: at("m1") });
   for (const name of ["m1", "m2"]) {
-    const node = await NodeProcess.plan({ name, directory: at(name), servers: nats.addresses });
+    const place = { name, directory: at(name), servers: nats.addresses };
+    const node = await NodeProcess.plan({ ...place, flags: steadyFlags });
     restored.push(node);
     await node.start();
   }

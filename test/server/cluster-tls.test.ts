@@ -4,7 +4,10 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { Authority, writeFiles } from "../support/certificates.ts";
+import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
+import { anyPorts } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 
@@ -18,7 +21,7 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
   t.after(() => nats.stop());
   const dataDir = join(dirname(own.cert), "data");
   const servers = nats.addresses.map((address) => `tls://${address}`).join(",");
-  const flags = ["--cluster", servers, "--node-id", "n1"];
+  const flags = ["--cluster", servers, "--node-id", "n1", ...steadyFlags];
   const certificate = ["--cluster-tls-cert", own.cert, "--cluster-tls-key", own.key];
   const whole = [...flags, "--cluster-tls-ca", files.ca, ...certificate];
 
@@ -29,13 +32,15 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
     [[...whole, "--cluster-tls-key", files.key], 2, /cluster-tls-key .* is not the key of/],
   ] as const;
   for (const [given, code, expected] of refusals) {
-    const refused = await runCommand(["serve", "--data-dir", dataDir, ...given]);
+    const refused = await runCommand(["serve", "--data-dir", dataDir, ...anyPorts, ...given]);
     assert.match(refused.stderr, expected);
     assert.equal(refused.code, code, refused.stderr);
   }
 
   const node = await ServerProcess.start(dataDir, whole);
   t.after(() => node.stop("SIGKILL"));
+  // It is ready as a follower already, and its takeover closes the connections.
+  await node.logged("Node is leading", "ever");
   const answer = await fetch(node.url("/api/v1/stats"));
   assert.equal(answer.status, 200);
   const end = await node.stop();
@@ -46,9 +51,9 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
 test("connectNats() does not speak plain text when TLS is asked for", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const nats = await NatsCluster.start(program);
+  const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
   const [address = ""] = nats.addresses;
-  await assert.rejects(connectNats([`tls://${address}`]), /does not support 'tls'/);
-  await assert.rejects(connectNats([address], { tls: {} }), /does not support 'tls'/);
+  await assert.rejects(connectNats([`tls://${address}`], patient), /does not support 'tls'/);
+  await assert.rejects(connectNats([address], { ...patient, tls: {} }), /does not support 'tls'/);
 });

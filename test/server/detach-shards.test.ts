@@ -5,52 +5,52 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
+import { isExcusable, isReplyError } from "../support/redis-errors.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import type { ServerProcess } from "../support/server-process.ts";
+import { settledShards, twoShards } from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
 
 const accounts = Array.from({ length: 20 }, (_, n) => `account:${n}`);
 const BALANCE = 1_000;
+/** Of each client between its transfers: some are always in progress, and the cores stay free. */
+const PAUSE_MS = 20;
 
-async function until(isSo: () => boolean | Promise<boolean>, node: NodeProcess): Promise<void> {
-  for (const end = performance.now() + 120_000; !(await isSo()); await sleep(100)) {
-    assert.ok(performance.now() < end, node.log);
-  }
-}
-
-async function isSpread(node: NodeProcess): Promise<boolean> {
-  const status = await readShards(node.url("")).catch(() => undefined);
-  const ready = status?.shards.filter(({ isUp, followers }) => isUp && followers.length === 2);
-  return status?.isMoving === false && ready?.length === 2;
+/** A connection that ends with its first failure, and rejects what is not answered then. */
+function connectTo(node: NodeProcess): Redis {
+  const options = { retryStrategy: () => null, enableReadyCheck: false };
+  return new Redis(node.ports.resp, "127.0.0.1", options).on("error", () => {});
 }
 
 /** Transfers through one node, until they are ended. Each counts itself. */
 async function transfers(node: NodeProcess) {
-  const options = { autoResendUnfulfilledCommands: false };
-  const connect = () => new Redis(node.ports.resp, "127.0.0.1", options).on("error", () => {});
-  const clients = Array.from({ length: 4 }, connect);
+  const clients = Array.from({ length: 4 }, () => connectTo(node));
   await must(clients[0]).mset(accounts.flatMap((account) => [account, BALANCE]));
   const state = { isOver: false };
   let [done, next] = [0, 0];
-  const run = async (client: Redis): Promise<void> => {
-    while (!state.isOver) {
+  const run = async (at: number): Promise<void> => {
+    for (; !state.isOver; await sleep(PAUSE_MS)) {
+      if (clients[at]?.status === "end") clients[at] = connectTo(node);
       const [from = "", to = ""] = [++next, 7 * next + 1].map((n) => accounts[n % accounts.length]);
-      const transfer = client.multi().decrby(from, next).incrby(to, next).incr(`count:{${to}}`);
-      const replies = await Promise.race([transfer.exec().catch(() => null), sleep(500, null)]);
-      if (replies?.every(([error]) => error === null) === true) done++;
+      const transfer = must(clients[at]).multi().decrby(from, next).incrby(to, next);
+      const replies = await transfer.incr(`count:{${to}}`).exec().catch(unlessUnexpected);
+      if (replies === undefined) continue;
+      assert.deepEqual(replies?.map(([error]) => error), [null, null, null]);
+      done++;
     }
   };
-  for (const client of clients) void run(client);
+  const running = Promise.all(clients.map((_, at) => run(at)));
   return {
     /** Resolves with how many are acknowledged, when that is some more than now. */
     async more(): Promise<number> {
       const wanted = done + 30;
-      await until(() => done >= wanted, node);
+      await Promise.race([until(() => done >= wanted, { explain: () => node.log }), running]);
       return done;
     },
     end(): void {
@@ -60,11 +60,21 @@ async function transfers(node: NodeProcess) {
   };
 }
 
+/** While a shard changes its leader, a transfer may be refused or lose its connection. */
+function unlessUnexpected(error: unknown): undefined {
+  if (isReplyError(error) && !isExcusable(error)) throw error;
+  return undefined;
+}
+
 test("a node with shards is detached and backed up with whole transactions", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = ["--processes", "2", "--shard-ports", "0"];
-  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
+  const flags = [...twoShards, ...failoverFlags];
+  // The first node stops without its NATS servers, and then waits for several timeouts in a row.
+  const optionsOf = async (name: string) => {
+    return name === "n1" ? { flags: ["--cluster-timeout=1s"] } : {};
+  };
+  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags, optionsOf });
   t.after(() => cluster.close());
   const { folder, start, connect } = shardedServers(t);
   const check = async (server: ServerProcess, acknowledged: number): Promise<string> => {
@@ -82,7 +92,7 @@ test("a node with shards is detached and backed up with whole transactions", asy
   };
   const [stays, stopped, killed] = [0, 1, 2].map((at) => must(cluster.nodes[at]));
   assert.ok(stays && stopped && killed);
-  await until(() => isSpread(stays), stays);
+  await settledShards(stays, 2);
   const load = await transfers(stays);
   t.after(() => load.end());
 

@@ -3,18 +3,19 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
-import { NatsCluster } from "../support/nats-cluster.ts";
-import { requireServer } from "../support/real-server.ts";
+import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
+import { anyPorts } from "../support/node-process.ts";
+import { freePort, requireServer } from "../support/real-server.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 interface Place {
-  readonly nats: NatsCluster;
   /** The path of a data directory. */
   readonly at: (name: string) => string;
   readonly flags: (node: string) => string[];
@@ -23,14 +24,15 @@ interface Place {
 async function makePlace(t: TestContext): Promise<Place | undefined> {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return undefined;
-  const nats = await NatsCluster.start(program);
+  const nats = await openNatsAccount(program);
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-into-"));
   t.after(async () => {
     await nats.stop();
     await rm(directory, { recursive: true, force: true });
   });
-  const flags = (node: string) => ["--cluster", nats.addresses.join(","), "--node-id", node];
-  return { nats, at: (name) => join(directory, name), flags };
+  const servers = ["--cluster", nats.addresses.join(",")];
+  const flags = (node: string) => [...servers, "--node-id", node, ...steadyFlags];
+  return { at: (name) => join(directory, name), flags };
 }
 
 async function serve(t: TestContext, dataDir: string, flags: string[] = []) {
@@ -39,18 +41,10 @@ async function serve(t: TestContext, dataDir: string, flags: string[] = []) {
   return server;
 }
 
-/** Until the node serves in this role. */
-async function untilRole(server: ServerProcess, role: string): Promise<void> {
-  const has = async (): Promise<boolean> => {
-    const view = await (await fetch(server.url("/api/v1/cluster"))).json();
-    const { node, nodes } = view as { node: string; nodes: { name: string; role: string }[] };
-    const isIt = nodes.some((each) => each.name === node && each.role === role);
-    return isIt && (await fetch(server.url("/health/ready"))).ok;
-  };
-  for (let tries = 0; !(await has().catch(() => false)); tries++) {
-    assert.ok(tries < 1_200, `The node is not ${role}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+/** A node is ready as a follower already, and its takeover closes the connections. */
+async function leading(node: ServerProcess): Promise<ServerProcess> {
+  await node.logged("Node is leading", "ever");
+  return node;
 }
 
 /** What commands give, as JSON. */
@@ -93,11 +87,11 @@ async function fillWith(server: ServerProcess, name: string): Promise<void> {
 
 /** Writes until the log does not begin with its first record: who joins must copy the rows. */
 async function trimLog(server: ServerProcess): Promise<void> {
-  for (let first = 1; first === 1; ) {
+  await until(async () => {
     await ask(server, `SET large ${"x".repeat(100_000)}`);
     const answer = await fetch(server.url("/api/v1/stats"));
-    first = ((await answer.json()) as { readonly logFirstIndex: number }).logFirstIndex;
-  }
+    return ((await answer.json()) as { readonly logFirstIndex: number }).logFirstIndex > 1;
+  });
 }
 
 /** Everything that fillWith() wrote, and that the ids of events are still known. */
@@ -139,22 +133,24 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   // As after a crash: nothing of it is in the rows on disk.
   await alone.stop("SIGKILL");
 
-  const first = await serve(t, at("d1"), flags("n1"));
+  const first = await leading(await serve(t, at("d1"), flags("n1")));
   assert.deepEqual(await content(first), expected("first"));
   const joining = ServerProcess.start(at("d2"), flags("n2"));
   await ask(first, "SET more 1");
   const second = await joining;
   t.after(() => second.stop("SIGKILL"));
   // It copies the rows, which takes a moment; only then it can lead.
-  await untilRole(second, "following");
+  await second.logged("Node is joining", "ever");
+  await second.logged("Node is following", "ever");
   assert.equal((await first.stop()).code, 0);
-  await untilRole(second, "leading");
+  await leading(second);
   assert.deepEqual(await content(second), expected("first"));
 
   const other = await serve(t, at("other"));
   await fillWith(other, "other");
   await other.stop();
-  const refused = await runCommand(["serve", "--data-dir", at("other"), ...flags("n3")]);
+  const third = ["--data-dir", at("other"), ...anyPorts, ...flags("n3")];
+  const refused = await runCommand(["serve", ...third]);
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /cluster has another database already.*empty --data-dir/);
   assert.deepEqual(await content(await serve(t, at("other"))), expected("other"));
@@ -170,7 +166,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   assert.deepEqual(await content(copy), expected("first"));
   assert.deepEqual(await ask(copy, "GET more"), ['"2"']);
 
-  const plain = await runCommand(["serve", "--data-dir", at("d2")]);
+  const plain = await runCommand(["serve", "--data-dir", at("d2"), ...anyPorts]);
   assert.equal(plain.code, 2);
   assert.match(plain.stderr, /belongs to a node of a cluster.*--detach/);
   const repair = await runCommand(["repair", at("d2")]);
@@ -223,7 +219,7 @@ test("of two databases that are started at once, one becomes the cluster's", asy
       assert.match(String(result.reason), /leads the cluster already|has another database already/);
       refusals++;
     } else t.after(() => result.value.stop("SIGKILL"));
-    const server = result.status === "rejected" ? await serve(t, at(name)) : result.value;
+    const server = await ("value" in result ? leading(result.value) : serve(t, at(name)));
     assert.deepEqual(await content(server), expected(name));
   }
   assert.equal(refusals, 1);
@@ -239,10 +235,7 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
     request.on("end", () => response.writeHead(204).end());
   });
   // Its port is known, and nobody listens there until the database has moved.
-  await once(destination.listen(0, "127.0.0.1"), "listening");
-  const { port } = destination.address() as AddressInfo;
-  destination.close();
-  await once(destination, "close");
+  const port = await freePort();
   // Small, so that the points are in blocks, and only the log has them as they were written.
   const small = ["--memtable-size", "64kB", "--series-head-size", "64kB"];
   const alone = await serve(t, at("d1"), small);
@@ -260,9 +253,7 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
   await once(destination.listen(port, "127.0.0.1"), "listening");
   t.after(() => void destination.close());
   const lines = (): number => received.join("").split("\n").filter((line) => line !== "").length;
-  for (let waits = 0; lines() < count && waits < 400; waits++) {
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+  await until(() => lines() >= count, { explain: async () => (await node.stop()).stderr });
   const { stderr } = await node.stop();
   assert.equal(lines(), count, stderr);
 });

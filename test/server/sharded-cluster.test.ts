@@ -2,32 +2,20 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { readShards } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardsStatus } from "../../src/engine/shards/shard-control.ts";
+import { failoverFlags, patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
+import { settledShards, twoShards } from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
+import { untilEqual } from "../support/until.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
 const POINTS = 1_000;
-
-/** Waits until nothing moves, and each shard has a leader and so many followers. */
-async function settled(node: NodeProcess, followers: number): Promise<ShardsStatus> {
-  for (const until = performance.now() + 120_000; ; await sleep(200)) {
-    const status = await readShards(node.url("")).catch(() => undefined);
-    const ready = status?.shards.filter((each) => {
-      return each.isUp && each.leader !== undefined && each.followers.length === followers;
-    });
-    if (status?.isMoving === false && ready?.length === 2) return status;
-    assert.ok(performance.now() < until, `${JSON.stringify(status)}\n${node.log}`);
-  }
-}
 
 async function countPoints(url: (path: string) => string): Promise<unknown> {
   const answer = await fetch(url("/query?db=db&stale=true&q=SELECT+count(v)+FROM+m"));
@@ -41,7 +29,7 @@ async function checkOldReads(node: NodeProcess, nats: NatsCluster): Promise<void
   try {
     await redis.readonly();
     await checkData(node);
-    while ((await read()).includes(null)) await sleep(50);
+    await untilEqual(read, keys);
     for (const name of nats.serverNames) nats.signal(name, "SIGSTOP");
     assert.deepEqual(await read(), keys);
     assert.equal(await countPoints((path) => node.url(path)), POINTS);
@@ -60,28 +48,29 @@ async function checkData(node: NodeProcess): Promise<void> {
   } finally {
     redis.disconnect();
   }
-  const count = () => countPoints((path) => node.url(path));
-  for (let tries = 0; tries < 100 && (await count()) !== POINTS; tries++) await sleep(100);
-  assert.equal(await count(), POINTS);
+  await untilEqual(() => countPoints((path) => node.url(path)), POINTS);
 }
 
 test("shards are spread over the nodes, handed over, and outlive a node", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = ["--processes", "2", "--shard-ports", "0"];
+  const flags = [...twoShards, ...failoverFlags];
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
   t.after(() => cluster.close());
   const named = (name = ""): NodeProcess => must(cluster.nodes.find((node) => node.name === name));
   const first = named("n1");
-  const { shards } = await settled(first, 2);
+  const { shards } = await settledShards(first, 2);
   assert.notEqual(shards[0]?.leader, shards[1]?.leader);
 
-  const client = new Redis.Cluster([{ host: "127.0.0.1", port: first.ports.resp }]);
+  const client = new Redis.Cluster([{ host: "127.0.0.1", port: first.ports.resp }], {
+    slotsRefreshTimeout: patient.timeoutMs,
+  });
   t.after(() => client.disconnect());
   await Promise.all(keys.map((key) => client.set(key, key)));
   assert.equal(client.nodes("master").length, 2);
   client.disconnect();
-  await fetch(first.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
+  const created = await fetch(first.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
+  assert.equal(created.status, 200);
   const body = Array.from({ length: POINTS }, (_, n) => `m,host=h${n % 20} v=1 ${n}`).join("\n");
   assert.equal((await fetch(first.url("/write?db=db"), { method: "POST", body })).status, 204);
   for (const node of cluster.nodes) {
@@ -94,10 +83,10 @@ test("shards are spread over the nodes, handed over, and outlive a node", async 
   const drained = named(shards[1]?.leader);
   const drain = await runCommand(["cluster", "drain", "--node", drained.name, first.url("")]);
   assert.match(drain.stdout, new RegExp(`^Drained: ${drained.name}$`, "m"), drain.stderr);
-  const lost = named((await settled(first, 2)).shards[1]?.leader);
+  const lost = named((await settledShards(first, 2)).shards[1]?.leader);
   assert.notEqual(lost, drained);
   await lost.stop("SIGKILL");
-  await settled(drained, 1);
+  await settledShards(drained, 1);
   await checkData(drained);
   assert.equal((await drained.stop()).code, 0);
   await cluster.close();

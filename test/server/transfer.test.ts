@@ -1,20 +1,20 @@
 /** Real nodes on real nats-servers: the one that leads hands over when it is asked to. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { askNode } from "../../src/cluster/node-request.ts";
 import { NatsPeers } from "../../src/cluster/nats-peers.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { NatsCluster } from "../support/nats-cluster.ts";
+import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 test("a leader that is asked to hands over, and follows", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await NatsCluster.start(program));
-  const connection = await connectNats(cluster.nats.addresses);
+  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
+  const connection = await connectNats(cluster.nats.addresses, patient);
   t.after(async () => {
     await connection.close();
     await cluster.close();
@@ -23,10 +23,10 @@ test("a leader that is asked to hands over, and follows", async (t) => {
   const toLeader = await leader.connect();
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
-  const peers = new NatsPeers(connection, { shard: "0", node: "test" });
+  const peers = new NatsPeers(connection, { ...patient, shard: "0", node: "test" });
   const name = await askNode(peers, leader.name, { kind: "transfer", to: next.name });
   assert.equal(name, next.name);
-  while (next.role !== "leading") await sleep(10);
+  assert.equal(await cluster.leader(leader), next);
   const toNext = await next.connect();
   await toNext.check("GET k", "$1\r\nv\r\n");
   assert.equal(await cluster.settled(), next);

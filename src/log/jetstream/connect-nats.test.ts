@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { patient } from "../../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../../test/support/nats-cluster.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { connectNats } from "./connect-nats.ts";
@@ -32,9 +33,9 @@ test("connectNats() gives name and password to servers that ask for them", async
   const cluster = await NatsCluster.start(program, { access: { user: "me", password: "s@cret" } });
   t.after(() => cluster.stop());
   const [first = "", ...others] = cluster.addresses;
-  await assert.rejects(connectNats(cluster.addresses));
-  await assert.rejects(connectNats([`nats://me:wrong@${first}`]));
-  const connection = await connectNats([...others, `nats://me:s%40cret@${first}`]);
+  await assert.rejects(connectNats(cluster.addresses, patient), /Authorization Violation/);
+  await assert.rejects(connectNats([`nats://me:wrong@${first}`], patient), /Authorization/);
+  const connection = await connectNats([...others, `nats://me:s%40cret@${first}`], patient);
   await connection.flush();
   await connection.close();
 });

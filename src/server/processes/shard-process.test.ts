@@ -5,16 +5,20 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
+import { patient } from "../../../test/support/cluster-deadlines.ts";
 import { findServer } from "../../../test/support/real-server.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
+import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
 import { connect as connectLibrary } from "../../client/connect.ts";
 
 test("all protocols and clients of Redis Cluster see the same keys", async (t) => {
   const { start } = shardedServers(t);
   const server = await start(["--processes", "2"]);
-  const { port } = must(server.shards[1]);
-  const ioredis = new Cluster([{ host: "127.0.0.1", port }]);
+  const { port } = await until(() => server.shards[1]);
+  const ioredis = new Cluster([{ host: "127.0.0.1", port }], {
+    slotsRefreshTimeout: patient.timeoutMs,
+  });
   await Promise.all([ioredis.set("a", "1"), ioredis.set("b", "2")]);
   await assert.rejects(ioredis.mget("a", "b"), /CROSSSLOT/);
   ioredis.disconnect();
@@ -61,14 +65,14 @@ test("a reload reaches every process, and only a reload does", async (t) => {
   await reloaded;
   const shards = new Set<number>();
   // The others follow in a moment.
-  for (let tries = 0; shards.size < 2; tries++) {
-    assert.ok(tries < 500);
+  await until(async () => {
     const ask = await connect(server);
-    if ((await ask("AUTH", "second").catch(String)) !== "OK") continue;
-    if (!(await ask("SESSION.ATTRIBUTE", "LIST")).includes("json")) continue;
+    if ((await ask("AUTH", "second").catch(String)) !== "OK") return false;
+    if (!(await ask("SESSION.ATTRIBUTE", "LIST")).includes("json")) return false;
     await assert.rejects(ask("AUTH", "first"), /WRONGPASS/);
     shards.add(Number(await ask("CLIENT", "ID")) % 64);
-  }
+    return shards.size === 2;
+  });
   writeFileSync(file, "{");
   const ready = server.logged('"shard":0,"process"');
   process.kill(must(server.shards[0]).pid, "SIGKILL");
