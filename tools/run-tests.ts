@@ -25,6 +25,7 @@ import type { Suite } from "./testing/plan.ts";
 import { runProcess } from "./testing/run-process.ts";
 import type { ProcessOptions, ProcessResult } from "./testing/run-process.ts";
 import { chooseSeed } from "./testing/seed.ts";
+import { SharedBrokers } from "./testing/shared-brokers.ts";
 import { failuresOf, progressText, summaryText } from "./testing/summary.ts";
 
 /** A file that takes longer hangs. Torture has no such limit: its length is what is wanted. */
@@ -97,13 +98,16 @@ async function runSuite(files: readonly string[], suite: Suite | undefined, run:
     signal: run.signal,
   };
   const results: ProcessResult[] = [];
+  const brokers = new SharedBrokers(waiting, processOptions.environment);
   await Promise.all(Array.from({ length: concurrencyOf(suite) }, async () => {
     for (let group = waiting.shift(); group && !run.signal.aborted; group = waiting.shift()) {
-      const result = await runProcess(group, processOptions);
+      const result = await brokers.during(group, (environment) => {
+        return runProcess(group, { ...processOptions, environment });
+      });
       results.push(result);
       if (!run.signal.aborted) print(progressText(result, run.isVerbose));
     }
-  }));
+  })).finally(() => brokers.stop());
   if (run.signal.aborted) return false;
   print(summaryText(results, { wallMs: performance.now() - startMs, replay }));
   return failuresOf(results).length === 0;

@@ -32,11 +32,11 @@ export function findServer(name: ServerName): string | undefined {
 }
 
 /** All programs of this name: tools/install-current adds a newer one beside the system's. */
-export function programs(name: string): string[] {
-  if (process.env["TEST_SUITE"] === "quick") {
+export function programs(name: string, environment = process.env): string[] {
+  if (environment["TEST_SUITE"] === "quick") {
     throw new Error(`A quick test must not need ${name}: move it in tools/testing/tiers.ts`);
   }
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...moreFolders];
+  const folders = [...(environment["PATH"] ?? "").split(delimiter), ...moreFolders];
   return folders
     .filter((folder) => folder !== "")
     .map((folder) => join(folder, name))

@@ -59,6 +59,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/server/processes/front.test.ts",
     "src/server/processes/shard-process.test.ts",
     "src/server/processes/supervisor.test.ts",
+    "tools/testing/shared-brokers.test.ts",
   ], "integration"),
   ...all(Object.keys(longParts), "long"),
 };
@@ -79,6 +80,7 @@ export const ownProcessByPath: ByPath<boolean> = {
     "test/deploy/",
     "test/docs/examples",
     "test/end-to-end/",
+    "test/mongo/cluster.test.ts",
     "test/rights/",
     "test/server/",
     "test/torture/",
