@@ -17,3 +17,11 @@ test("a wait that fails shows the condition, the explanation and the difference"
   await untilEqual(() => ({ count: ++count }), { count: 3 });
   assert.equal(count, 3);
 });
+
+test("until() with everyTurn sees a state that lasts one turn", async () => {
+  let turns = 0;
+  const count = (): void => void (++turns < 100 && setImmediate(count));
+  setImmediate(count);
+  await until(() => turns >= 50, { everyTurn: true });
+  assert.equal(turns, 50);
+});

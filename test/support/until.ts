@@ -4,7 +4,7 @@
  * clock advances that clock instead.
  */
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
 /** Only ends a test that has failed, so it is far beyond what an overloaded machine needs. */
@@ -17,12 +17,17 @@ export interface UntilOptions {
   /** What a failure should also show, such as the log of a server. */
   readonly explain?: () => string | Promise<string>;
   readonly timeoutMs?: number;
+  /**
+   * Probes after each turn of the event loop, without pauses. Only for work of this process: a
+   * state that lasts a few turns, or a probe that moves a simulated clock in small steps.
+   */
+  readonly everyTurn?: boolean;
 }
 
 /** Calls `probe` until it returns a truthy value, and resolves with that. An error ends it. */
 export async function until<T>(
   probe: () => T | Falsy | Promise<T | Falsy>,
-  { explain = () => "", timeoutMs = WAIT_MS_MAX }: UntilOptions = {},
+  { explain = () => "", timeoutMs = WAIT_MS_MAX, everyTurn = false }: UntilOptions = {},
 ): Promise<T> {
   const startMs = performance.now();
   for (;;) {
@@ -34,7 +39,7 @@ export async function until<T>(
       assert.fail(`Still false after ${timeoutMs} ms: ${String(probe)}\n${await explain()}`);
     }
     // Short waits end promptly, and long ones take little processor time.
-    await sleep(Math.min(1 + waitedMs / 10, PAUSE_MS_MAX));
+    await (everyTurn ? turn() : sleep(Math.min(1 + waitedMs / 10, PAUSE_MS_MAX)));
   }
 }
 
