@@ -54,7 +54,6 @@ const bannedInSource: readonly BannedWord[] = [
  */
 const untested: Readonly<Record<string, string>> = {
   "src/client/remote-acks.ts": "remote-subscription.test.ts",
-  "src/client/remote-documents.ts": "test/contracts/buckets.test.ts",
   "src/cli/cluster/try-cluster.ts": "test/server/try-cluster.test.ts, real servers",
   "src/cli/inspect/format-report.ts": "inspect-data.test.ts",
   "src/cli/bench/publisher.ts": "run-bench.test.ts runs every workload",

@@ -5,6 +5,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
+import { lostBeforeCall } from "../../test/support/lost-server.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { CronosError } from "../base/errors.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
@@ -91,13 +92,7 @@ for (const [name, call] of Object.entries(onceOnly)) {
 
 test("a call that was not sent goes to the next server, whatever it does", async (t) => {
   const { listener } = await serveFakeEvents(t);
-  const gone = await serveFakeEvents(t);
-  const db = await connect([gone.listener.address, listener.address]);
-  t.after(() => db.close());
-  gone.caller.close();
-  await gone.listener.close();
-  // The end of the connection has arrived.
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  const db = await lostBeforeCall(t, listener.address);
   assert.equal(await db.events.cancel({ topic: "t", ids: ["a"] }), 0);
 });
 

@@ -15,7 +15,7 @@ import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { errorOfStatus } from "../protocols/grpc/messages/grpc-status.ts";
+import { errorOfStatus, isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
@@ -259,6 +259,42 @@ export class RemoteCalls {
     return this.#watched((client) => {
       return client.makeBidiStreamRequest(method.path, asIs, asIs, this.#metadata);
     });
+  }
+
+  /**
+   * The answers to one request. When the server is lost, the request is sent again if that is safe
+   * and no answer has arrived yet. Leaving the loop cancels the call.
+   */
+  async *answers(
+    { service, name }: Rpc,
+    request: object,
+    { signal, isRepeatable = false }: CallOptions = {},
+  ): AsyncGenerator<object, void, undefined> {
+    const retries = this.retries();
+    let hasAnswered = false;
+    for (;;) {
+      signal?.throwIfAborted();
+      const stream = this.read(service, name, request);
+      const cancel = (): void => stream.cancel();
+      signal?.addEventListener("abort", cancel, { once: true });
+      try {
+        for await (const answer of stream) {
+          hasAnswered = true;
+          yield answer as object;
+        }
+        return;
+      } catch (failure) {
+        signal?.throwIfAborted();
+        if (!isServiceError(failure)) throw failure;
+        const error = errorOfStatus(failure);
+        const isSafe = isRepeatable || !this.hasReached(stream);
+        if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
+        if (!isSafe || hasAnswered || !(await retries.again(error))) throw error;
+      } finally {
+        signal?.removeEventListener("abort", cancel);
+        cancel();
+      }
+    }
   }
 
   /** Whether the stream has reached a server, which may have begun with the request. */

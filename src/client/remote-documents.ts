@@ -35,27 +35,13 @@ export class RemoteDocuments implements DocumentSource {
   async *read({ bucket, operation, args }: ReadingCall): AsyncGenerator<DocumentBatch, undefined> {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
     const request = requestOf(this.#namespace, bucket, args);
-    const calls = this.#calls;
-    const retries = calls.retries();
-    // Pipelines may write, and what came is not taken back.
-    let isRepeatable = operation === "find";
-    for (;;) {
-      const stream = calls.read("DataService", name, request);
-      try {
-        for await (const part of stream) {
-          isRepeatable = false;
-          const { documents } = part as DocumentsPartMessage;
-          yield { documents: documents.map(bufferOf), isLast: false };
-        }
-        return undefined;
-      } catch (failure) {
-        const error = errorOfFailure(failure);
-        const isSafe = isRepeatable || !calls.hasReached(stream);
-        if (!isSafe || !isCronosError(error) || !(await retries.again(error))) throw error;
-      } finally {
-        stream.cancel();
-      }
+    const rpc = { service: "DataService", name } as const;
+    const isRepeatable = operation === "find" || !mayWrite(args);
+    for await (const part of this.#calls.answers(rpc, request, { isRepeatable })) {
+      const { documents } = part as DocumentsPartMessage;
+      yield { documents: documents.map(bufferOf), isLast: false };
     }
+    return undefined;
   }
 
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
@@ -65,6 +51,14 @@ export class RemoteDocuments implements DocumentSource {
     };
     return new RemoteWatch(open, this.#calls.retries(), this.#watches);
   }
+}
+
+/**
+ * Whether an encoded pipeline may have a stage that writes. In BSON a field name ends with a zero
+ * byte. A string value may look the same, which only prevents a retry.
+ */
+function mayWrite(args: Buffer): boolean {
+  return args.includes("$out\0") || args.includes("$merge\0");
 }
 
 /** Where calls go: to the server, each as a transaction of its own, or into a transaction. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
-import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
-import { connect } from "./connect.ts";
+import { lostBeforeCall, lostDuringCall } from "../../test/support/lost-server.ts";
+import { until } from "../../test/support/until.ts";
 
 test("remote SeriesApi.rows gives pieces as they are taken, and cancels the query", async (t) => {
   const { database, remote } = await serveDatabase(t);
@@ -18,7 +18,7 @@ test("remote SeriesApi.rows gives pieces as they are taken, and cancels the quer
     assert.deepEqual(row, { time: BigInt(count), host: `h${count % 7}`, i: count, v: count });
     if (++count === 3500) break;
   }
-  while (database.queries.registry.list().length > 0) await new Promise(setImmediate);
+  await until(() => database.queries.registry.list().length === 0);
   const [all] = await series.query("SELECT v FROM m");
   assert.equal(all?.rows.length, 20_000);
   const stop = new AbortController();
@@ -46,7 +46,7 @@ test("remote SeriesApi.stream sees what is written after it is open, and ends", 
   await stream.return?.();
   assert.equal((await waiting).done, true);
   const { streams } = database.seriesWork;
-  while (streams.count > 0) await new Promise(setImmediate);
+  await until(() => streams.count === 0);
   await series.write("m v=2 3000000");
   const resumed = await series.stream("SELECT v FROM m", { token: first.token });
   const { value: second } = await resumed.next();
@@ -58,16 +58,28 @@ test("remote SeriesApi.stream sees what is written after it is open, and ends", 
 });
 
 test("statements and queries wait for a server, if there are several", async (t) => {
-  const gone = await serveFakeEvents(t);
   const { address, database } = await serveDatabase(t);
-  const db = await connect([gone.listener.address, address]);
-  t.after(() => db.close());
-  gone.caller.close();
-  await gone.listener.close();
-  // The end of the connection has arrived.
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  const db = await lostBeforeCall(t, address);
   const series = db.series("db");
   await series.createDatabase();
   await database.series("db").write("m v=1 1000000");
   assert.deepEqual((await series.query("SELECT v FROM m"))[0]?.rows.length, 1);
+});
+
+test("a query without an answer is sent to the next server", async (t) => {
+  const { address, database } = await serveDatabase(t);
+  await database.series("db").createDatabase();
+  await database.series("db").write("m v=1 1000000");
+  const db = await lostDuringCall(t, address, "SELECT");
+  assert.equal((await db.series("db").query("SELECT v FROM m"))[0]?.rows.length, 1);
+});
+
+test("a statement that writes and has no answer has an unknown outcome", async (t) => {
+  const { address } = await serveDatabase(t);
+  const db = await lostDuringCall(t, address, "CREATE");
+  await assert.rejects(db.series("db").createDatabase(), {
+    code: "UNAVAILABLE",
+    message: /^Outcome of QuerySeries is not known: /,
+    details: { outcome: "unknown" },
+  });
 });

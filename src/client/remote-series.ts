@@ -4,7 +4,6 @@
  */
 import { once } from "node:events";
 import type { ClientReadableStream } from "@grpc/grpc-js";
-import { isCronosError } from "../base/errors.ts";
 import { interrupted } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
@@ -42,29 +41,14 @@ async function* runQuery(
   request: SourceQuery,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
-  const retries = calls.retries();
-  let isRepeatable = !writing.test(request.text);
-  for (;;) {
-    if (isAborted(signal)) throw interrupted();
-    const stream = calls.read("DataService", "QuerySeries", queryMessage(request));
-    const cancel = (): void => stream.cancel();
-    signal?.addEventListener("abort", cancel, { once: true });
-    try {
-      for await (const part of stream) {
-        // What came is not taken back.
-        isRepeatable = false;
-        yield eventOf(part as QuerySeriesPartMessage);
-      }
-      return;
-    } catch (failure) {
-      if (isAborted(signal)) throw interrupted();
-      const error = errorOfFailure(failure);
-      const isSafe = isRepeatable || !calls.hasReached(stream);
-      if (!isSafe || !isCronosError(error) || !(await retries.again(error))) throw error;
-    } finally {
-      signal?.removeEventListener("abort", cancel);
-      stream.cancel();
+  const rpc = { service: "DataService", name: "QuerySeries" } as const;
+  const options = { signal, isRepeatable: !writing.test(request.text) };
+  try {
+    for await (const part of calls.answers(rpc, queryMessage(request), options)) {
+      yield eventOf(part as QuerySeriesPartMessage);
     }
+  } catch (error) {
+    throw signal?.aborted === true ? interrupted() : error;
   }
 }
 
@@ -114,8 +98,4 @@ function itemsOf(
     [Symbol.asyncIterator]: () => iterator,
   };
   return iterator;
-}
-
-function isAborted(signal: AbortSignal | undefined): boolean {
-  return signal?.aborted === true;
 }

@@ -90,7 +90,7 @@ export function errorOfFailure(failure: unknown): unknown {
   return isServiceError(failure) ? errorOfStatus(failure) : failure;
 }
 
-function isServiceError(failure: unknown): failure is ServiceError {
+export function isServiceError(failure: unknown): failure is ServiceError {
   return isError(failure) && "details" in failure && "metadata" in failure;
 }
 

@@ -1,0 +1,34 @@
+/** Reads of documents whose server is lost. All else is in test/contracts/buckets.test.ts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { serveDatabase } from "../../test/support/grpc-database.ts";
+import { lostDuringCall } from "../../test/support/lost-server.ts";
+
+async function lostBucket(t: TestContext) {
+  const { address, database } = await serveDatabase(t);
+  await database.bucket("orders").insertOne({ _id: 1 });
+  return (await lostDuringCall(t, address, "orders")).bucket("orders");
+}
+
+test("find() without an answer is sent to the next server", async (t) => {
+  const bucket = await lostBucket(t);
+  assert.deepEqual(await bucket.find().toArray(), [{ _id: 1 }]);
+});
+
+test("a pipeline that only reads and has no answer is sent to the next server", async (t) => {
+  const bucket = await lostBucket(t);
+  const pipeline = [{ $replaceWith: { $mergeObjects: ["$$ROOT", { a: 2 }] } }];
+  assert.deepEqual(await bucket.aggregate(pipeline).toArray(), [{ _id: 1, a: 2 }]);
+});
+
+for (const stage of ["$out", "$merge"]) {
+  test(`a pipeline with ${stage} and without an answer has an unknown outcome`, async (t) => {
+    const bucket = await lostBucket(t);
+    await assert.rejects(bucket.aggregate([{ [stage]: "copies" }]).toArray(), {
+      code: "UNAVAILABLE",
+      message: /^Outcome of AggregateDocuments is not known: /,
+      details: { outcome: "unknown" },
+    });
+  });
+}
