@@ -8,7 +8,11 @@ import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";
 
-const transactRows = { tries: optional(number), exclusive: optional(flag) };
+const transactRows = {
+  tries: optional(number),
+  exclusive: optional(flag),
+  retryMs: optional(number),
+};
 const transactOptions = optional(fields<TransactOptions>(transactRows));
 const redisTransactOptions = optional(
   fields<RedisTransactOptions>({ ...transactRows, addresses: optional(listOf(text)) }),

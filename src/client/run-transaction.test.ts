@@ -92,6 +92,18 @@ test("runTransaction() waits for a server that is away, without counting it as t
   await assert.rejects(runTransaction({ connected: refused }, async () => {}, {}), /WRONGPASS/);
 });
 
+test("runTransaction() gives up on a server that is away for longer than retryMs", async () => {
+  let attempts = 0;
+  const connected = async (): Promise<never> => {
+    attempts++;
+    throw new Error("connect ECONNREFUSED");
+  };
+  const run = (retryMs: number) => runTransaction({ connected }, async () => {}, { retryMs });
+  await assert.rejects(run(0), /ECONNREFUSED/);
+  assert.equal(attempts, 1);
+  for (const wrong of [-1, Number.NaN]) await assert.rejects(run(wrong), /retryMs must be 0 or/);
+});
+
 test("runTransaction() runs again when a server of RESP says that it does not lead", async () => {
   const { lane, done } = serverWith([]);
   let runs = 0;

@@ -16,10 +16,10 @@ import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 
 const TRIES_DEFAULT = 20;
-/** How often the outcome of a commit is queried: with the pauses, for more than half a minute. */
-const QUESTIONS_MAX = 80;
+/** The outcome of a commit is queried at least so often: with the pauses, for half a minute. */
+const QUESTIONS_MIN = 80;
 /** How long it waits for an unreachable server: it may be restarting. */
-const UNREACHABLE_MS_MAX = 30_000;
+const RETRY_MS_DEFAULT = 30_000;
 /** The pause after the first try is at most so long; each further one twice as long. */
 const PAUSE_MS_FIRST = 4;
 const PAUSE_MS_MAX = 1_000;
@@ -38,6 +38,11 @@ export interface TransactOptions {
    * and 10 s in all. For a transaction that always conflicts with others. Default false.
    */
   readonly exclusive?: boolean;
+  /**
+   * How long it waits while no server answers. The outcome of a commit whose answer was lost is
+   * queried for at least half a minute in any case. Default 30,000.
+   */
+  readonly retryMs?: number;
 }
 
 /** Options of transact() with a Redis client. */
@@ -87,13 +92,16 @@ type Try<Result> = { readonly result: Result } | { readonly failure: unknown };
 export async function runTransaction<Tx, Result>(
   lane: Lane<Tx>,
   run: (tx: Tx) => Promise<Result>,
-  { tries = TRIES_DEFAULT, exclusive = false }: TransactOptions,
+  { tries = TRIES_DEFAULT, exclusive = false, retryMs = RETRY_MS_DEFAULT }: TransactOptions,
 ): Promise<Result> {
   if (!Number.isSafeInteger(tries) || tries < 1) {
     throw new CronosError("INVALID_ARGUMENT", `Tries must be an integer, 1 or more: ${tries}`);
   }
+  if (!(retryMs >= 0)) {
+    throw new CronosError("INVALID_ARGUMENT", `Option retryMs must be 0 or more: ${retryMs}`);
+  }
   for (let count = 1; ; count++) {
-    const done = await tryOnce(await beginOn(lane, exclusive), run);
+    const done = await tryOnce(await beginOn(lane, exclusive, retryMs), run);
     if ("result" in done) return done.result;
     if (count === tries) throw afterTries(tries, done.failure);
     await pause(count);
@@ -116,7 +124,7 @@ export async function runTransaction<Tx, Result>(
       throw error;
     }
     loan.end();
-    const failure = await commit(lane, connection);
+    const failure = await commit(lane, connection, retryMs);
     if (failure !== undefined) return { failure };
     loan.onCommitted?.();
     return { result };
@@ -130,6 +138,7 @@ export async function runTransaction<Tx, Result>(
 async function beginOn<Tx>(
   lane: Lane<Tx>,
   isExclusive: boolean,
+  retryMs: number,
 ): Promise<TransactionConnection<Tx>> {
   const start = clock.monotonic();
   for (let count = 1; ; count++) {
@@ -141,7 +150,7 @@ async function beginOn<Tx>(
       return connection;
     } catch (error) {
       const isPassing = connection === undefined || connection.isLost || isOverloaded(error);
-      const isLate = clock.monotonic() - start > UNREACHABLE_MS_MAX;
+      const isLate = clock.monotonic() - start >= retryMs;
       if (!isPassing || isLate || isFinal(error)) throw error;
     }
     await pause(count);
@@ -161,22 +170,27 @@ function afterTries(tries: number, failure: unknown): unknown {
 }
 
 /** Resolves with nothing when it is done, or with why it was not. */
-async function commit<Tx>(lane: Lane<Tx>, connection: TransactionConnection<Tx>): Promise<unknown> {
+async function commit<Tx>(
+  lane: Lane<Tx>,
+  connection: TransactionConnection<Tx>,
+  retryMs: number,
+): Promise<unknown> {
   const token = Buffer.from(random.bytes(16)).toString("hex");
   try {
     await connection.commit(token);
     return undefined;
   } catch (error) {
     if (isNotCommitted(error)) return error;
-    if (connection.isLost) return outcomeOf(token, lane);
+    if (connection.isLost) return outcomeOf(token, lane, retryMs);
     throw error;
   }
 }
 
 /** Queries the outcome of a commit without an answer, until it is known. */
-async function outcomeOf<Tx>(token: string, lane: Lane<Tx>): Promise<unknown> {
+async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Promise<unknown> {
+  const end = clock.monotonic() + retryMs;
   let cause: unknown;
-  for (let count = 1; count <= QUESTIONS_MAX; count++) {
+  for (let count = 1; count <= QUESTIONS_MIN || clock.monotonic() < end; count++) {
     await pause(count);
     try {
       await (await lane.connected()).commit(token);

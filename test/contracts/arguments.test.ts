@@ -361,6 +361,6 @@ test("connect() gives a database that refuses the same arguments in the same wor
   );
   await assert.rejects(
     remote.transact(async () => {}, { retries: 5 } as object),
-    /Invalid transact\(\) options.retries 5: expected one of tries, exclusive; did/,
+    /Invalid transact\(\) options.retries 5: expected one of tries, exclusive, retryMs; did/,
   );
 });
