@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
+import { until } from "../../test/support/until.ts";
 import { isCronosError } from "../base/errors.ts";
 import { connect } from "./connect.ts";
 
@@ -21,7 +22,7 @@ test("close ends the subscriptions and may be called twice", async (t) => {
   const { listener, events } = await serveFakeEvents(t);
   const database = await connect(listener.address);
   const next = database.events.subscribe({ topic: "t" })[Symbol.asyncIterator]().next();
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   await database.close();
   await database.close();
   assert.equal((await next).done, true);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Cluster, Redis } from "ioredis";
 import { respDatabase } from "../../test/support/resp-database.ts";
+import { until } from "../../test/support/until.ts";
 import { TRANSACTIONS_MAX } from "./redis-connections.ts";
 import { transact } from "./redis-transact.ts";
 
@@ -112,7 +113,7 @@ test("transact() keeps connections for the next ones, until the client ends", as
   const other = redis.duplicate();
   t.after(() => other.disconnect());
   await redis.quit();
-  while ((await clientCount(other)) > 1);
+  await until(async () => (await clientCount(other)) <= 1);
 });
 
 test("transact() runs the function again when the next command meets the loss", async (t) => {

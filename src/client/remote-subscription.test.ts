@@ -5,6 +5,7 @@ import { FakeEncodedEvents, fakeDelivery } from "../../test/support/fake-encoded
 import type { FakeEncodedSubscription } from "../../test/support/fake-events.ts";
 import { listenFake, serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
+import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { connect } from "./connect.ts";
@@ -20,19 +21,14 @@ async function remote(t: TestContext, options: ConnectOptions = {}) {
     await listener.close();
   });
   /** Waits for the subscription with this number to reach the engine. */
-  const held = async (index: number): Promise<FakeEncodedSubscription> => {
-    while (fake.encodedSubscriptions[index] === undefined) await pause();
-    return must(fake.encodedSubscriptions[index]);
+  const held = (index: number): Promise<FakeEncodedSubscription> => {
+    return until(() => fake.encodedSubscriptions[index]);
   };
   const restart = async (): Promise<void> => {
     await listener.close();
     listener = await listenFake(fake, address);
   };
   return { fake, events: database.events, held, restart, drain: () => listener.drain() };
-}
-
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 2));
 }
 
 test("RemoteSubscription gives events that are acknowledged one by one", async (t) => {
@@ -66,7 +62,7 @@ test("RemoteSubscription gives events that are acknowledged one by one", async (
   }
   assert.deepEqual(seen, ["a", "b", "gone"]);
   assert.deepEqual(fake.settled, ["a", "b"]);
-  while (!(await held(0)).closed) await pause();
+  await until(async () => (await held(0)).closed);
 });
 
 test("RemoteSubscription of a group comes back after the server was away", async (t) => {
@@ -102,7 +98,7 @@ test("connect() warns once when the server goes away, and once when it is back",
   for (let time = 1; time <= 2; time++) {
     await restart();
     await held(2 * time + 1);
-    while (warnings.length < 2 * time) await pause();
+    await until(() => warnings.length >= 2 * time);
   }
   const kinds = warnings.map((text) => text.replace(/127\.0\.0\.1:\d+/, "A").replace(/,.*$/, ""));
   const once = ["Connection to A lost", "Connected to A again"];
@@ -117,7 +113,7 @@ test("RemoteSubscription tells a handler that its event was given up meanwhile",
   const { value } = await iterator.next();
   const { signal } = must(value ?? undefined);
   await restart();
-  while (!signal.aborted) await pause();
+  await until(() => signal.aborted);
   assert.match(String(signal.reason), /Event was taken away/);
 });
 
@@ -131,7 +127,7 @@ test("RemoteSubscription without a group ends when the server goes away", async 
 });
 
 test("RemoteSubscription without a group continues where it was, if calls do", async (t) => {
-  const { fake, events, held, restart } = await remote(t, { retryMs: 10_000 });
+  const { fake, events, held, restart } = await remote(t, { retryMs: 600_000 });
   const iterator = events.subscribe({ topic: "t", from: "latest" })[Symbol.asyncIterator]();
   const next = iterator.next();
   const first = await held(0);
@@ -174,13 +170,13 @@ test("RemoteSubscription goes on when the node that calls have left ends later",
   t.after(() => database.close());
   const iterator = database.events.subscribe({ topic: "t", group: "g" })[Symbol.asyncIterator]();
   const next = iterator.next();
-  while (former.events.encodedSubscriptions.length === 0) await pause();
+  await until(() => former.events.encodedSubscriptions.length > 0);
   former.events.failure = new CronosError("UNAVAILABLE", "This node does not lead");
   await database.events.publish({ topic: "t", id: "a", at: 5, payload: "x" });
   assert.ok(leader.events.stored.has("t/a"));
   relay.cutWhen(() => true);
   former.events.encodedSubscriptions[0]?.subscriber.deliver(fakeDelivery("late", ["late"]));
-  while (leader.events.encodedSubscriptions.length === 0) await pause();
+  await until(() => leader.events.encodedSubscriptions.length > 0);
   leader.events.encodedSubscriptions[0]?.subscriber.deliver(fakeDelivery("a", ["a"]));
   assert.equal((await next).value?.id, "a");
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
+import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Database } from "../engine/database-api.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -211,7 +212,7 @@ test("a remote transaction is rolled back when its connection is lost", async (t
     { tries: 1 },
   );
   await assert.rejects(lost, { code: "UNAVAILABLE" });
-  while ((await database.stats()).transactionsOpen > 0) await new Promise(setImmediate);
+  await until(async () => (await database.stats()).transactionsOpen === 0);
   assert.equal(await database.keys.exists("a", "b"), 0);
 });
 

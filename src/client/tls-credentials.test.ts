@@ -1,8 +1,10 @@
+import { Client, connectivityState } from "@grpc/grpc-js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Authority } from "../../test/support/certificates.ts";
 import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
+import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenGrpc } from "../protocols/grpc/listen.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
@@ -13,6 +15,8 @@ const authority = new Authority();
 const stranger = new Authority("Somebody else");
 const own = authority.issue();
 const { cert: ca } = authority;
+
+type Tls = NonNullable<ConnectOptions["tls"]>;
 
 interface Served {
   readonly cert: string;
@@ -32,6 +36,19 @@ async function serve(t: TestContext, served: Served | undefined): Promise<string
   });
   t.after(() => listener.close());
   return listener.address.replace("127.0.0.1", "localhost");
+}
+
+/**
+ * connect() reports a failed handshake at its deadline. Here the deadline comes when the handshake
+ * has failed, however long that takes.
+ */
+function failedConnect(t: TestContext, address: string, tls: Tls): Promise<unknown> {
+  type Callback = (error: Error) => void;
+  t.mock.method(Client.prototype, "waitForReady", function (this: Client, _: Date, end: Callback) {
+    const state = () => this.getChannel().getConnectivityState(true);
+    untilEqual(state, connectivityState.TRANSIENT_FAILURE).then(() => end(new Error("Late")), end);
+  });
+  return connect(address, { tls, timeoutMs: 0 });
 }
 
 const taken: readonly (readonly [string, Served, ConnectOptions["tls"]])[] = [
@@ -60,7 +77,7 @@ test("connect() reaches an IP address with TLS, without a warning", async (t) =>
   const database = await connect(await at(["127.0.0.1"]), { tls: { ca } });
   assert.deepEqual(await database.events.listTopics(), []);
   await database.close();
-  const other = connect(await at(["localhost"]), { tls: { ca }, timeoutMs: 500 });
+  const other = failedConnect(t, await at(["localhost"]), { ca });
   await assert.rejects(other, /for other hosts/);
   assert.deepEqual(warnings, []);
 });
@@ -80,7 +97,7 @@ const refused: readonly (readonly [string, Served | undefined, ConnectOptions["t
 ];
 for (const [name, served, tls = false, message] of refused) {
   test(`connect() says why it does not reach a server with ${name}`, async (t) => {
-    const connecting = connect(await serve(t, served), { tls, timeoutMs: 500 });
+    const connecting = failedConnect(t, await serve(t, served), tls);
     await assert.rejects(connecting, { code: "UNAVAILABLE", message });
   });
 }

@@ -12,6 +12,7 @@ import type {
 } from "../../src/engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../src/engine/events/events-api.ts";
 import { FakeEncodedEvents } from "./fake-encoded-events.ts";
+import { scenarioPause } from "./scenario-pause.ts";
 
 interface Waiting {
   readonly dueAt: number;
@@ -21,7 +22,7 @@ interface Waiting {
 export class LoopbackEvents extends FakeEncodedEvents {
   #waiting: Waiting[] = [];
   #waitingAt = 0;
-  readonly #timer = setInterval(() => this.#deliver(), 1);
+  #isStopped = false;
   #subscriber: EncodedSubscriber | undefined;
   #offset = 0;
   #delivery = 0;
@@ -29,8 +30,13 @@ export class LoopbackEvents extends FakeEncodedEvents {
   readonly #open = new Map<string, number>();
   #credits = 0;
 
+  constructor() {
+    super();
+    void this.#tick();
+  }
+
   stop(): void {
-    clearInterval(this.#timer);
+    this.#isStopped = true;
   }
 
   override async publishEncoded(event: Uint8Array): Promise<PublishReceipt> {
@@ -91,6 +97,14 @@ export class LoopbackEvents extends FakeEncodedEvents {
     this.#credits += this.#open.get(deliveryId) ?? 0;
     this.#open.delete(deliveryId);
     return 0;
+  }
+
+  /** Stands for the scheduler, whose tick is 1 ms. */
+  async #tick(): Promise<void> {
+    while (!this.#isStopped) {
+      this.#deliver();
+      await scenarioPause(1);
+    }
   }
 
   #deliver(): void {

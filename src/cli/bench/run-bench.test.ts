@@ -50,12 +50,13 @@ for (const profile of Object.keys(benchProfiles) as BenchProfile[]) {
   });
 }
 
-test("runBench keeps to a rate", async (t) => {
+// pacer.test.ts checks that it is not slower either, which in real time depends on the machine.
+test("runBench is not faster than its rate", async (t) => {
   const { address } = await serve(t);
-  const options = benchOptions("lag", { ...small, rate: 5_000, durationMs: 300, address });
-  const result = await runBench(options, silent);
-  const { events } = result.published;
-  assert.ok(events >= 500 && events <= 1_800, String(events));
+  const options = benchOptions("lag", { ...small, rate: 5_000, events: 1_500, address });
+  const { events, ms } = (await runBench(options, silent)).published;
+  assert.equal(events, 1_500);
+  assert.ok(ms >= 250, `${ms} ms`);
 });
 
 test("runBench counts what comes twice and what comes from elsewhere", async (t) => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
+import { until } from "../../../test/support/until.ts";
 
 test("transactions, WATCH and namespaces work across HTTP and the connection", async (t) => {
   const { script, output } = await shellFixture(t);
@@ -52,7 +53,8 @@ test("Ctrl-C ends a subscription and a command that waits, and not the shell", a
   await shell.shown(/message {2}news {2}hi\\x1b\[2J\n/);
   await shell.type("\x03", /> $/);
   shell.stdin.write("ZWATCH k\r");
-  while (!(await output(["shell", "-c", "INFO clients"])).includes("blocked_clients:1"));
+  const clients = () => output(["shell", "-c", "INFO clients"]);
+  await until(async () => (await clients()).includes("blocked_clients:1"));
   await shell.type("\x03", /> $/);
   assert.equal(await shell.enter("PING"), "PONG");
 });
