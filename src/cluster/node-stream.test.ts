@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "../../test/support/until.ts";
 import { NodeStream } from "./node-stream.ts";
 import type { Frame } from "./node-stream.ts";
 
@@ -26,7 +27,9 @@ test("NodeStream sends no more than the other end reads", async () => {
   });
   const sent = Buffer.alloc(5_000_000, "ab");
   near.end(sent);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await until(() => bytes >= 1024 * 1024);
+  // A frame takes one turn, so more data would have been sent by then.
+  for (let turn = 0; turn < 100; turn++) await new Promise(setImmediate);
   assert.equal(bytes, 1024 * 1024);
   const received: Buffer[] = [];
   for await (const chunk of far) received.push(chunk as Buffer);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { scenarioPause } from "../../test/support/scenario-pause.ts";
 import { AwaitedWork } from "./awaited-work.ts";
 
 const forEver = 600_000;
@@ -25,10 +26,11 @@ test("next() waits for handlers and writes that are under way, and for no others
 test("a handler that waits for the clock is not waited for until it goes on", async () => {
   const work = new AwaitedWork();
   const resumes: (() => void)[] = [];
+  let end = (): void => {};
   const handler = work.handle(async () => {
     await new Promise((resolve) => setImmediate(resolve));
     resumes.push(work.pause(), work.pause());
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await new Promise<void>((resolve) => (end = resolve));
   });
   await work.next(forEver);
   assert.equal(work.next(forEver), undefined);
@@ -38,6 +40,7 @@ test("a handler that waits for the clock is not waited for until it goes on", as
     resume();
   }
   assert.ok(work.next(forEver) !== undefined);
+  end();
   await handler;
   work.pause()();
 });
@@ -49,13 +52,8 @@ test("handlers of which none ends are given up, writes are not", async () => {
   assert.equal(work.next(forEver), undefined);
   void work.handle(() => new Promise(() => {}));
   let isWritten = false;
-  const written = new Promise<void>((resolve) => {
-    setTimeout(() => {
-      isWritten = true;
-      resolve();
-    }, 20);
-  });
-  work.write(written);
+  // It takes longer than the patience.
+  work.write(scenarioPause(20).then(() => (isWritten = true)));
   await work.next(1);
   assert.equal(isWritten, true);
 });

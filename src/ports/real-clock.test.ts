@@ -1,23 +1,28 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { scenarioPause } from "../../test/support/scenario-pause.ts";
 import { RealClock } from "./real-clock.ts";
 
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+/**
+ * Node runs timers in the order in which they are due, however late it is. After this pause, all
+ * that were due earlier have run, so the load of the machine does not count as lateness.
+ */
+async function passTimers(ms: number): Promise<void> {
+  await scenarioPause(ms);
+  await new Promise(setImmediate);
 }
 
 test("at() follows a wall clock that is stepped forward within 250 ms", async () => {
   let stepMs = 0;
   const clock = new RealClock(() => Date.now() + stepMs);
-  const start = performance.now();
-  const fired = new Promise<number>((resolve) => {
-    clock.at(clock.now() + 3_600_000, () => resolve(performance.now()));
+  let fired = false;
+  clock.at(clock.now() + 3_600_000, () => {
+    fired = true;
   });
   stepMs = 3_600_000;
-  await pause(1);
-  const tookMs = (await Promise.race([fired, pause(1000).then(() => Infinity)])) - start;
-  assert.ok(tookMs < 270, `took ${tookMs} ms`);
+  await passTimers(250);
+  assert.equal(fired, true);
 });
 
 test("at() waits when the wall clock is stepped back", async () => {
@@ -28,7 +33,7 @@ test("at() waits when the wall clock is stepped back", async () => {
     fired = true;
   });
   stepMs = -60_000;
-  await pause(40);
+  await passTimers(40);
   assert.equal(fired, false);
 });
 
@@ -38,13 +43,14 @@ test("at() keeps the other timers when one throws, and none keeps the process al
     const { RealClock } = await import(${JSON.stringify(import.meta.resolve("./real-clock.js"))});
     process.on("uncaughtException", (error) => console.log(error.message));
     const clock = new RealClock();
-    clock.at(clock.now() + 1, () => { throw new Error("boom"); });
-    clock.at(clock.now() + 1, () => console.log("other"));
-    clock.at(clock.now() + 60_000, () => console.log("too late"));
-    clock.after(60_000, () => console.log("too late"));
-    setTimeout(() => {}, 50);
+    const alive = clock.keepAlive();
+    const due = clock.now() + 1;
+    clock.at(due, () => { throw new Error("boom"); });
+    clock.at(due, () => { console.log("other"); alive.cancel(); });
+    clock.at(due + 3_600_000, () => console.log("too late"));
+    clock.after(3_600_000, () => console.log("too late"));
   `;
   const arguments_ = ["--input-type=module", "--eval", script];
-  const { stdout } = spawnSync(process.execPath, arguments_, { encoding: "utf8", timeout: 60_000 });
-  assert.equal(stdout, "boom\nother\n");
+  const run = spawnSync(process.execPath, arguments_, { encoding: "utf8", timeout: 60_000 });
+  assert.deepEqual([run.stdout, run.status], ["boom\nother\n", 0]);
 });

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { duplexPair } from "node:stream";
 import { test } from "node:test";
+import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Acceptor, RelayedConnection } from "../protocols/open-port.ts";
@@ -19,8 +20,10 @@ function relayed(): RelayedConnection {
   return Object.assign(near, { setKeepAlive: () => {}, destroySoon: () => {} });
 }
 
-test("connections wait for a server, and those of other nodes for one that leads", async () => {
+test("connections wait for a server, and those of other nodes for one that leads", async (t) => {
   const clock = new SimulatedClock();
+  // Each connection that waits has a timer.
+  const timers = t.mock.method(clock, "after").mock;
   const ports = await NodePorts.open(config, clock);
   const { port = 0 } = ports.address("http") ?? {};
   const taken: string[] = [];
@@ -39,7 +42,7 @@ test("connections wait for a server, and those of other nodes for one that leads
   const from = early.localPort;
   assert.equal(ports.acceptRelayed("http", relayed()), true);
   assert.equal(ports.acceptRelayed("grpc", relayed()), false);
-  await new Promise(setImmediate);
+  await until(() => timers.callCount() === 2);
   const follower = await serve("follows", false);
   assert.equal(follower.port, port);
   assert.deepEqual(taken, [`follows ${from}`]);
@@ -51,12 +54,13 @@ test("connections wait for a server, and those of other nodes for one that leads
   await ports.close();
 });
 
-test("a connection that nobody takes is closed after a while", async () => {
+test("a connection that nobody takes is closed after a while", async (t) => {
   const clock = new SimulatedClock();
+  const timers = t.mock.method(clock, "after").mock;
   const ports = await NodePorts.open(config, clock);
   const client = connect(ports.address("http")?.port ?? 0, "127.0.0.1");
   await once(client, "connect");
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await until(() => timers.callCount() === 1);
   client.on("error", () => {});
   const closed = once(client, "close");
   await clock.advance(20_000);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../test/support/test-shard.ts";
+import { until } from "../../test/support/until.ts";
 import { Users } from "../engine/auth/users.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
@@ -115,7 +116,7 @@ test("protect() warns when the settings hide a password of the user default", as
     const { users, warnings } = await start(password);
     await users.change("default", rules.split(" "), names);
     if (expected !== undefined) {
-      while (warnings.length === 0) await new Promise(setImmediate);
+      await until(() => warnings.length > 0);
     }
     assert.match(warnings.join(), expected ?? /^$/, rules);
     const again = await start(password);

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
@@ -224,9 +225,8 @@ class Harness {
   }
 
   async #failFlush(): Promise<void> {
-    while (this.#flushing !== undefined && this.#nextSlice === undefined) {
-      await new Promise((resolve) => setImmediate(resolve));
-    }
+    const isOverOrWaiting = () => this.#flushing === undefined || this.#nextSlice !== undefined;
+    await until(isOverOrWaiting, { everyTurn: true });
     this.#nextSlice?.(new CronosError("DISK_FULL", "Disk is full"));
     this.#nextSlice = undefined;
     await this.#flushing;

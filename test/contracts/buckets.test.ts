@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { checkedDatabase } from "../../src/engine/checked-database.ts";
 import type { Database } from "../../src/engine/database-api.ts";
 import { ObjectId } from "../../src/engine/documents/library/values.ts";
@@ -165,14 +164,17 @@ testBoth("watch() has what happens from now on, and goes on after a token", asyn
   assert.deepEqual([first.value.kind, first.value.id], ["update", ids[0]]);
   assert.deepEqual(first.value.updated, { total: 13 });
   assert.equal(first.value.document?.total, 13);
+  const resumed = bucket.watch({ after: first.value.token });
   const waiting = (async () => {
     const kinds: string[] = [];
-    for await (const { kind } of bucket.watch({ after: first.value.token })) kinds.push(kind);
+    for await (const { kind } of resumed) kinds.push(kind);
     return kinds;
   })();
   assert.equal((await changes.next()).value?.kind, "delete");
   const pending = changes.next();
-  await sleep(20);
+  await resumed.opened;
+  // After a later call has returned, next() is waiting for a change.
+  await bucket.findOne({});
   await changes.return?.();
   assert.equal((await pending).done, true);
   await bucket.drop();

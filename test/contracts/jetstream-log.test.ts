@@ -6,7 +6,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { JetStreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -25,6 +24,7 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { programs, requireServer } from "../support/real-server.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { SimulatedStream, noFaults } from "../support/simulated-stream.ts";
 import { until } from "../support/until.ts";
 import { logContract } from "./log-contract.ts";
@@ -272,7 +272,7 @@ class Load {
       await append(this.#log, index, text);
       this.acknowledged.push(text);
       this.#onAcknowledged();
-      await pause(pauseMs);
+      await scenarioPause(pauseMs);
     }
   }
 }

@@ -17,7 +17,7 @@ import { UdpListener } from "../../src/protocols/udp/listen.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 import { influxServer } from "../support/influx-server.ts";
-import { turn } from "../support/test-shard.ts";
+import { until } from "../support/until.ts";
 
 /** Reads a text in some encoding; gives what was understood. */
 type Read = (bytes: Buffer) => Promise<unknown>;
@@ -111,7 +111,7 @@ test("lines: UDP reads them however they were saved", async (t) => {
       onDropped: (reason) => dropped.push(reason),
     });
     socket.send(bytes, listener.port, "127.0.0.1");
-    while (listener.counts.datagrams === 0) await turn();
+    await until(() => listener.counts.datagrams > 0);
     await listener.close();
     if (dropped.length > 0) throw new Error(dropped[0]);
   };

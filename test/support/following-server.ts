@@ -3,7 +3,6 @@
  * so that answers show whose they are.
  */
 import { connect } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "node:test";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { CronosError } from "../../src/base/errors.ts";
@@ -16,6 +15,7 @@ import { listeners } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
+import { until } from "./until.ts";
 
 export async function followingServer(t: TestContext) {
   const clock = new RealClock();
@@ -52,6 +52,7 @@ export async function followingServer(t: TestContext) {
           const connection = connect(port, "127.0.0.1");
           connection.on("error", () => {});
           passedOn.add(connection);
+          connection.once("close", () => passedOn.delete(connection));
           if (state.breaks) connection.destroy();
           return connection;
         },
@@ -80,7 +81,8 @@ export async function followingServer(t: TestContext) {
     loseLeader: async () => {
       state.leads = false;
       for (const connection of passedOn) connection.destroy();
-      await sleep(20);
+      // The follower notices a loss by the event "close".
+      await until(() => passedOn.size === 0);
     },
   };
 }

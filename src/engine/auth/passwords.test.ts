@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { processorMs } from "../../../test/support/processor-time.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { Passwords } from "./passwords.ts";
 
@@ -37,9 +38,9 @@ test("Passwords.check takes as long for nobody as for somebody", async () => {
   for (const of of Object.values(cases)) {
     let shortest = Infinity;
     for (let guess = 0; guess < 5; guess++) {
-      const since = performance.now();
+      const since = processorMs();
       await passwords.check({ name: "n", sha256: sha256(`${guess}`), stored: of, client });
-      shortest = Math.min(shortest, performance.now() - since);
+      shortest = Math.min(shortest, processorMs() - since);
     }
     times.push(shortest);
   }

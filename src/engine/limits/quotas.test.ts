@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { limitedEngine } from "../../../test/support/limited-engine.ts";
-import { until } from "../../../test/support/limited-server.ts";
+import { until } from "../../../test/support/until.ts";
 import type { LimitValues } from "./limit-names.ts";
 
 const refused = { code: "LIMIT_EXCEEDED" };
@@ -157,7 +157,7 @@ test("a quota of pending events refuses to move due events to a later time", asy
   await assert.rejects(move(["a", "b"]), refused);
   const monitor = engine.monitors.of("team");
   const { id } = await monitor.startJob({ action: "move", filter: { topic: "t" }, at });
-  while ((await monitor.job(id)).state === "running") await new Promise(setImmediate);
+  await until(async () => (await monitor.job(id)).state !== "running");
   assert.match((await monitor.job(id)).error ?? "", /at most 1 pending events/);
   const ready = await monitor.search({ topic: "t", states: ["ready"] });
   assert.deepEqual([used(), ready.items.length], [0, 3]);

@@ -5,7 +5,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { scenarioPause } from "../../../test/support/scenario-pause.ts";
+import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
 import { LocalNetwork } from "../../ports/local-network.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -82,7 +83,7 @@ async function fill(path: string): Promise<void> {
     shards.moveTopic({ namespace: "global", topic: "moved", shard: 1 });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 1, partitions: [2, 3, 4] });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 2, partitions: [5, 6, 7] });
-    while (must(shards.topics.placer).isMoving) await sleep(10);
+    await until(() => !must(shards.topics.placer).isMoving);
     assert.deepEqual(
       (await shards.report()).map((each) => each.topics),
       [1, 2, 1],
@@ -144,7 +145,9 @@ test("open() goes on after kills, and keeps its process alive until it is done",
   for (const afterMs of [20, 150, 300, undefined]) {
     const args = ["--input-type=module", "-e", program, path];
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
-    child.stdout.once("data", () => afterMs && setTimeout(() => child.kill("SIGKILL"), afterMs));
+    child.stdout.once("data", () => {
+      if (afterMs !== undefined) void scenarioPause(afterMs).then(() => child.kill("SIGKILL"));
+    });
     const [code] = (await once(child, "close")) as [number | null];
     assert.ok(code === 0 || (code === null && afterMs !== undefined), `Status ${code}`);
   }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../test/support/until.ts";
 import { ClientPorts } from "./client-ports.ts";
 
 function taker() {
@@ -19,8 +19,7 @@ test("a client that a process refuses, ignores or takes to its end goes to anoth
   t.after(() => ports.close());
   const clients = [0, 1, 2, 3].map(() => connect(ports.addresses.http?.port ?? 0, "127.0.0.1"));
   const closed = Promise.all(clients.map((client) => once(client.resume(), "close")));
-  const isAccepting = (): boolean => asked < clients.length;
-  while (isAccepting()) await sleep(1);
+  await until(() => asked >= clients.length);
   assert.deepEqual([frozen.sockets.length, awake.sockets.length], [1, 1]);
   takers = [awake];
   ports.offered(awake, false);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allOf, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { until, untilEqual } from "../../../../test/support/until.ts";
 import type { BindingRequest } from "./document-bindings.ts";
 
 type Event = Readonly<Record<string, unknown>>;
@@ -25,34 +26,25 @@ async function fixture() {
     return allOf(await engine.documents.find(session, { bucket, sort: documentOf({ _id: 1 }) }));
   };
   /** Waits until there are so many documents. */
-  const until = async (count: number) => {
-    const deadline = Date.now() + 20_000;
-    while (Date.now() < deadline) {
-      const documents = await found();
-      if (documents.length >= count) return documents;
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-    return found();
-  };
-  const deadLetters = async (count: number) => {
-    const deadline = Date.now() + 20_000;
-    for (;;) {
-      const { items } = await engine.events.listDeadLetters({ topic: "t" });
-      if (items.length >= count || Date.now() > deadline) return items;
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-  };
-  return { engine, session, bind, publish, found, until, deadLetters };
+  const written = (count: number) => until(async () => {
+    const documents = await found();
+    return documents.length >= count && documents;
+  });
+  const deadLetters = (count: number) => until(async () => {
+    const { items } = await engine.events.listDeadLetters({ topic: "t" });
+    return items.length >= count && items;
+  });
+  return { engine, session, bind, publish, found, written, deadLetters };
 }
 
 test("due events are inserted; what is refused becomes a dead letter with the reason", async () => {
-  const { engine, bind, publish, until, deadLetters } = await fixture();
+  const { engine, bind, publish, written, deadLetters } = await fixture();
   await publish("early", { _id: 1 });
   assert.equal((await bind({ topic: "t" })).status, "running");
   await publish("same", { _id: 1 });
   await publish("text", "no json");
   await publish("last", { _id: 2, at: { $date: "2030-01-01T00:00:00Z" } });
-  assert.equal((await until(2)).length, 2);
+  assert.equal((await written(2)).length, 2);
   const errors = new Map((await deadLetters(2)).map(({ id, lastError }) => [id, lastError]));
   assert.match(errors.get("same") ?? "", /^E11000 duplicate key/);
   assert.match(errors.get("text") ?? "", /^Payload of event "text" must be a JSON object/);
@@ -76,7 +68,7 @@ test("the reason of a dead letter has nothing of its payload", async () => {
 });
 
 test("due events change documents by their values", async () => {
-  const { engine, bind, publish, until } = await fixture();
+  const { engine, bind, publish, written } = await fixture();
   const filter = documentOf({ _id: "$$event.payload.who" });
   const update = documentOf({
     $inc: { total: "$$event.payload.n" },
@@ -85,7 +77,7 @@ test("due events change documents by their values", async () => {
   await bind({ topic: "t", filter, update, isUpsert: true });
   for (let n = 1; n <= 50; n++) await publish(`e${n}`, { who: "ann", n });
   await publish("other", { who: "bob", n: 1, note: "x" });
-  assert.deepEqual(await until(2), [
+  assert.deepEqual(await written(2), [
     { _id: "ann", total: 1275, last: "e50", color: "red" },
     { _id: "bob", total: 1, last: "other", note: "x", color: "red" },
   ]);
@@ -93,7 +85,7 @@ test("due events change documents by their values", async () => {
 });
 
 test("updates that have to look at many documents let others go on", async () => {
-  const { engine, session, bind, publish, found } = await fixture();
+  const { engine, session, bind, publish } = await fixture();
   const rows = Array.from({ length: 60_000 }, (_, at) => encoded({ _id: at, a: at }));
   await engine.documents.insert(session, { bucket: "b", documents: rows });
   const filter = documentOf({ a: "$$event.payload.a" });
@@ -103,9 +95,7 @@ test("updates that have to look at many documents let others go on", async () =>
     const request = { bucket: "b", filter: documentOf({ n: 5 }) };
     return (await allOf(await engine.documents.find(session, request))).length;
   };
-  const deadline = Date.now() + 30_000;
-  while ((await counted()) === 0 && Date.now() < deadline) await found("none");
-  assert.equal(await counted(), 1);
+  await untilEqual(counted, 1);
   const { items } = await engine.events.listDeadLetters({ topic: "t" });
   assert.deepEqual(items, []);
   await engine.close();
@@ -128,30 +118,31 @@ test("a binding that is replaced goes on where it was", async () => {
   for (const update of updates) {
     const before = await sum();
     await bind({ topic: "t", filter, update, isUpsert: true });
-    while ((await sum()) === before) await new Promise((resolve) => setTimeout(resolve, 1));
+    await until(async () => (await sum()) > before, { everyTurn: true });
   }
   // Long before the time to acknowledge is over.
-  for (const until = Date.now() + 240_000; (await sum()) < count && Date.now() < until; ) {
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
+  await until(async () => (await sum()) >= count);
   assert.equal(await sum(), count);
   engine.documentBindings.delete(session, "b");
   await engine.close();
 });
 
 test("a pattern takes the events of all topics that match, also of new ones", async () => {
-  const { engine, session, bind, publish, until, found } = await fixture();
+  const { engine, session, bind, publish, written, found } = await fixture();
   await publish("1", { _id: 1 }, "in.a");
   await bind({ pattern: "in.*" });
   await publish("2", { _id: 2 }, "in.b");
   await publish("3", { _id: 3 }, "out.b");
-  assert.deepEqual(await until(2), [{ _id: 1 }, { _id: 2 }]);
+  assert.deepEqual(await written(2), [{ _id: 1 }, { _id: 2 }]);
   assert.equal(engine.documentBindings.delete(session, "b"), true);
   await session.settled();
   await publish("4", { _id: 4 }, "in.b");
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  assert.equal((await found()).length, 2);
   assert.deepEqual(engine.documentBindings.list(session), []);
+  // A binding that was still running would have had the event before this later one.
+  engine.documentBindings.put(session, { name: "later", bucket: "later", topic: "in.b" });
+  await session.settled();
+  await until(async () => (await found("later")).length === 2);
+  assert.equal((await found()).length, 2);
   await engine.close();
 });
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { until } from "../../../../test/support/until.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import { LateWatch } from "./late-watch.ts";
@@ -27,7 +28,7 @@ test("LateWatch reads on from what the rows have seen, and asks for them to be k
     warn: assert.fail,
   });
   watch.start();
-  while (watch.seen < second) await turn();
+  await until(() => watch.seen >= second);
   await shard.flush();
   await clock.advance(1000);
   assert.deepEqual([noted, kept], [[second], second]);

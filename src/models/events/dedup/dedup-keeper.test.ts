@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "../../../../test/support/until.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { epoch } from "../../../base/ids.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
@@ -109,7 +110,7 @@ class Database {
 
   /** Waits until nothing is left to be done or to become durable. */
   async settle(): Promise<void> {
-    while (this.keeper.index.hasWork) await turn();
+    await until(() => !this.keeper.index.hasWork, { everyTurn: true });
     await this.shard.tipDurable();
   }
 
@@ -152,7 +153,7 @@ test("DedupKeeper.start() with more ids than a table holds claims none too early
   await database.kill();
   database = await Database.open(log, clock);
   // Killed again when one of two tables is written.
-  while (database.keeper.index.segments === 0) await turn();
+  await until(() => database.keeper.index.segments > 0, { everyTurn: true });
   assert.equal(database.reach, 0);
   await database.kill();
   database = await Database.open(log, clock);
