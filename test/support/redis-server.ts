@@ -4,6 +4,7 @@ import { once } from "node:events";
 import type { TestContext } from "node:test";
 import { freePort, requireServer } from "./real-server.ts";
 import { RespConnection } from "./resp-connection.ts";
+import { until } from "./until.ts";
 
 /**
  * Its port; undefined when it is not installed and the test is skipped. Stopped with the test. It
@@ -35,22 +36,14 @@ export async function startRedisServer(
     process.off("exit", stop);
     process.off("SIGTERM", breakOff);
   });
-  await until(port);
+  await until(() => isReady(port));
   return port;
 }
 
-/** Waits until it listens and has loaded its keys. */
-async function until(port: number): Promise<void> {
-  for (let attempt = 0; attempt < 1_000; attempt++) {
-    try {
-      const connection = await RespConnection.open(port);
-      connection.ask("PING");
-      const reply = await connection.line().finally(() => connection.close());
-      if (!reply.includes("LOADING")) return;
-    } catch {
-      // It does not listen yet.
-    }
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-  throw new Error("redis-server does not answer");
+/** Whether it listens and has loaded its keys. */
+async function isReady(port: number): Promise<boolean> {
+  const connection = await RespConnection.open(port).catch(() => undefined);
+  if (connection === undefined) return false;
+  connection.ask("PING");
+  return (await connection.line().finally(() => connection.close())) === "+PONG";
 }

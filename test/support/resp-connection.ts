@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
+import { RealClock } from "../../src/ports/real-clock.ts";
 
-/** How long a reply may take. */
-const replyTimeoutMs = 60_000;
+/** Only ends a test that has failed. */
+const replyTimeoutMs = 120_000;
+const clock = new RealClock();
 
 export class RespConnection {
   /** Resolves when the connection is over. */
@@ -55,14 +57,14 @@ export class RespConnection {
 
   /** Waits for exactly these bytes: the next replies. */
   async expect(reply: string): Promise<void> {
-    await this.#until(() => this.#received.length >= reply.length);
+    await this.#receive(() => this.#received.length >= reply.length);
     assert.equal(this.#received.slice(0, reply.length), reply);
     this.#received = this.#received.slice(reply.length);
   }
 
   /** Waits for the next line, and takes it without its end. */
   async line(): Promise<string> {
-    await this.#until(() => this.#received.includes("\r\n"));
+    await this.#receive(() => this.#received.includes("\r\n"));
     const end = this.#received.indexOf("\r\n");
     const line = this.#received.slice(0, end);
     this.#received = this.#received.slice(end + 2);
@@ -83,14 +85,14 @@ export class RespConnection {
 
   /** Waits for so many bytes, whatever they are. */
   async skip(bytes: number): Promise<void> {
-    await this.#until(() => this.#received.length >= bytes);
+    await this.#receive(() => this.#received.length >= bytes);
     assert.ok(this.#received.length >= bytes, `Only ${this.#received.length} bytes came`);
     this.#received = this.#received.slice(bytes);
   }
 
   /** Waits until what came matches; takes it all. */
   async match(pattern: RegExp): Promise<string> {
-    await this.#until(() => pattern.test(this.#received));
+    await this.#receive(() => pattern.test(this.#received));
     assert.match(this.#received, pattern);
     const received = this.#received;
     this.#received = "";
@@ -99,7 +101,7 @@ export class RespConnection {
 
   /** Waits until the other end closed; nothing more must have come. */
   async expectEnd(): Promise<void> {
-    await this.#until(() => this.#ended);
+    await this.#receive(() => this.#ended);
     assert.ok(this.#ended, "The server should have closed the connection");
     assert.equal(this.#received, "");
   }
@@ -121,17 +123,18 @@ export class RespConnection {
     this.#socket.destroy();
   }
 
-  async #until(done: () => boolean): Promise<void> {
-    const end = Date.now() + replyTimeoutMs;
-    while (!done() && !this.#ended && Date.now() < end) {
-      await new Promise<void>((resolve) => {
-        const timeout = setTimeout(resolve, 100);
-        this.#wake = () => {
-          clearTimeout(timeout);
-          resolve();
-        };
-      });
-    }
+  /** Waits for events of the socket: polling would delay each of thousands of replies. */
+  async #receive(done: () => boolean): Promise<void> {
+    if (done() || this.#ended) return;
+    await new Promise<void>((resolve) => {
+      const timeout = clock.after(replyTimeoutMs, resolve);
+      this.#wake = () => {
+        if (!done() && !this.#ended) return;
+        this.#wake = () => {};
+        timeout.cancel();
+        resolve();
+      };
+    });
   }
 }
 

@@ -18,6 +18,7 @@ import { ReplyError } from "../../src/protocols/resp/reply-error.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
+import { untilEqual } from "./until.ts";
 
 const shape = { group: "server", since: "0", summary: "For tests" } as const;
 
@@ -114,6 +115,8 @@ export async function respFixture({ documentForm = "bson" as "bson" | "json" } =
     log,
     faults,
     server: listener.server,
+    /** Waits until so many commands have run, whether or not their replies were sent. */
+    ran: (count: number) => untilEqual(() => listener.server.clients.counts.commands, count),
     /** Lets the oldest BLOCK go on. */
     unblock: () => blocked.shift()?.(),
     connect: () => RespConnection.open(listener.port),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { caller, failureOf, RecordedSpans } from "../../../test/support/recorded-spans.ts";
+import { until } from "../../../test/support/until.ts";
 import { listed, wholeServer } from "../../../test/support/whole-server.ts";
 import { CronosError } from "../../base/errors.ts";
 
@@ -35,7 +36,7 @@ test("a write that is lost is an error", async (t) => {
   const [client, admin] = [await connect(), await administer()];
   log.hold();
   client.ask("SET a 1");
-  for (let isRun = false; !isRun; ) isRun = (await listed(admin)).some(({ cmd }) => cmd === "set");
+  await until(async () => (await listed(admin)).some(({ cmd }) => cmd === "set"));
   log.failNext(new CronosError("IO", "Disk is gone"));
   log.release();
   assert.equal(failureOf(await spans.ended("SET")), "IO");

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { respFixture, respScenario } from "../../../test/support/resp-fixture.ts";
+import { scenarioPause } from "../../../test/support/scenario-pause.ts";
+import { until } from "../../../test/support/until.ts";
 import { CronosError } from "../../base/errors.ts";
 
 respScenario("a chunk of many commands is answered in order, errors too", async (_, client) => {
@@ -15,15 +16,18 @@ respScenario("a chunk of many commands is answered in order, errors too", async 
 });
 
 respScenario("a write is answered when it is durable; reads of durable state at once", async (
-  { log, connect },
+  { log, connect, ran },
   client,
 ) => {
   log.hold();
   client.ask("fetch a", "put a 1", "fetch a");
+  await ran(3);
   const other = await connect();
   await other.check("fetch a", "$-1\r\n");
   client.ask("PING");
-  await delay(20);
+  await ran(5);
+  // A reply to the first client would arrive before this one.
+  await other.check("PING", "+PONG\r\n");
   assert.equal(client.received, "");
   log.release();
   await client.expect("$-1\r\n+OK\r\n$1\r\n1\r\n+PONG\r\n");
@@ -32,12 +36,12 @@ respScenario("a write is answered when it is durable; reads of durable state at 
 });
 
 respScenario("a lost record makes errors of all replies from the first dependent one", async (
-  { log },
+  { log, ran },
   client,
 ) => {
   log.hold();
   client.ask("fetch a", "put a 1", "fetch a", "PING");
-  await delay(20);
+  await ran(4);
   log.failNext(new CronosError("IO", "Disk\r\nbroke"));
   log.release();
   const error = "-ERR Disk broke\r\n";
@@ -50,7 +54,8 @@ respScenario("commands cut anywhere are put together", async (_, client) => {
   const bytes = "*2\r\n$4\r\nECHO\r\n$5\r\nhello\r\nPING\r\n";
   for (const byte of bytes) {
     client.send(byte);
-    await delay(0);
+    // The server reads between two turns of timers.
+    await scenarioPause(1);
   }
   await client.expect("$5\r\nhello\r\n+PONG\r\n");
 });
@@ -79,7 +84,7 @@ respScenario("a command that waits holds up its connection and no other", async 
 });
 
 respScenario("a handler that waits fails, writes and loses like any other", async (
-  { log },
+  { log, ran },
   client,
 ) => {
   client.ask("PING", "later none 1", "PING", "later a 1", "fetch a");
@@ -87,7 +92,7 @@ respScenario("a handler that waits fails, writes and loses like any other", asyn
   log.hold();
   client.ask("PING", "later a 2", "fetch a");
   await client.expect("+PONG\r\n");
-  await delay(20);
+  await ran(8);
   log.failNext(new CronosError("IO", "Disk broke"));
   log.release();
   await client.expect("-ERR Disk broke\r\n-ERR Disk broke\r\n");
@@ -101,7 +106,7 @@ respScenario("a client that goes while its command waits is forgotten", async (
   const other = await connect();
   await other.check("PING", "+PONG\r\n");
   other.ask("block");
-  await delay(20);
+  await until(() => server.clients.blockedCount === 1);
   other.end();
   await other.expectEnd();
   await client.check("PING", "+PONG\r\n");
@@ -109,13 +114,14 @@ respScenario("a client that goes while its command waits is forgotten", async (
 });
 
 respScenario("large replies that wait for the log do not stall the connection", async (
-  { log },
+  { log, server },
   client,
 ) => {
   log.hold();
   const size = 1_000_000;
   client.ask("put a 1", ...Array.from({ length: 12 }, () => `repeat ${size}`), "PING");
-  await delay(50);
+  // The connection stops at 4 MB of replies that are not sent.
+  await until(() => server.clients.counts.commands > 4);
   log.release();
   await client.expect("+OK\r\n");
   await client.skip(12 * ("$1000000\r\n\r\n".length + size));
@@ -139,19 +145,27 @@ respScenario("messages reach a client whose command waits, and never cut a reply
 });
 
 respScenario("a client that takes no replies is not worked for any more", async (
-  { server },
+  { server, connect },
   client,
 ) => {
   client.pause();
   client.ask(...Array.from({ length: 100 }, () => "repeat 200000"));
-  await delay(100);
-  const done = server.clients.counts.commands;
+  const { counts } = server.clients;
+  await until(() => counts.commands > 0);
+  // The server has stopped when it does nothing but these PINGs during several round trips.
+  const other = await connect();
+  let [pings, done] = [0, 0];
+  while (done !== counts.commands - pings) {
+    done = counts.commands - pings;
+    for (let trip = 0; trip < 10; trip++, pings++) await other.check("PING", "+PONG\r\n");
+  }
+  other.close();
   assert.ok(done < 70, `${done} commands were done for a client that reads nothing`);
   client.resume();
   client.ask("PING");
   await client.skip(100 * ("$200000\r\n\r\n".length + 200_000));
   await client.expect("+PONG\r\n");
-  assert.equal(server.clients.counts.commands, 101);
+  assert.equal(counts.commands - pings, 101);
 });
 
 respScenario("a client without a password that takes no replies is disconnected", async (
@@ -214,10 +228,12 @@ respScenario("after QUIT a client is gone for others, and its connection is clos
   await once(socket, "data");
   await client.check("PUBLISH a x", ":0\r\n");
   assert.equal(server.clients.size, 1);
-  const failed = once(socket, "error");
-  const timer = setInterval(() => socket.write("PING\r\n"), 10);
-  await failed.catch(() => {});
-  clearInterval(timer);
+  socket.on("error", () => {});
+  // A write fails only if the server has closed its socket, not just its side of the stream.
+  await until(() => {
+    socket.write("PING\r\n");
+    return socket.errored;
+  });
   // The error reaches a client that still sends.
   const other = await connect();
   other.send(`*1\r\nx${"y".repeat(1_000_000)}`);
@@ -225,11 +241,16 @@ respScenario("after QUIT a client is gone for others, and its connection is clos
   await other.expectEnd();
 });
 
-respScenario("a client that stops sending still gets its replies", async ({ log }, client) => {
+respScenario("a client that stops sending still gets its replies", async (
+  { log, server, ran },
+  client,
+) => {
   log.hold();
   client.ask("put a 1");
   client.end();
-  await delay(20);
+  await ran(1);
+  // For others it is gone when the server has read the end of its input.
+  await until(() => server.clients.size === 0);
   log.release();
   await client.expect("+OK\r\n");
   await client.expectEnd();
@@ -252,7 +273,7 @@ test("close() answers what was asked, then ends every connection", async () => {
   const client = await fixture.connect();
   fixture.log.hold();
   client.ask("put a 1");
-  await delay(20);
+  await fixture.ran(1);
   const closed = fixture.close();
   await client.expect("+OK\r\n");
   await client.expectEnd();

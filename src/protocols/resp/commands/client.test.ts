@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { respScenario } from "../../../../test/support/resp-fixture.ts";
+import { untilEqual } from "../../../../test/support/until.ts";
 
 respScenario("CLIENT SETNAME, GETNAME and SETINFO are shown by LIST and INFO", async (
   { connect },
@@ -132,13 +133,15 @@ test("CLIENT PAUSE: keys that expire are gone for readers, and removed after it"
   const client = await database.connect();
   client.ask("MULTI", "SET k v PX 1", "CLIENT PAUSE 100000 WRITE", "EXEC");
   await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n");
-  do client.ask("EXISTS k");
-  while ((await client.line()).startsWith(":1"));
+  const reply = (command: string): Promise<string> => {
+    client.ask(command);
+    return client.line();
+  };
+  await untilEqual(() => reply("EXISTS k"), ":0");
   await client.check("DBSIZE", ":1\r\n");
   const { keyspaceEvents } = database.engine;
   assert.equal(keyspaceEvents.expiredKeys, 0);
   await client.check("CLIENT UNPAUSE", "+OK\r\n");
-  do client.ask("DBSIZE");
-  while ((await client.line()).startsWith(":1"));
+  await untilEqual(() => reply("DBSIZE"), ":0");
   assert.equal(keyspaceEvents.expiredKeys, 1);
 });

@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { quiet } from "../../../../test/support/engine-fixture.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
 
 const nothing = "*-1\r\n";
@@ -22,7 +23,7 @@ async function serve(t: TestContext) {
   };
   /** Waits until so many clients wait. */
   const waiting = async (count: number): Promise<void> => {
-    while (engine.events.counts().subscriptions !== count) await quiet(1);
+    await until(() => engine.events.counts().subscriptions === count);
   };
   return { database, engine, publish, waiting };
 }
@@ -122,9 +123,13 @@ test("events whose reply never left go to the next one at once, as the same atte
   const connected = must(database.server.clients.all[0], "It is connected");
   client.pause();
   // Until sockets take no more for a client that does not read.
+  const { counts } = database.server.clients;
   while (connected.facts["omem"] === 0) {
+    const before = counts.commands;
     client.ask("GET big");
-    await quiet(20);
+    await until(() => counts.commands > before);
+    // The reply is written at the end of the turn.
+    await quiet();
   }
   client.ask("EVENT.TAKE t GROUP g BLOCK 0");
   await waiting(1);
@@ -132,7 +137,7 @@ test("events whose reply never left go to the next one at once, as the same atte
   await waiting(0);
   assert.equal(engine.events.counts().eventsInFlight, 1);
   client.close();
-  const [event] = await takes(await database.connect(), "BLOCK 4000");
+  const [event] = await takes(await database.connect());
   assert.equal(event?.attempt, 1);
 });
 
@@ -158,7 +163,7 @@ test("a server that ends tells those who wait that nothing came", async () => {
   const database = await respDatabase();
   const client = await database.connect();
   client.ask("EVENT.TAKE t GROUP g BLOCK 0");
-  while (database.engine.events.counts().subscriptions === 0) await quiet(1);
+  await until(() => database.engine.events.counts().subscriptions > 0);
   const closed = database.stop();
   await client.expect(nothing);
   await client.expectEnd();

@@ -1,6 +1,7 @@
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
+import { until } from "../../../../test/support/until.ts";
 
 type Database = Awaited<ReturnType<typeof respDatabase>>;
 
@@ -100,15 +101,18 @@ scenario("CLIENT CACHING chooses what is tracked", async (a, b) => {
 scenario("CLIENT TRACKING hears of writes that were on their way, and of old snapshots", async (
   a,
   b,
-  { log },
+  { log, server },
 ) => {
   await version3(a);
+  const { counts } = server.clients;
+  const before = counts.commands;
   log.hold();
   b.ask("SET k 1", "PING");
+  await until(() => counts.commands === before + 2);
   a.ask("ECHO a");
   await a.expect(bulk("a"));
   a.ask("CLIENT TRACKING ON", "GET k");
-  await new Promise((resolve) => void setTimeout(resolve, 20));
+  await until(() => server.clients.all.some(({ facts }) => facts["cmd"] === "get"));
   log.release();
   await a.expect(`${ok}${bulk("1")}`);
   await a.check("BEGIN", ok);

@@ -351,6 +351,7 @@ scenario(
   clock,
 );
 
+// In real time the lock would end after a second without a command.
 scenario("BEGIN EXCLUSIVE lets the writes of others wait", async (a, b) => {
   await a.check("BEGIN nonsense", "-ERR syntax error\r\n");
   await a.check("BEGIN EXCLUSIVE", ok);
@@ -360,7 +361,7 @@ scenario("BEGIN EXCLUSIVE lets the writes of others wait", async (a, b) => {
   await a.check("COMMIT", ok);
   await b.expect(":2\r\n");
   await a.check("GET k", "$2\r\n12\r\n");
-});
+}, new SimulatedClock());
 
 scenario("COMMIT TOKEN tells later, to anybody, what COMMIT answered", async (a, b) => {
   a.ask("BEGIN", "SET k 1", "COMMIT TOKEN t RETURNING committed-version");

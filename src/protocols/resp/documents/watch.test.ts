@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { until } from "../../../../test/support/until.ts";
 
 interface Changes {
   readonly token: string;
@@ -30,7 +31,8 @@ bucketScenario("BUCKET.WATCH waits for a change", async (client, connect) => {
   await writer.ask("BUCKET.CREATE", "b");
   const waiting = client.ask("BUCKET.WATCH", "*", "TIMEOUT", 60_000);
   // The watch begins when the server has read it.
-  while (!String(await writer.ask("INFO", "clients")).includes("blocked_clients:1"));
+  const clients = () => writer.ask("INFO", "clients");
+  await until(async () => String(await clients()).includes("blocked_clients:1"));
   await writer.ask("BUCKET.INSERT", "b", "DOCS", { n: 1 });
   const { changes } = (await waiting) as Changes;
   assert.deepEqual(changes.map(({ bucket }) => bucket), ["b"]);
