@@ -6,6 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { Authority } from "../../test/support/certificates.ts";
+import { until } from "../../test/support/until.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { TlsPort } from "./tls-port.ts";
 import type { TlsContent } from "./tls-port.ts";
@@ -38,7 +39,7 @@ async function listen(t: TestContext) {
     const client = connect(port, "127.0.0.1");
     t.after(() => client.destroy());
     const before = accepted.length;
-    while (accepted.length === before) await new Promise(setImmediate);
+    await until(() => accepted.length !== before);
     return client;
   };
   return { gate, clock, tls, port, open, accepted };
@@ -69,7 +70,7 @@ test("TlsPort hands on who says nothing, and closes who does not finish", async 
   const slow = await open();
   const closed = once(slow, "close");
   slow.write(Buffer.of(22));
-  while (accepted[1]?.bytesRead !== 1) await new Promise(setImmediate);
+  await until(() => accepted[1]?.bytesRead === 1);
   const heard = expect(silent, "plain ");
   await clock.advance(4_999);
   assert.equal(silent.bytesRead, 0);

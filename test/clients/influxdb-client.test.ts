@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { HttpError, InfluxDB, Point } from "@influxdata/influxdb-client";
 import type { WritePrecisionType } from "@influxdata/influxdb-client";
 import { influxServer } from "../support/influx-server.ts";
-import { turn } from "../support/test-shard.ts";
+import { until } from "../support/until.ts";
 
 const precisions: readonly (readonly [WritePrecisionType, string])[] = [
   ["ns", "1700000000123456789"],
@@ -61,7 +61,7 @@ test("influxdb-client packs what is large, and is told of what is refused", asyn
     await writer.flush().catch(() => undefined);
     await writer.close();
     // A failed batch ends flush() while others are on their way.
-    while (answers.length < 3) await turn();
+    await until(() => answers.length >= 3);
     await Promise.all(answers);
     const found = await post("/query?db=db&q=SELECT+count(n)+FROM+m", "");
     assert.match(found, /"values":\[\["1970-01-01T00:00:00Z",250\]\]/);

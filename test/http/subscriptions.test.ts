@@ -9,6 +9,7 @@ import type { MemoryDatabase } from "../../src/engine/open.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 import { EventStreamReader } from "../support/event-stream-reader.ts";
+import { until, untilEqual } from "../support/until.ts";
 
 /** What ACL SETUSER would know. */
 const names = { isCommand: () => true, isCategory: () => true };
@@ -174,21 +175,27 @@ test("without a group, the last id that was received is where it goes on", async
 });
 
 test("a client that does not read is handed no more than its socket holds", async (t) => {
-  const { db, listener } = await serve(t);
+  const { db, listener, url } = await serve(t);
   const ids = Array.from({ length: 400 }, (_, k) => `e${k}`);
   await publish(db, ids, "x".repeat(100_000));
   const socket = connect(listener.port, "127.0.0.1");
   const request =
     "GET /api/v1/topics/t/subscribe?group=g&credits=1000 HTTP/1.1\r\nHost: localhost\r\n\r\n";
   socket.write(request);
-  for (let turns = 0; turns < 500; turns++) await turn();
-  const { eventsInFlight } = await db.stats();
+  const inFlight = async (): Promise<number> => (await db.stats()).eventsInFlight;
+  await until(inFlight);
+  // The server has stopped when it hands out nothing during several requests of another client.
+  let eventsInFlight = 0;
+  while (eventsInFlight !== (await inFlight())) {
+    eventsInFlight = await inFlight();
+    for (let trip = 0; trip < 10; trip++) await (await fetch(url("topics"))).text();
+  }
   socket.destroy();
-  assert.ok(eventsInFlight > 0 && eventsInFlight < 200, `${eventsInFlight} events are out`);
+  assert.ok(eventsInFlight < 200, `${eventsInFlight} events are out`);
 });
 
 test("a client that leaves while its subscription is opened leaves none behind", async (t) => {
-  const { db, listener } = await serve(t);
+  const { db, listener, url } = await serve(t);
   const path = "/api/v1/topics/t/subscribe?group=g";
   for (let turns = 0; turns < 30; turns++) {
     const socket = connect(listener.port, "127.0.0.1");
@@ -196,8 +203,10 @@ test("a client that leaves while its subscription is opened leaves none behind",
     for (let each = 0; each < turns; each++) await turn();
     socket.destroy();
   }
-  for (let turns = 0; turns < 500; turns++) await turn();
-  assert.equal((await db.stats()).subscriptions, 0);
+  // The server reads the earlier requests before this one, and has handled them when it is idle.
+  await (await fetch(url("topics"))).text();
+  await db.clock.advance(0);
+  await untilEqual(async () => (await db.stats()).subscriptions, 0);
 });
 
 test("a server that stops is no fault of its consumers", async (t) => {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Long, MongoBulkWriteError } from "mongodb";
 import type { MongoServerError } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
+import { until } from "../support/until.ts";
 
 interface Item {
   _id: number;
@@ -111,7 +112,7 @@ test("writes without an answer are done, and do not disturb the ones behind them
   const items = freshDatabase(client).collection<Item>("items", { writeConcern: { w: 0 } });
   await items.insertOne({ _id: 1 });
   await items.insertOne({ _id: 2 });
-  while ((await items.countDocuments()) < 2);
+  await until(async () => (await items.countDocuments()) >= 2);
 });
 
 test("compressed messages are understood in both directions", async () => {

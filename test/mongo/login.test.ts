@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MongoDatabase } from "../support/mongo-database.ts";
 import { RespConnection } from "../support/resp-connection.ts";
+import { until } from "../support/until.ts";
 
 const database = await MongoDatabase.start();
 const port = Number(database.server.ready.resp?.split(":").at(-1));
@@ -89,7 +90,7 @@ test("a client is listed with its user, and ends with it", async () => {
   const connection = await RespConnection.open(port);
   connection.ask("AUTH root", "CLIENT LIST PROTOCOL mongo");
   const line = /name=reports [^\n]* user=eve [^\n]* lib-name=nodejs[^\n]* protocol=mongo/;
-  while (!line.test(connection.received)) await new Promise(setImmediate);
+  await until(() => line.test(connection.received));
   connection.close();
   await root.db("admin").command({ dropUser: "eve" });
   await assert.rejects(eve.db("shop").collection("items").findOne());

@@ -1,10 +1,10 @@
 /** A client of Server-Sent Events that keeps the messages it gets, for tests over HTTP. */
 import assert from "node:assert/strict";
-import { setImmediate as turn } from "node:timers/promises";
 import type { MemoryDatabase } from "../../src/engine/open.ts";
+import { until } from "./until.ts";
 
-/** Waits of 10 ms simulated time before a message that does not come is missed. */
-const waitsMax = 2_000;
+/** Simulated time that a message may take: less than the time to acknowledge a delivery. */
+const SIMULATED_MS_MAX = 20_000;
 
 export interface EventStreamMessage {
   /** "" for one without a name. */
@@ -35,15 +35,15 @@ export class EventStreamReader {
   }
 
   /** Takes the next message of this name, and drops those before it; time goes on meanwhile. */
-  async nextOf(event: string, { clock }: MemoryDatabase): Promise<EventStreamMessage> {
-    for (let waits = 0; waits < waitsMax; waits++) {
+  nextOf(event: string, { clock }: MemoryDatabase): Promise<EventStreamMessage> {
+    const end = clock.now() + SIMULATED_MS_MAX;
+    const next = async (): Promise<EventStreamMessage | undefined> => {
       const at = this.messages.findIndex((message) => message.event === event);
-      const [found] = at < 0 ? [] : this.messages.splice(0, at + 1).slice(-1);
-      if (found !== undefined) return found;
-      await clock.advance(10);
-      await turn();
-    }
-    throw new Error(`No message ${event} came`);
+      if (at >= 0) return this.messages.splice(0, at + 1).at(-1);
+      if (clock.now() < end) await clock.advance(10);
+      return undefined;
+    };
+    return until(next, { everyTurn: true, explain: () => `No message ${event} came` });
   }
 
   /** The next delivery. */

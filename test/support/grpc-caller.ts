@@ -43,6 +43,14 @@ export class GrpcCaller {
     });
   }
 
+  /**
+   * Resolves when the server has read all that was sent, and the client all that the server had
+   * sent by then. It takes two calls, because HTTP/2 may reorder the frames of one write.
+   */
+  async roundTrip(): Promise<void> {
+    for (let trip = 0; trip < 2; trip++) await this.call("TopicService", "ListTopics");
+  }
+
   /** Opens a two-way stream. */
   stream(service: ServiceName, name: string): ClientDuplexStream<object, object> {
     return this.streamOf(methodOf(service, name));

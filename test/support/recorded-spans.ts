@@ -7,7 +7,7 @@ import { InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-tr
 import { TracerProvider } from "@opentelemetry/sdk-trace";
 import type { ReadableSpan } from "@opentelemetry/sdk-trace";
 import { inSpan } from "../../src/ports/tracing.ts";
-import { turn } from "./test-shard.ts";
+import { until } from "./until.ts";
 
 /** The example of W3C Trace Context. */
 export const caller = {
@@ -37,12 +37,8 @@ export class RecordedSpans {
   }
 
   /** Waits until so many spans of this name have ended, and returns the last of them. */
-  async ended(name: string, count = 1): Promise<ReadableSpan> {
-    for (;;) {
-      const found = this.all.filter((span) => span.name === name)[count - 1];
-      if (found !== undefined) return found;
-      await turn();
-    }
+  ended(name: string, count = 1): Promise<ReadableSpan> {
+    return until(() => this.all.filter((span) => span.name === name)[count - 1]);
   }
 
   /** Runs `work` in a span of the application, and returns that. */

@@ -65,6 +65,11 @@ export class MemoryLog implements Log {
     this.#isHeld = true;
   }
 
+  /** The number of appends that are not durable yet. */
+  get waiting(): number {
+    return this.#queue.length;
+  }
+
   /** Lets the appends that wait, and later ones, become durable. */
   release(): void {
     this.#isHeld = false;

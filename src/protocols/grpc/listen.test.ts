@@ -6,6 +6,7 @@ import { service as healthService } from "grpc-health-check";
 import { FakeEncodedEvents } from "../../../test/support/fake-encoded-events.ts";
 import { nextOf } from "../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../test/support/grpc-fixture.ts";
+import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -20,7 +21,7 @@ test("listenGrpc answers health checks, until it drains", async (t) => {
   assert.equal((await nextOf(watch))["status"], "SERVING");
   const stream = caller.stream("EventService", "Subscribe");
   stream.write({ topic: "t" });
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   const [draining, ended] = [nextOf(watch), once(stream, "error")];
   const drained = listener.drain();
   assert.equal((await draining)["status"], "NOT_SERVING");

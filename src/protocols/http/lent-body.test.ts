@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../test/support/until.ts";
 import { LentBody } from "./lent-body.ts";
 
 const MB = 1024 * 1024;
@@ -14,12 +14,17 @@ const MB = 1024 * 1024;
 async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>, patienceMs?: number) {
   const body = new LentBody(chunks);
   const server = createServer((_, response) => void body.writeTo(response, patienceMs));
+  const requested = once(server, "request") as Promise<[IncomingMessage]>;
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
-  return new Promise<IncomingMessage>((resolve) => {
+  const answer = await new Promise<IncomingMessage>((resolve) => {
     get({ host: "127.0.0.1", port, agent: false }, resolve);
   });
+  const [{ socket }] = await requested;
+  /** Resolves when the server has a chunk that the system does not take. */
+  const stalled = () => until(() => socket.writableLength > 0);
+  return { answer, stalled };
 }
 
 async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<Uint8Array> {
@@ -32,8 +37,8 @@ async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<
 }
 
 test("LentBody gives a slow client each chunk as it was", async (t) => {
-  const answer = await answerOf(t, refilled(24));
-  await sleep(50);
+  const { answer, stalled } = await answerOf(t, refilled(24));
+  await stalled();
   const expected = Buffer.concat(Array.from({ length: 24 }, (_, n) => Buffer.alloc(MB, n)));
   assert.ok(expected.equals(await buffer(answer)));
 });
@@ -43,9 +48,9 @@ for (const manner of ["leaves", "takes nothing"]) {
     let onEnd = (): void => {};
     const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
     const patienceMs = manner === "leaves" ? undefined : 500;
-    const answer = await answerOf(t, refilled(Infinity, onEnd), patienceMs);
+    const { answer, stalled } = await answerOf(t, refilled(Infinity, onEnd), patienceMs);
     answer.on("error", () => {});
-    if (manner === "leaves") await sleep(50).then(() => answer.destroy());
+    if (manner === "leaves") await stalled().then(() => answer.destroy());
     assert.equal(await ended, "ended");
     answer.destroy();
   });
@@ -56,5 +61,6 @@ test("LentBody does not end an answer in order whose source has failed", async (
     yield* refilled(1);
     throw new Error("broken");
   }
-  await assert.rejects(buffer(await answerOf(t, failing())), { code: "ECONNRESET" });
+  const { answer } = await answerOf(t, failing());
+  await assert.rejects(buffer(answer), { code: "ECONNRESET" });
 });

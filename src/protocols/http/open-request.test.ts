@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
+import { until } from "../../../test/support/until.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { Clients } from "../clients.ts";
 import { listenHttp } from "./http-server.ts";
@@ -31,7 +31,7 @@ test("listRequests(): a request is a client until it is answered, or ended", asy
   const headers = { authorization: `Basic ${Buffer.from("bob:x").toString("base64")}` };
   const response = await fetch(`${base}/api/v1/topics/a%20b/subscribe?group=g`, { headers });
   await (await fetch(`${base}/health`)).text();
-  while (clients.size > 1) await turn();
+  await until(() => clients.size <= 1);
   const [client] = clients.all;
   assert.ok(client !== undefined);
   const { protocol, userName, consumes, facts, localAddress, transaction } = client;
@@ -47,5 +47,5 @@ test("listRequests(): a request is a client until it is answered, or ended", asy
   assert.equal(client.isBlocked(true), false);
   client.end();
   await assert.rejects(response.text());
-  while (clients.size > 0) await turn();
+  await until(() => clients.size === 0);
 });

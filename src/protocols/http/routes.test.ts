@@ -16,6 +16,7 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { HttpDocuments } from "./documents/http-documents.ts";
 import { createServer } from "./http-server.ts";
+import type { HttpBackend } from "./route.ts";
 import { routes } from "./routes.ts";
 import { loneCommands } from "../../../test/support/lone-commands.ts";
 import type { ServerControl } from "./server-control.ts";
@@ -209,28 +210,38 @@ async function backend() {
   return { events, encoded: events, stats: events, queries, ...parts, ...own };
 }
 
-async function serve(): Promise<FastifyInstance> {
+async function serve(parts?: HttpBackend): Promise<FastifyInstance> {
   return createServer({
     host: "127.0.0.1",
     port: 0,
     routes,
-    backend: await backend(),
+    backend: parts ?? (await backend()),
     onFault: (fault) => assert.fail(fault),
   });
 }
 
+/** Closes when its first answer has begun, which ends a stream that has no end. */
+async function closingServer(): Promise<FastifyInstance> {
+  const server = await serve();
+  server.addHook("onSend", async () => void setImmediate(() => server.close()));
+  return server;
+}
+
 test("every operation of the document answers as it says", async () => {
-  const validator = await OpenApiValidator.of(await serve());
+  const parts = await backend();
+  const shared = await serve(parts);
+  const validator = await OpenApiValidator.of(shared);
   const names = validator.operations.map(({ operation }) => operation.operationId);
   assert.deepEqual(names.toSorted(), Object.keys(samples).toSorted());
   for (const { path, method, operation } of validator.operations) {
-    const server = await serve();
+    // Each operation gets new data. A new server would compile its validators again.
+    Object.assign(parts, await backend());
     const sample = samples[operation.operationId] ?? {};
     const usual = { topic: "orders", group: "g", bucket: "b" };
     const values: Record<string, string> = { ...usual, ...sample.path };
     const url = path.replaceAll(/\{(\w+)\}/g, (_, name) => encodeURIComponent(values[name] ?? ""));
     const isEndless = /^(?:subscribe|watch)/.test(operation.operationId);
-    if (isEndless) setTimeout(() => void server.close(), 20);
+    const server = isEndless ? await closingServer() : shared;
     const response = await server.inject({
       method: method.toUpperCase() as "GET",
       url: `${url}${sample.query ?? ""}`,

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer, request } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import { refuseUnreadable } from "./refused-requests.ts";
 import { allowStream, isStreamingBody } from "./streamed-body.ts";
 
 test("a body that is a stream may take longer than other requests", async () => {
-  const times = { requestTimeout: 50, headersTimeout: 50, connectionsCheckingInterval: 20 };
-  const server = createServer(times);
+  const server = createServer({ connectionsCheckingInterval: 20 });
   server.on("clientError", refuseUnreadable);
   const sockets: Socket[] = [];
   server.on("request", (incoming, response) => {
@@ -17,17 +18,20 @@ test("a body that is a stream may take longer than other requests", async () => 
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
-  const send = (path: string): Promise<number | undefined> => {
-    return new Promise((resolve, reject) => {
-      const sent = request({ port, path, method: "POST", agent: false }, (answer) => {
-        resolve(answer.resume().statusCode);
-      });
-      sent.on("error", reject);
-      sent.write("a");
-      setTimeout(() => sent.end("b"), 500);
-    });
+  const begin = async (path: string) => {
+    const sent = request({ port, path, method: "POST", agent: false });
+    const answered = once(sent, "response") as Promise<[IncomingMessage]>;
+    sent.write("a");
+    await once(server, "request");
+    return { sent, status: answered.then(([answer]) => answer.resume().statusCode) };
   };
-  assert.deepEqual(await Promise.all([send("/stream"), send("/other")]), [200, 408]);
+  const [stream, other] = [await begin("/stream"), await begin("/other")];
+  // Only now, so that the headers of both requests arrive in time on a slow machine.
+  server.headersTimeout = server.requestTimeout = 1;
+  // The stream began earlier, so its time is over too.
+  assert.equal(await other.status, 408);
+  stream.sent.end("b");
+  assert.equal(await stream.status, 200);
   assert.ok(sockets.every((socket) => !isStreamingBody(socket)));
   await new Promise((resolve) => server.close(resolve));
 });

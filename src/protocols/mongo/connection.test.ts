@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, mongoFixture, opMsg } from "../../../test/support/mongo-fixture.ts";
+import { until } from "../../../test/support/until.ts";
 import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { crc32c } from "./wire/crc32c.ts";
@@ -108,8 +109,7 @@ test("listenMongo() closes connections above the most, and answers before its en
   assert.equal(await more.message(), undefined);
   fixture.log.hold();
   const answer = socket.ask({ insert: "c", documents: [bson({ _id: 1 })] });
-  await new Promise(setImmediate);
-  setTimeout(() => fixture.log.release(), 20);
+  await until(() => fixture.log.waiting > 0);
   const closed = fixture.close();
   assert.equal((await answer)?.["n"], 1);
   await closed;

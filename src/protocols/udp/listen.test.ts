@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { test } from "node:test";
-import { openTestShard, turn } from "../../../test/support/test-shard.ts";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { until } from "../../../test/support/until.ts";
 import { openSeriesModels } from "../../engine/series/state/series-models.ts";
 import { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import { UdpListener } from "./listen.ts";
@@ -33,7 +34,7 @@ test("UdpListener writes datagrams together and counts what it drops", async () 
   const send = async (text: string, to: UdpListener): Promise<void> => {
     const before = to.counts.datagrams;
     socket.send(text, to.port, "127.0.0.1");
-    while (to.counts.datagrams === before) await turn();
+    await until(() => to.counts.datagrams !== before);
   };
   await send("m,a=1 v=1 1\nm,a=2 v=1 2", listener);
   await send("m,a=1 v=2i 3", listener);

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { encoded } from "../../../../test/support/documents-fixture.ts";
 import { nextOf } from "../../../../test/support/grpc-caller.ts";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
@@ -75,10 +74,11 @@ test("documents are read no faster than the client takes them", async (t) => {
   Object.assign(database, { documentsIn: () => source });
   for await (const { text } of remote.bucket("endless").find()) {
     assert.equal(String(text).length, 1_000_000);
-    // The buffers between the two fill up, however long that takes, and then reading stops.
+    // The buffers between the two fill up, and then reading stops. A round trip on the same
+    // connection queues behind the data that the server may still send.
     for (let before = -1; taken !== before; ) {
       before = taken;
-      await sleep(300);
+      for (let trip = 0; trip < 10; trip++) await remote.keys.get("k");
       assert.ok(taken < 100, `${taken} batches`);
     }
     break;

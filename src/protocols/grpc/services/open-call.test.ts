@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FakeEncodedEvents } from "../../../../test/support/fake-encoded-events.ts";
 import { GrpcCaller } from "../../../../test/support/grpc-caller.ts";
+import { until } from "../../../../test/support/until.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { listenGrpc } from "../listen.ts";
 import type { CallObservation } from "./open-call.ts";
 
-test("openCalls() tells how each call ended, once", { timeout: 60_000 }, async (t) => {
+test("openCalls() tells how each call ended, once", async (t) => {
   const events = new FakeEncodedEvents();
   const seen: CallObservation[] = [];
   const engine = { events, encoded: events };
@@ -23,9 +24,9 @@ test("openCalls() tells how each call ended, once", { timeout: 60_000 }, async (
   const stream = caller.stream("EventService", "Subscribe");
   stream.on("error", () => undefined);
   stream.write({ topic: "t" });
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   stream.cancel();
-  while (seen.length < 3) await new Promise(setImmediate);
+  await until(() => seen.length >= 3);
   const ends = seen.map(({ method, code }) => [method, code]);
   assert.deepEqual(ends, [
     ["ListConsumerGroups", "OK"],

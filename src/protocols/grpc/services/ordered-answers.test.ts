@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
+import { until } from "../../../../test/support/until.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 
 test("answerInOrder keeps the order of requests whatever order their work ends in", async (t) => {
@@ -38,12 +39,14 @@ test("answerInOrder reads no more while too many requests have no answer", async
   for (let id = 0; id < 5000; id++) stream.write({ request_id: id });
   stream.end();
   const ended = once(stream, "end");
-  while (waiting.length < 1024) await new Promise(setImmediate);
+  await until(() => waiting.length >= 1024);
   for (let turn = 0; turn < 100; turn++) await new Promise(setImmediate);
   assert.equal(most, 1024);
-  const free = setInterval(() => waiting.splice(0).forEach((resolve) => resolve()), 1);
+  await until(() => {
+    waiting.splice(0).forEach((resolve) => resolve());
+    return stream.readableEnded;
+  });
   await ended;
-  clearInterval(free);
   assert.equal(answered, 5000);
   assert.ok(most <= 1024, String(most));
 });
@@ -55,11 +58,11 @@ test("answerInOrder drops the answers of a cancelled call", async (t) => {
   const stream = caller.stream("EventService", "Ack");
   stream.on("error", () => undefined);
   stream.write({ delivery_id: "d", success: true });
-  while (waiting.length === 0) await new Promise(setImmediate);
+  await until(() => waiting.length > 0);
   stream.cancel();
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await caller.roundTrip();
   waiting.splice(0).forEach((resolve) => resolve());
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await caller.roundTrip();
   // The server is still there.
   events.settleEncoded = async () => 1;
   const next = caller.stream("EventService", "Ack");

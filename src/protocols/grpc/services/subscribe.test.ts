@@ -5,6 +5,7 @@ import { status } from "@grpc/grpc-js";
 import { fakeDelivery } from "../../../../test/support/fake-encoded-events.ts";
 import { nextOf } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
+import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
 
 test("Subscribe goes on after the client closed its side, until it cancels", async (t) => {
@@ -13,7 +14,7 @@ test("Subscribe goes on after the client closed its side, until it cancels", asy
   stream.on("error", () => undefined);
   stream.write({ topic: "t", partition_id: -1, start_offset: -1, consumer_group: "g" });
   stream.end();
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   const held = must(events.encodedSubscriptions[0]);
   assert.deepEqual(held.options, {
     topic: "t",
@@ -21,7 +22,7 @@ test("Subscribe goes on after the client closed its side, until it cancels", asy
     replay: false,
     group: "g",
   });
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await caller.roundTrip();
   const first = nextOf(stream);
   assert.equal(held.subscriber.deliver(fakeDelivery("d1", ["a"])), true);
   const single = await first;
@@ -31,7 +32,7 @@ test("Subscribe goes on after the client closed its side, until it cancels", asy
   held.subscriber.deliver(fakeDelivery("d2", ["a", "b"]));
   assert.equal(Reflect.get(Object((await second)["batch"]), "length"), 2);
   stream.cancel();
-  while (!held.closed) await new Promise(setImmediate);
+  await until(() => held.closed);
 });
 
 test("Subscribe hands the engine's refusal and its end on as statuses", async (t) => {
@@ -44,7 +45,7 @@ test("Subscribe hands the engine's refusal and its end on as statuses", async (t
 
   const replaced = caller.stream("EventService", "Subscribe");
   replaced.write({ topic: "t", start_offset: 7, max_buffer_size: 3, subscription_id: "me" });
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   assert.deepEqual(events.encodedSubscriptions[0]?.options, {
     topic: "t",
     from: 7,
@@ -63,7 +64,7 @@ test("Subscribe holds the engine back while the client does not read", async (t)
   const stream = caller.stream("EventService", "Subscribe");
   stream.on("error", () => undefined);
   stream.write({ topic: "t" });
-  while (events.encodedSubscriptions.length === 0) await new Promise(setImmediate);
+  await until(() => events.encodedSubscriptions.length > 0);
   const held = must(events.encodedSubscriptions[0]);
   const small = fakeDelivery("d", ["x"]);
   const [event] = small.events;
@@ -72,7 +73,7 @@ test("Subscribe holds the engine back while the client does not read", async (t)
   while (held.subscriber.deliver(large)) assert.ok(++taken < 10);
   assert.equal(held.resumes, 0);
   stream.on("data", () => undefined);
-  while (held.resumes === 0) await new Promise(setImmediate);
+  await until(() => held.resumes > 0);
   assert.equal(held.subscriber.deliver(fakeDelivery("d2", ["x"])), true);
   stream.cancel();
 });

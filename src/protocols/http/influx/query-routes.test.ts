@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { decode } from "@msgpack/msgpack";
 import { influxServer } from "../../../../test/support/influx-server.ts";
+import { until } from "../../../../test/support/until.ts";
 
 async function serve(): Promise<Awaited<ReturnType<typeof influxServer>>["server"]> {
   const { server, post } = await influxServer();
@@ -98,8 +99,7 @@ test("/query runs a statement after it answered 204 when it is asked to", async 
   const { server, post } = await influxServer();
   assert.equal(await post("/query?async=true&q=CREATE%20DATABASE%20x", ""), "204 ");
   const names = async (): Promise<string> => (await post("/query?q=SHOW%20DATABASES", "")) ?? "";
-  for (let tries = 0; tries < 100 && !(await names()).includes('["x"]'); tries++);
-  assert.match(await names(), /\["x"\]/);
+  await until(async () => (await names()).includes('["x"]'), { explain: names });
   await server.close();
 });
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createHmac, hash, pbkdf2Sync } from "node:crypto";
 import { test } from "node:test";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { until } from "../../../../test/support/until.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { ScramConversation } from "./scram-conversation.ts";
 
@@ -52,7 +53,7 @@ test("ScramConversation: a password stored by its hash needs another login first
   await users.verify("ann", "secret", "here:1");
   assert.ok(users.authenticate("ann", "secret") !== undefined);
   // The keys are made in the background.
-  while ((await users.scramLogin("ann")).keys.length === 0) await new Promise(setImmediate);
+  await until(async () => (await users.scramLogin("ann")).keys.length > 0);
   assert.equal(await login(engine, "ann", "secret"), "ann");
   await engine.close();
 });
