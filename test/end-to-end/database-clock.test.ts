@@ -94,8 +94,9 @@ test("advance() goes on without handlers that wait for the clock, or do not end"
 
 test("a database in real time has a clock that cannot be moved", async () => {
   const db = await open(":memory:", { clock: "real" });
+  const before = Date.now();
   const start = db.clock.now();
-  assert.ok(Math.abs(start - Date.now()) < 1000);
+  assert.ok(before <= start && start <= Date.now());
   db.clock.after(600_000, () => {}).cancel();
   // Nothing else keeps the process alive meanwhile.
   await new Promise<void>((resolve) => db.clock.after(5, resolve));

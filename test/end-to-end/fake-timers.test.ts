@@ -10,7 +10,7 @@ const program = `
 import { mock } from "node:test";
 import assert from "node:assert/strict";
 
-const load = () => import(${JSON.stringify(import.meta.resolve("../../src/index.js"))});
+const load = () => import(${JSON.stringify(import.meta.resolve("../../lib/index.js"))});
 const fake = () => {
   mock.timers.enable({
     apis: ["setTimeout", "setInterval", "setImmediate", "Date"],

@@ -3,16 +3,18 @@
  * becomes of their events when something is wrong with them or their network.
  */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import type { ClientDuplexStream, GrpcObject, ServiceClientConstructor } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { join } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
+import { until } from "../support/until.ts";
 
 interface Delivery {
   readonly event: { readonly messageId: string };
@@ -21,6 +23,9 @@ interface Delivery {
 }
 
 type Stream = ClientDuplexStream<object, Delivery>;
+
+/** The header of an HTTP/2 frame: 8 bytes, PING, ACK, no stream. */
+const pingAnswer = Buffer.from("000008060100000000", "hex");
 
 const definition = loadPackageDefinition(loadSync(join(projectRoot, "proto/cronos_db.proto")));
 const EventService = (definition["cronos_db"] as GrpcObject)["EventService"];
@@ -40,7 +45,16 @@ function connect(t: TestContext, address: string, options = {}) {
     stream.write({ consumerGroup: "g", topic: "t", partitionId: -1, maxBatchSize: 1 });
     return stream;
   };
-  return { subscribe, acks: () => open("Ack") };
+  /** Resolves when each side has read all that the other had sent, and the answers to that. */
+  const roundTrip = async (): Promise<void> => {
+    const acks = open("Ack");
+    for (let trip = 0; trip < 3; trip++) {
+      acks.write({ deliveryId: "none", success: true });
+      await once(acks, "data");
+    }
+    acks.end();
+  };
+  return { subscribe, acks: () => open("Ack"), roundTrip };
 }
 
 test("an event that is too large for a client fails alone, and says why", async (t) => {
@@ -55,12 +69,12 @@ test("an event that is too large for a client fails alone, and says why", async 
     stream.on("data", ({ event: { messageId }, deliveryId, attempt }: Delivery) => {
       attempts.set(messageId, [...(attempts.get(messageId) ?? []), attempt]);
       // It has several at a time, and works on them when the large one comes.
-      setTimeout(() => acks.write({ deliveryId, success: true }), 100);
+      void scenarioPause(100).then(() => acks.write({ deliveryId, success: true }));
     });
     stream.once("error", ({ message }: Error) => {
       if (!/larger than max/.test(message)) return;
       ends++;
-      setTimeout(subscribe, 10);
+      void scenarioPause(10).then(subscribe);
     });
   };
   const payload = Buffer.alloc(4 * 1024 * 1024);
@@ -71,10 +85,10 @@ test("an event that is too large for a client fails alone, and says why", async 
   }
   subscribe();
   const dead = () => database.events.listDeadLetters({ topic: "t" });
-  while ((await dead()).items.length === 0 || attempts.size < small.length) {
-    await sleep(20);
+  await until(async () => {
     await clock.advance(100);
-  }
+    return (await dead()).items.length > 0 && attempts.size === small.length;
+  });
   const [letter] = (await dead()).items;
   assert.deepEqual([letter?.id, letter?.attempts, ends], ["large", 3, 3]);
   assert.match(letter?.lastError ?? "", /of 41943\d\d bytes: gRPC clients accept 4194304/);
@@ -83,29 +97,37 @@ test("an event that is too large for a client fails alone, and says why", async 
 });
 
 test("a client whose network vanished has failed what it worked on, and no more", async (t) => {
+  // For the timers of grpc-js, which sends the pings. The database does not use these timers.
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const keepalive = { everyMs: 200, timeoutMs: 200 };
   const { database, address, clock } = await serveDatabase(t, { keepalive });
   await database.events.configureTopic("t", { partitions: 1 });
   const relay = await TcpRelay.to(t, address);
-  const lost = connect(t, relay.address).subscribe();
+  const client = connect(t, relay.address);
+  const lost = client.subscribe();
   const had: string[] = [];
   lost.on("data", ({ event }: Delivery) => had.push(event.messageId));
   for (const id of ["a", "b", "c"]) {
     await database.events.publish({ topic: "t", id, at: clock.now(), payload: "x" });
   }
-  while (had.length < 3) await sleep(10);
+  await until(() => had.length >= 3);
   // It answers pings as long as it can.
-  await sleep(3 * (keepalive.everyMs + keepalive.timeoutMs));
+  for (let ping = 0; ping < 6; ping++) {
+    t.mock.timers.tick(keepalive.everyMs);
+    await client.roundTrip();
+  }
   assert.equal((await database.stats()).subscriptions, 1);
   relay.vanish();
+  t.mock.timers.tick(keepalive.everyMs);
+  t.mock.timers.tick(keepalive.timeoutMs);
   const other = connect(t, address).subscribe();
   const got = new Map<string, number>();
   other.on("data", ({ event, attempt }: Delivery) => got.set(event.messageId, attempt));
   const started = clock.now();
-  while (got.size < 3) {
-    await sleep(10);
+  await until(async () => {
     await clock.advance(50);
-  }
+    return got.size >= 3;
+  });
   assert.ok(clock.now() - started < 30_000, "That was the time to acknowledge");
   assert.deepEqual([...got].toSorted(), [["a", 2], ["b", 1], ["c", 1]]);
   assert.equal((await database.stats()).subscriptions, 1);
@@ -113,11 +135,17 @@ test("a client whose network vanished has failed what it worked on, and no more"
 
 test("a client may ask as often as it likes whether the server is there", async (t) => {
   const { database, address } = await serveDatabase(t);
-  const stream = connect(t, address, { "grpc.keepalive_time_ms": 10 }).subscribe();
+  const relay = await TcpRelay.to(t, address);
+  let answers = 0;
+  relay.cutWhen((passing) => {
+    if (passing.includes(pingAnswer)) answers++;
+    return false;
+  });
+  const stream = connect(t, relay.address, { "grpc.keepalive_time_ms": 10 }).subscribe();
   const failures: Error[] = [];
   stream.on("error", (error) => failures.push(error));
   stream.resume();
-  await sleep(1000);
+  await until(() => answers >= 50 || failures.length > 0);
   assert.deepEqual(failures, []);
   assert.equal((await database.stats()).subscriptions, 1);
 });

@@ -7,6 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { EventMessage } from "../../src/protocols/grpc/messages/messages.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
+import { until } from "../support/until.ts";
 
 interface Delivery {
   readonly event: EventMessage | null;
@@ -29,11 +30,6 @@ function idsOf(deliveries: readonly Delivery[]): string[] {
     .map((each) => each.message_id);
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  for (let i = 0; i < 2000 && !condition(); i++) await new Promise((go) => setTimeout(go, 1));
-  assert.ok(condition(), "it did not happen within 2 s");
-}
-
 function event(id: string, at: number, more: object = {}) {
   return { message_id: id, schedule_ts: at, payload: Buffer.from(id), topic: "t", ...more };
 }
@@ -50,7 +46,7 @@ test("an event is delivered when it is due, never before, and acknowledged", asy
   stream.end();
   await once(stream, "metadata");
   await clock.advance(59_999);
-  await new Promise((go) => setTimeout(go, 20));
+  await caller.roundTrip();
   assert.equal(deliveries.length, 0);
   await clock.advance(10);
   await until(() => deliveries.length === 1);
@@ -178,11 +174,11 @@ test("connect() delivers again what was given back, until it is acknowledged", a
   assert.equal(receipt.duplicate, false);
   const subscription = events.subscribe({ topic: "t", group: "g" });
   const iterator = subscription[Symbol.asyncIterator]();
-  const advance = setInterval(() => void clock.advance(100), 2);
-  t.after(() => clearInterval(advance));
   const first = await iterator.next();
   assert.equal(first.value.attempt, 1);
   await first.value.nack("not now");
+  // Past the pause before the second attempt.
+  await clock.advance(10_000);
   const second = await iterator.next();
   assert.deepEqual([second.value.id, second.value.attempt], ["a", 2]);
   await second.value.ack();

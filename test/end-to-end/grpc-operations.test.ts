@@ -126,8 +126,6 @@ test("dead letters are listed, driven again and purged", async (t) => {
   for (const id of ["a", "b"]) {
     await events.publish({ topic: "t", id, at: clock.now(), payload: id });
   }
-  const advance = setInterval(() => void clock.advance(100), 2);
-  t.after(() => clearInterval(advance));
   const subscription = events.subscribe({ topic: "t", group: "g" });
   const iterator = subscription[Symbol.asyncIterator]();
   for (let i = 0; i < 2; i++) await (await iterator.next()).value.nack("boom");

@@ -1,6 +1,7 @@
 /** Workers over the network as people run them: processes that do nothing else. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,12 +9,14 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
+import type { EngineStats } from "../../src/engine/metrics.ts";
 import { connect } from "../../src/index.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
+import { until, untilEqual } from "../support/until.ts";
 
-const library = pathToFileURL(join(projectRoot, "dist/src/index.js")).href;
+const library = pathToFileURL(join(projectRoot, "dist/lib/index.js")).href;
 
 /** Starts a worker that blocks its process for `ms` with each event; it prints their ids. */
 function startWorker(t: TestContext, address: string, ms: number) {
@@ -22,12 +25,13 @@ function startWorker(t: TestContext, address: string, ms: number) {
     const db = await connect("${address}");
     db.events.work({ topic: "t" }, ({ id }) => {
       console.log(id);
-      for (const end = Date.now() + ${ms}; Date.now() < end; );
-    });`;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms});
+    });
+    process.once("SIGTERM", () => db.close());`;
   const flags = ["--input-type=module", "--eval", script];
   const child = spawn(process.execPath, flags, { stdio: ["ignore", "pipe", "inherit"] });
-  t.after(() => child.kill());
-  return createInterface(child.stdout);
+  t.after(() => child.kill("SIGKILL"));
+  return { child, lines: createInterface(child.stdout) };
 }
 
 async function start(t: TestContext): Promise<ServerProcess> {
@@ -53,16 +57,15 @@ test("each event is handled once by handlers that let nothing else run", async (
   const count = 20;
   await publish(server, count);
   const handled: string[] = [];
-  const done = new Promise<void>((resolve) => {
-    for (let worker = 0; worker < 2; worker++) {
-      startWorker(t, address, 250).on("line", (id) => {
-        if (handled.push(id) === count) resolve();
-      });
-    }
-  });
-  await done;
-  // Those that were done twice came soon after.
-  await new Promise((resolve) => setTimeout(resolve, 1500));
+  const workers = [1, 2].map(() => startWorker(t, address, 250));
+  for (const { lines } of workers) lines.on("line", (id) => handled.push(id));
+  await until(() => handled.length >= count);
+  // When all events are acknowledged and the workers have ended, none can be handled again.
+  await untilEqual(async () => {
+    const stats = (await (await fetch(server.url("/api/v1/stats"))).json()) as EngineStats;
+    return stats.eventsReady + stats.eventsInFlight;
+  }, 0);
+  await Promise.all(workers.map(({ child }) => child.kill() && once(child, "close")));
   assert.equal(handled.length, count);
   assert.equal(new Set(handled).size, count);
 });
@@ -70,7 +73,7 @@ test("each event is handled once by handlers that let nothing else run", async (
 test("a worker waits for its server, though it has nothing else to do", async (t) => {
   const server = await start(t);
   const relay = await TcpRelay.to(t, server.ready.grpc ?? "");
-  const lines = startWorker(t, relay.address, 0)[Symbol.asyncIterator]();
+  const lines = startWorker(t, relay.address, 0).lines[Symbol.asyncIterator]();
   await publish(server, 1);
   assert.equal((await lines.next()).value, "0");
   const next = start(t);
