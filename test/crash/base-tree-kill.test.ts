@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openLmdbTree } from "../../src/store/lmdb/lmdb-tree.ts";
 import { verifyLmdbTree } from "../../src/store/lmdb/verify-lmdb-tree.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { writerRows } from "./base-tree-writer.ts";
 
 /** Lets the writer run until it reported so many writes and a bit more, and kills it. */
@@ -20,7 +21,7 @@ async function killWriter(directory: string, writes: number): Promise<number> {
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     for (const line of text.trim().split("\n")) {
       reported = Number(line);
-      if (++lines === writes) setTimeout(() => child.kill("SIGKILL"), 7 * writes);
+      if (++lines === writes) void scenarioPause(7 * writes).then(() => child.kill("SIGKILL"));
     }
   });
   await once(child, "close");

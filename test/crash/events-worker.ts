@@ -5,13 +5,14 @@
  *   events-worker <directory> <file with a plan as JSON>
  */
 import { readFileSync, writeSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import { open } from "../../src/engine/open.ts";
 import type { FsyncMode } from "../../src/engine/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { processorMs } from "../support/processor-time.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 
 export const topic = "t";
 export const group = "g";
@@ -44,7 +45,7 @@ export interface KnownEvent {
 
 /** What the worker says. Times are Unix ms of the wall clock. */
 export type WorkerFact =
-  | { readonly kind: "ready"; readonly ms: number }
+  | { readonly kind: "ready"; readonly ms: number; readonly cpuMs: number }
   | { readonly kind: "publish"; readonly ids: readonly string[]; readonly at: readonly number[] }
   | { readonly kind: "published"; readonly ids: readonly string[] }
   | { readonly kind: "place"; readonly id: string; partition: number; offset: number }
@@ -120,7 +121,7 @@ class Worker {
         say({ kind: "place", id: only.id, partition, offset });
       }
       say({ kind: "published", ids });
-      await sleep(this.#random.below(10));
+      await scenarioPause(this.#random.below(10));
       const far = events.filter(({ at }) => at > Date.now() + farFutureMs / 2);
       for (const { id } of far) if (this.#random.below(3) === 0) await this.#cancel(id);
     }
@@ -193,24 +194,28 @@ class Worker {
   /** Writes to the base tree and trims the log now and then, as a larger database would. */
   async #compact(): Promise<void> {
     for (;;) {
-      await sleep(this.#random.below(300));
+      await scenarioPause(this.#random.below(300));
       await this.#db.admin.compact();
+    }
+  }
+
+  async #deadLetters(): Promise<DeadFact[]> {
+    const letters: DeadFact[] = [];
+    for (let after: string | undefined; ; ) {
+      const query = { topic, group, limit: 1000, ...(after === undefined ? {} : { after }) };
+      const page = await this.#db.events.listDeadLetters(query);
+      for (const { id, attempts, lastError } of page.items) {
+        letters.push({ id, attempts, lastError });
+      }
+      after = page.next;
+      if (after === undefined) return letters;
     }
   }
 
   async #report(): Promise<void> {
     for (;;) {
-      await sleep(100);
-      const letters: DeadFact[] = [];
-      for (let after: string | undefined; ; ) {
-        const query = { topic, group, limit: 1000, ...(after === undefined ? {} : { after }) };
-        const page = await this.#db.events.listDeadLetters(query);
-        for (const { id, attempts, lastError } of page.items) {
-          letters.push({ id, attempts, lastError });
-        }
-        after = page.next;
-        if (after === undefined) break;
-      }
+      await scenarioPause(100);
+      const letters = await this.#deadLetters();
       const { items } = await this.#db.events.listPending({ topic, limit: 10_000 });
       say({ kind: "dead", letters });
       say({ kind: "pending", ids: items.map(({ id }) => id) });
@@ -221,11 +226,11 @@ class Worker {
 const [, program, directory, planFile] = process.argv;
 if (program === import.meta.filename && directory !== undefined && planFile !== undefined) {
   const plan = JSON.parse(readFileSync(planFile, "utf8")) as WorkerPlan;
-  const start = performance.now();
+  const [start, cpuStart] = [performance.now(), processorMs()];
   const db = await open(directory, {
     settings: { fsyncMode: plan.fsyncMode, segmentBytes: 256 * 1024 },
     warn: (message) => process.stderr.write(`${message}\n`),
   });
-  say({ kind: "ready", ms: performance.now() - start });
+  say({ kind: "ready", ms: performance.now() - start, cpuMs: processorMs() - cpuStart });
   await new Worker(db, plan).run();
 }

@@ -8,15 +8,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 import { database, select } from "./series-writer.ts";
 
 const batchSize = 20;
 const lifeMsMax = 500;
-const patienceMs = 30_000;
 
 class Hunt {
   readonly #directory: string;
@@ -40,7 +40,7 @@ class Hunt {
         await select(server.url(""), `CREATE BINDING ${binding}`);
       }
       const publishing = this.#publish(server);
-      await sleep(100 + this.#random.below(lifeMsMax));
+      await scenarioPause(100 + this.#random.below(lifeMsMax));
       server.signal("SIGKILL");
       await publishing;
     } finally {
@@ -52,18 +52,17 @@ class Hunt {
   async verify(): Promise<string> {
     const server = await ServerProcess.start(this.#directory);
     try {
-      const deadline = Date.now() + patienceMs;
       let found: string[] = [];
       const missing = (): string[] => {
         const there = new Set(found);
         return [...this.#acknowledged].filter((id) => !there.has(id));
       };
-      do {
+      const explain = (): string => `events without a point: ${missing().slice(0, 10).join()}`;
+      await until(async () => {
         const [table] = await select(server.url(""), "SELECT sensor, v FROM bound");
         found = (table?.values ?? []).map((row) => String(row[1]));
-        await sleep(50);
-      } while (missing().length > 0 && Date.now() < deadline);
-      assert.deepEqual(missing().slice(0, 10), [], "events without a point");
+        return missing().length === 0;
+      }, { explain });
       assert.equal(new Set(found).size, found.length, "points come twice");
       assert.deepEqual(found.filter((id) => !this.#sent.has(id)), [], "points without an event");
       return `${this.#acknowledged.size} events acknowledged, ${found.length} points`;

@@ -8,14 +8,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 
 const batchSize = 200;
 const lifeMsMax = 500;
-const patienceMs = 30_000;
 
 interface Documents {
   readonly documents: readonly Readonly<Record<string, unknown>>[];
@@ -50,7 +50,7 @@ class Hunt {
     try {
       if (this.#next === 0) await this.#bind(server);
       const publishing = this.#publish(server);
-      await sleep(100 + this.#random.below(lifeMsMax));
+      await scenarioPause(100 + this.#random.below(lifeMsMax));
       server.signal("SIGKILL");
       await publishing;
     } finally {
@@ -71,24 +71,24 @@ class Hunt {
   async verify(): Promise<string> {
     const server = await ServerProcess.start(this.#directory);
     try {
-      const deadline = Date.now() + patienceMs;
       let found: readonly { readonly _id: string; readonly v: number }[] = [];
       let total: Readonly<Record<string, unknown>> = {};
-      const isWhole = (): boolean => {
+      const missing = (): string[] => {
         const there = new Set(found.map(({ _id }) => _id));
-        const isCounted = total["count"] === found.length;
-        return isCounted && [...this.#acknowledged].every((id) => there.has(id));
+        return [...this.#acknowledged].filter((id) => !there.has(id));
       };
-      do {
-        await sleep(50);
+      const explain = (): string => {
+        const counts = `${found.length} documents, ${JSON.stringify(total)}`;
+        return `${counts}; events without a document: ${missing().slice(0, 10).join()}`;
+      };
+      await until(async () => {
         found = (await ask(server, "GET", "buckets/each/documents"))["documents"] as typeof found;
         // A server may be killed before it has written any.
         const totals = (await ask(server, "GET", "buckets/total/documents")) as unknown;
         total = (totals as Documents).documents[0] ?? { _id: "all", count: 0, sum: 0 };
-      } while (!isWhole() && Date.now() < deadline);
+        return total["count"] === found.length && missing().length === 0;
+      }, { explain });
       const ids = found.map(({ _id }) => _id);
-      const missing = [...this.#acknowledged].filter((id) => !ids.includes(id));
-      assert.deepEqual(missing.slice(0, 10), [], "events without a document");
       assert.deepEqual(ids.filter((id) => !this.#sent.has(id)), [], "documents without an event");
       const sum = found.reduce((all, { v }) => all + v, 0);
       assert.deepEqual(total, { _id: "all", count: found.length, sum });

@@ -12,17 +12,18 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fsyncModes } from "../../src/engine/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
+import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 import type { WorkerFact, WorkerPlan } from "./events-worker.ts";
 import { KillLedger } from "./kill-ledger.ts";
 
 const program = bundledProgram(join(import.meta.dirname, "events-worker.js"));
+/** Of processor time; in torture, which runs one file at a time, also of elapsed time. */
 const readyMsMax = 2_000;
-const drainMsMax = 60_000;
 /** Events of earlier lives that a worker publishes again. */
 const knownMax = 500;
 
@@ -31,6 +32,7 @@ class Hunt {
   readonly #random: SeededRandom;
   readonly #ledger = new KillLedger();
   readonly readyMs: number[] = [];
+  readonly readyCpuMs: number[] = [];
   #life = 0;
 
   constructor(directory: string, seed: number) {
@@ -41,21 +43,15 @@ class Hunt {
   /** Lets a worker live for a random time under load, and kills it. */
   async round(): Promise<void> {
     const lifeMs = this.#random.below(500);
-    await this.#live(true, () => sleep(lifeMs));
+    await this.#live(true, () => scenarioPause(lifeMs));
   }
 
   /** Lets a last worker deliver what is left. */
   async drain(): Promise<void> {
-    let missing: readonly string[] = [];
-    await this.#live(false, async () => {
-      const deadline = Date.now() + drainMsMax;
-      // What becomes due after the last look is not missing.
-      do {
-        await sleep(50);
-        missing = this.#ledger.missing(Date.now());
-      } while (missing.length > 0 && Date.now() < deadline);
+    const missing = (): readonly string[] => this.#ledger.missing(Date.now()).slice(0, 10);
+    await this.#live(false, async (hasEnded) => {
+      await until(() => hasEnded() || missing().length === 0, { explain: () => missing().join() });
     });
-    assert.deepEqual(missing.slice(0, 10), []);
   }
 
   report(): string {
@@ -66,7 +62,7 @@ class Hunt {
   }
 
   /** One worker: from when it is ready, for as long as `life` runs. */
-  async #live(publish: boolean, life: () => Promise<void>): Promise<void> {
+  async #live(publish: boolean, life: (hasEnded: () => boolean) => Promise<void>): Promise<void> {
     const planFile = join(this.#directory, "plan.json");
     await writeFile(planFile, JSON.stringify(this.#plan(publish)));
     this.#ledger.nextLife();
@@ -81,6 +77,7 @@ class Hunt {
         const fact = JSON.parse(line) as WorkerFact;
         if (fact.kind === "ready") {
           this.readyMs.push(fact.ms);
+          this.readyCpuMs.push(fact.cpuMs);
           resolve();
         }
         try {
@@ -91,8 +88,8 @@ class Hunt {
       });
     });
     await Promise.race([ready, closed]);
-    await Promise.race([life(), closed]);
-    child.kill("SIGKILL");
+    const hasEnded = (): boolean => failure !== undefined || child.stdout.destroyed;
+    await Promise.race([life(hasEnded), closed]).finally(() => child.kill("SIGKILL"));
     const [code, signal] = await closed;
     if (failure !== undefined) throw failure;
     assert.equal(signal, "SIGKILL", `worker ended by itself with status ${code}`);
@@ -117,7 +114,8 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
     for (let round = 0; round < rounds(5, 100); round++) await run.round();
     await run.drain();
     context.diagnostic(`seed ${seed}: ${run.report()}`);
-    assert.ok(Math.max(...run.readyMs) < readyMsMax, `ready after ${Math.max(...run.readyMs)} ms`);
+    const slowest = Math.max(...run.readyCpuMs, ...(isTorture ? run.readyMs : []));
+    assert.ok(slowest < readyMsMax, `ready after ${slowest} ms`);
   } finally {
     await rm(directory, { recursive: true });
   }

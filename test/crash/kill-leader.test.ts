@@ -5,13 +5,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NatsAccount } from "../support/nats-account.ts";
 import { rowsOfNodes } from "../support/node-rows.ts";
 import { requireServer } from "../support/real-server.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { RespWriter } from "./resp-writer.ts";
@@ -43,7 +43,7 @@ class Hunt {
     const before = this.acknowledged;
     const writing = Promise.all(this.#writers.map((writer) => writer.write(leader.ports.resp)));
     await Promise.race([cluster.until(() => this.acknowledged > before), writing]);
-    await Promise.race([sleep(this.#random.below(lifeMsMax)), writing]);
+    await Promise.race([scenarioPause(this.#random.below(lifeMsMax)), writing]);
     await leader.stop("SIGKILL");
     await writing;
     const { ports } = await cluster.leader();

@@ -9,16 +9,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 import { connect, RespWriter, sharedCounter } from "./resp-writer.ts";
 
 const writerCount = 6;
 const lifeMsMax = 500;
-/** How long active expiry may take to remove what has expired. */
-const expiryMsMax = 3_000;
+/** How long active expiry may take. Only torture, which runs one file at a time, can tell. */
+const expiryLimit = isTorture ? { timeoutMs: 3_000 } : {};
 
 class Hunt {
   readonly #directory: string;
@@ -43,7 +44,7 @@ class Hunt {
       await this.#verify(port);
       if (isLast) return;
       const writing = Promise.all(this.#writers.map((writer) => writer.write(port)));
-      await Promise.race([sleep(this.#random.below(lifeMsMax)), writing]);
+      await Promise.race([scenarioPause(this.#random.below(lifeMsMax)), writing]);
       server.signal("SIGKILL");
       await writing;
     } finally {
@@ -70,16 +71,15 @@ class Hunt {
       assert.equal(new Set(counted).size, counted.length, "INCR answered a number twice");
       assert.ok(count >= counted.reduce((a, b) => Math.max(a, b), 0), "INCR was lost");
       assert.ok(count <= sum(this.#writers.map(({ countsSent }) => countsSent)), "INCR happened");
-      const end = Date.now() + expiryMsMax;
-      for (;;) {
+      let difference = "";
+      await until(async () => {
         const { keys, timed } = this.#living(count > 0 ? 1 : 0);
         const expected = keys === 0 ? "" : `db0:keys=${keys},expires=${timed},avg_ttl=`;
         const info = await redis.info("keyspace");
         const size = await redis.dbsize();
-        if (size === keys && info.includes(expected)) break;
-        assert.ok(Date.now() < end, `DBSIZE is ${size}, ${info}, instead of ${expected}`);
-        await sleep(10);
-      }
+        difference = `DBSIZE is ${size}, ${info}, instead of ${expected}`;
+        return size === keys && info.includes(expected);
+      }, { ...expiryLimit, explain: () => difference });
     } finally {
       redis.disconnect();
     }

@@ -9,8 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { database, select, SeriesWriter } from "./series-writer.ts";
@@ -53,7 +53,7 @@ class Hunt {
       await verifyCardinality(url);
       if (isLast) return;
       const writing = Promise.all(this.#writers.map((writer) => writer.write(url)));
-      await Promise.race([sleep(100 + this.#random.below(lifeMsMax)), writing]);
+      await Promise.race([scenarioPause(100 + this.#random.below(lifeMsMax)), writing]);
       server.signal("SIGKILL");
       await writing;
     } finally {

@@ -5,10 +5,11 @@
  *   mortal-worker <directory> <plan as JSON>
  */
 import { writeSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import { open } from "../../src/engine/open.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
+import { until } from "../support/until.ts";
 
 export const topic = "t";
 export const group = "g";
@@ -18,17 +19,19 @@ const retryBackoffMs = 40;
 /** What handlers do with an event; its id ends in it. */
 export const manners = {
   quick: () => {},
-  slow: () => sleep(5),
-  slower: () => sleep(60),
+  slow: () => scenarioPause(5),
+  slower: () => scenarioPause(60),
   refused: () => Promise.reject(new Error("refused")),
-  "refused-late": () => sleep(3).then(() => Promise.reject(new Error("refused"))),
+  "refused-late": () => scenarioPause(3).then(() => Promise.reject(new Error("refused"))),
   kill: () => process.kill(process.pid, "SIGKILL"),
-  "kill-late": () => sleep(3).then(() => process.kill(process.pid, "SIGKILL")),
+  "kill-late": () => scenarioPause(3).then(() => process.kill(process.pid, "SIGKILL")),
   exit: () => process.exit(1),
   throw: () => {
-    setTimeout(() => {
-      throw new Error("Thrown where nobody catches it");
-    }, 1);
+    void scenarioPause(1).then(() => {
+      process.nextTick(() => {
+        throw new Error("Thrown where nobody catches it");
+      });
+    });
     return new Promise(() => {});
   },
 } as const satisfies Record<string, () => unknown>;
@@ -88,15 +91,14 @@ async function run(directory: string, plan: MortalPlan): Promise<void> {
 }
 
 /** Waits until every event is done or dead, and that is durable. */
-async function deadWhenSettled({ events }: Engine): Promise<readonly DeadEvent[]> {
-  for (;;) {
-    await sleep(10);
+function deadWhenSettled({ events }: Engine): Promise<readonly DeadEvent[]> {
+  return until(async () => {
     const { eventsPending, eventsReady, eventsInFlight, deadLetters } = events.counts();
-    if (eventsPending + eventsReady + eventsInFlight > 0) continue;
+    if (eventsPending + eventsReady + eventsInFlight > 0) return undefined;
     const { items } = await events.listDeadLetters({ topic, group });
-    if (items.length < deadLetters) continue;
+    if (items.length < deadLetters) return undefined;
     return items.map(({ id, attempts, lastError }) => ({ id, attempts, lastError }));
-  }
+  });
 }
 
 async function loop(events: AsyncIterable<EventDelivery>): Promise<void> {

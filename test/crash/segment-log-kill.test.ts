@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { logIndex } from "../../src/base/ids.ts";
 import type { FsyncMode } from "../../src/log/segments/segment-appender.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { rounds } from "../support/torture.ts";
 import { bodyOf, openWrittenLog } from "./segment-log-writer.ts";
 
@@ -20,7 +21,7 @@ async function killWriter(args: readonly string[], ms: number): Promise<number> 
   });
   let output = "";
   child.stdout.setEncoding("latin1").on("data", (text: string) => {
-    if (output === "") setTimeout(() => child.kill("SIGKILL"), ms);
+    if (output === "") void scenarioPause(ms).then(() => child.kill("SIGKILL"));
     output += text;
   });
   await once(child, "close");

@@ -7,10 +7,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { respDatabase } from "../support/resp-database.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { RandomHistory } from "./random-history.ts";
@@ -80,7 +80,7 @@ async function killedHistory(directory: string, seed: number): Promise<RandomHis
     const port = Number(server.ready.resp?.split(":").at(-1));
     try {
       const working = work(history, port, seed + life * workers);
-      if (life < kills) await Promise.race([working, sleep(random.below(lifeMsMax))]);
+      if (life < kills) await Promise.race([working, scenarioPause(random.below(lifeMsMax))]);
       else await working;
       if (life < kills) server.signal("SIGKILL");
       await working;
