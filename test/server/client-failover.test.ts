@@ -6,177 +6,178 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { connect, transact } from "../../src/index.ts";
 import type { RedisClient, RemoteDatabase } from "../../src/index.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerTurns } from "../support/server-turns.ts";
+import { SharedFailovers } from "../support/shared-failovers.ts";
+import type { Failover } from "../support/shared-failovers.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
+import { until } from "../support/until.ts";
 
-const signals = ["SIGKILL", "SIGTERM"] as const;
+/** The cases with streams that the client does not read take part in the first two only. */
+const signals = ["SIGKILL", "SIGKILL", "SIGTERM", "SIGKILL", "SIGTERM"] as const;
 
-async function clusterOf(t: TestContext, count: number) {
-  const warnings: string[] = [];
-  const note = ({ message }: Error): void => void warnings.push(message);
-  process.on("warning", note);
-  // While there is a server, which closing waits for.
-  const opened: RemoteDatabase[] = [];
-  t.after(async () => {
-    process.off("warning", note);
-    await Promise.all(opened.map((each) => each.close()));
-  });
-  const turns = await ServerTurns.start(t, count);
-  const db = await connect(turns.addresses);
-  opened.push(db);
-  return { turns, db, warnings };
+/** Longer than any start of a server. */
+const retryMs = 300_000;
+const patience = { retryMs, timeoutMs: retryMs };
+
+interface Cluster {
+  readonly turns: ServerTurns;
+  readonly failover: Failover;
 }
 
-/** Publishes and reads until it is told to stop; returns the ids that were acknowledged. */
-function publishAlways(db: RemoteDatabase): () => Promise<string[]> {
-  const published: string[] = [];
-  const over = new AbortController();
-  const run = async (): Promise<void> => {
-    while (!over.signal.aborted) {
-      const id = `e${published.length}`;
-      await db.events.publish({ topic: "t", id, at: 1, payload: "p" });
-      published.push(id);
-      assert.equal((await db.events.get("t", id))?.id, id);
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-  };
-  const running = run();
-  return async () => {
-    over.abort();
-    await running;
-    return published;
-  };
-}
+/** Each has its own topic, bucket or key. */
+const cases = new Map<string, (t: TestContext, cluster: Cluster) => Promise<void>>();
 
-/** Works with events while `next` ends a server and starts another one, four times. */
-async function workThrough(
-  db: RemoteDatabase,
-  next: (signal: NodeJS.Signals) => Promise<void>,
-): Promise<void> {
+/** Works with events through all failovers. */
+async function workThrough(db: RemoteDatabase, topic: string, failover: Failover): Promise<void> {
   const handled = new Set<string>();
   const failed: unknown[] = [];
   const onFailure = (error: unknown): void => void failed.push(error);
-  db.events.work({ topic: "t", concurrency: 4, onFailure }, async ({ id }) => {
-    await new Promise((resolve) => setTimeout(resolve, 5));
+  db.events.work({ topic, concurrency: 4, onFailure }, async ({ id }) => {
+    await scenarioPause(5);
     handled.add(id);
   });
-  const stop = publishAlways(db);
-  for (const signal of [...signals, ...signals]) {
-    const before = handled.size;
-    while (handled.size < before + 20) await new Promise((resolve) => setTimeout(resolve, 10));
-    await next(signal);
-  }
-  const published = await stop();
-  while (handled.size < published.length) await new Promise((resolve) => setTimeout(resolve, 10));
+  const published: string[] = [];
+  const publishAndRead = async (): Promise<void> => {
+    const id = `e${published.length}`;
+    await db.events.publish({ topic, id, at: 1, payload: "p" });
+    published.push(id);
+    assert.equal((await db.events.get(topic, id))?.id, id);
+    await scenarioPause(5);
+  };
+  for (const _ of signals) await underLoad(failover, [publishAndRead], () => handled.size);
+  await publishAndRead();
+  await until(() => handled.size >= published.length);
   assert.deepEqual([...handled].toSorted(), published.toSorted());
   assert.deepEqual(failed, []);
 }
 
-test("workers, publishing and reads go on when another server takes over", async (t) => {
-  const { turns, db, warnings } = await clusterOf(t, 3);
-  await workThrough(db, (signal) => turns.next(signal));
-  const kinds = warnings.map((text) => text.replace(/127\.0\.0\.1:\d+/, "A").slice(0, 20));
+/**
+ * One failover, while each of `steps` is repeated. The load begins only when all cases are ready,
+ * and the server ends when `progress` has grown.
+ */
+async function underLoad(
+  failover: Failover,
+  steps: readonly (() => Promise<void>)[],
+  progress: () => number,
+): Promise<void> {
+  const state = { isOver: false };
+  let loops: Promise<unknown> | undefined;
+  const before = (): Promise<unknown> => {
+    const enough = progress() + 10;
+    loops = Promise.all(steps.map(async (step) => {
+      while (!state.isOver) await step();
+    }));
+    return Promise.race([loops, until(() => progress() >= enough)]);
+  };
+  await failover({ before }).finally(() => (state.isOver = true));
+  await loops;
+}
+
+cases.set("workers, publishing and reads go on", async (t, { turns, failover }) => {
+  const warnings: string[] = [];
+  const note = ({ message }: Error): void => void warnings.push(message);
+  process.on("warning", note);
+  t.after(() => process.off("warning", note));
+  // No other case uses this host name, so the warnings with it are those of this client.
+  const addresses = turns.addresses.map((address) => address.replace("127.0.0.1", "localhost"));
+  await using db = await connect(addresses, patience);
+  await workThrough(db, "direct", failover);
+  const own = warnings.filter((text) => text.includes("localhost:"));
+  const kinds = own.map((text) => text.replace(/localhost:\d+/, "A").slice(0, 20));
   assert.deepEqual([...new Set(kinds)], ["Connection to A lost", "Connected to A again"]);
 });
 
-test("they go on when all nodes forward connections to the one that leads", async (t) => {
-  const opened: RemoteDatabase[] = [];
-  t.after(() => Promise.all(opened.map((each) => each.close())));
-  const turns = await ServerTurns.start(t, 2);
+cases.set("they go on when all nodes forward to the leader", async (t, { turns, failover }) => {
   const nodes = await Promise.all([1, 2, 3].map(() => TcpRelay.to(t, turns.address)));
-  const db = await connect(nodes.map(({ address }) => address));
-  opened.push(db);
+  await using db = await connect(nodes.map(({ address }) => address), patience);
   // Between two leaders a node takes connections and resets them.
-  await workThrough(db, async (signal) => {
-    await turns.next(signal);
+  await workThrough(db, "forwarded", async (steps) => {
+    const result = await failover(steps);
     for (const node of nodes) node.moveTo(Promise.resolve(turns.address));
+    return result;
   });
 });
 
-test("a subscription without a group goes on behind its last event", async (t) => {
-  const { turns, db } = await clusterOf(t, 2);
+cases.set("a subscription without a group goes on behind its last event", async (_t, cluster) => {
+  await using db = await connect(cluster.turns.addresses, patience);
+  const topic = "private";
+  // The loop keeps an event while it waits for a failover.
+  await db.events.configureTopic(topic, { ackTimeoutMs: 3_600_000 });
   const ids: string[] = [];
   const publish = async (count: number): Promise<void> => {
     const more = Array.from({ length: count }, (_, n) => `e${ids.length + n}`);
     ids.push(...more);
-    await db.events.publishBatch(more.map((id) => ({ topic: "t", id, at: 1, payload: "p" })));
+    await db.events.publishBatch(more.map((id) => ({ topic, id, at: 1, payload: "p" })));
   };
-  await publish(500);
+  await publish(100);
   const seen: string[] = [];
-  for await (const event of db.events.subscribe({ topic: "t" })) {
+  for await (const event of db.events.subscribe({ topic })) {
     seen.push(event.id);
     // Most events are on their way to the loop when a server ends.
-    if (seen.length === 100 || seen.length === 700) {
-      await turns.end("SIGKILL");
-      const answered = event.ack();
-      await turns.begin();
-      await answered;
-      await publish(300);
+    if (seen.length === 20 || seen.length === 140) {
+      await cluster.failover({ meanwhile: () => event.ack() });
+      await publish(60);
     } else await event.ack();
-    if (seen.length === 1_100) break;
+    if (seen.length === 220) break;
   }
   assert.deepEqual(seen.toSorted(), ids.toSorted());
 });
 
-test("a replay goes on behind its last event when another server takes over", async (t) => {
-  const { turns, db } = await clusterOf(t, 2);
-  const count = 6_000;
-  const payload = "x".repeat(10_000);
-  for (let first = 0; first < count; first += 500) {
-    const events = Array.from({ length: 500 }, (_, n) => {
+const replayed = { topic: "replayed", count: 1_000 };
+
+/** Before the cases begin: their loads would run, and take processor time, all the while. */
+async function publishForReplay({ addresses }: ServerTurns): Promise<void> {
+  await using db = await connect(addresses, patience);
+  const { topic, count } = replayed;
+  const payload = "x".repeat(40_000);
+  for (let first = 0; first < count; first += 100) {
+    const events = Array.from({ length: 100 }, (_, n) => {
       const number = first + n;
-      return { topic: "t", id: `e${number}`, at: 1 + (number % 7), payload };
+      return { topic, id: `e${number}`, at: 1 + (number % 7), payload };
     });
     await db.events.publishBatch(events);
   }
+}
+
+cases.set("a replay goes on behind its last event", async (_t, { turns, failover }) => {
+  await using db = await connect(turns.addresses, patience);
+  const { topic, count } = replayed;
   const seen: string[] = [];
-  for await (const { id } of db.events.replay({ topic: "t" })) {
+  for await (const { id } of db.events.replay({ topic })) {
     seen.push(id);
-    if (seen.length === 10 || seen.length === 4_000) await turns.next("SIGKILL");
+    // The client buffers about 8 MB, and 20 MB follow each of these events: both streams break.
+    if (seen.length === 10 || seen.length === 500) await failover();
   }
   assert.equal(new Set(seen).size, count);
   assert.equal(seen.length, count);
 });
 
-test("a watch of documents goes on behind its last change", async (t) => {
-  const { turns, db } = await clusterOf(t, 3);
+cases.set("a watch of documents goes on behind its last change", async (_t, cluster) => {
+  await using db = await connect(cluster.turns.addresses, patience);
   const bucket = db.bucket<{ readonly _id: number }>("b");
   const changes = bucket.watch();
   await changes.opened;
-  let last = 0;
-  for (const signal of [...signals, ...signals]) {
-    await bucket.insertMany([{ _id: ++last }, { _id: ++last }]);
+  for (let last = 2; last <= 2 * signals.length; last += 2) {
+    await bucket.insertMany([{ _id: last - 1 }, { _id: last }]);
     assert.equal((await changes.next()).value?.id, last - 1);
-    await turns.end(signal);
-    const [counted, next] = [bucket.find().toArray(), changes.next()];
-    await turns.begin();
-    assert.equal((await counted).length, last);
-    assert.equal((await next).value?.id, last);
+    const meanwhile = () => Promise.all([bucket.find().toArray(), changes.next()]);
+    const [found, next] = (await cluster.failover({ meanwhile })) ?? [];
+    assert.equal(found?.length, last);
+    assert.equal(next?.value?.id, last);
   }
   await changes.return?.();
 });
 
-test("transactions are applied once each when another server takes over", async (t) => {
-  const { turns, db } = await clusterOf(t, 2);
-  const done: string[] = [];
-  const over = new AbortController();
-  const count = async (name: string): Promise<void> => {
-    while (!over.signal.aborted) {
-      await db.transact(async (tx) => {
-        await tx.keys().increment("count");
-      });
-      done.push(name);
-    }
+cases.set("transactions are applied once each", async (_t, { turns, failover }) => {
+  await using db = await connect(turns.addresses, patience);
+  let done = 0;
+  const count = async (): Promise<void> => {
+    await db.transact(async (tx) => void (await tx.keys().increment("count")), { retryMs });
+    done++;
   };
-  const running = Promise.all(["a", "b", "c"].map(count));
-  for (const signal of signals) {
-    const enough = done.length + 50;
-    while (done.length < enough) await new Promise((resolve) => setTimeout(resolve, 5));
-    await turns.next(signal);
-  }
-  over.abort();
-  await running;
-  assert.equal(String(await db.keys.get("count")), String(done.length));
+  for (const _ of signals) await underLoad(failover, [count, count, count], () => done);
+  assert.equal(String(await db.keys.get("count")), String(done));
 });
 
 /** Clients of both libraries, which know the first server only. */
@@ -186,38 +187,37 @@ const redisClients = {
 } as const;
 
 for (const [name, clientOf] of Object.entries(redisClients)) {
-  test(`transact() goes to the server that took over: ${name}`, async (t) => {
-    const turns = await ServerTurns.start(t, 3);
+  cases.set(`transact() goes to the new server: ${name}`, async (_t, { turns, failover }) => {
     const addresses = turns.respAddresses;
     const client = clientOf(addresses[0] ?? "") as RedisClient;
     const count = (): Promise<void> => {
       const run = async (tx: RedisClient): Promise<void> => {
-        if ("call" in tx) await tx.call("INCR", ["count"]);
-        else await tx.sendCommand(["INCR", "count"]);
+        if ("call" in tx) await tx.call("INCR", [name]);
+        else await tx.sendCommand(["INCR", name]);
       };
-      return transact(client, run, { addresses });
+      return transact(client, run, { addresses, retryMs });
     };
     await count();
-    for (const signal of signals) {
-      await turns.end(signal);
-      const counted = Promise.all([count(), count()]);
-      await turns.begin();
-      await counted;
-    }
-    const db = await connect(turns.addresses);
-    assert.equal(String(await db.keys.get("count")), "5");
-    await db.close();
+    for (const _ of signals) await failover({ meanwhile: () => Promise.all([count(), count()]) });
+    await using db = await connect(turns.addresses, patience);
+    assert.equal(String(await db.keys.get(name)), String(1 + 2 * signals.length));
   });
 }
 
-test("connect() waits for the server that is about to take over", async (t) => {
-  const turns = await ServerTurns.start(t, 3);
-  await turns.end("SIGKILL");
-  const connecting = connect(turns.addresses.join(","));
-  await turns.begin();
-  const db = await connecting;
-  await db.keys.set("k", "v");
-  await db.close();
+cases.set("connect() waits for the server that is about to take over", async (_t, cluster) => {
+  const { turns, failover } = cluster;
+  const meanwhile = () => connect(turns.addresses.join(","), patience);
+  await using db = await failover({ meanwhile });
+  await (db ?? assert.fail()).keys.set("k", "v");
   const refused = connect(turns.addresses.slice(0, 1).concat("127.0.0.1:1"), { timeoutMs: 300 });
   await assert.rejects(refused, /Connect to 127\.0\.0\.1:\d+, 127\.0\.0\.1:1: no server answers/);
+});
+
+test("when another server takes over", { concurrency: true }, async (t) => {
+  const turns = await ServerTurns.start(t, 3);
+  await publishForReplay(turns);
+  const failovers = new SharedFailovers(turns, signals);
+  await Promise.all([...cases].map(([name, run]) => {
+    return t.test(name, (each) => failovers.join((failover) => run(each, { turns, failover })));
+  }));
 });

@@ -67,9 +67,4 @@ export class ServerTurns {
     const flags = ["--grpc-addr", `127.0.0.1:${grpc}`, "--resp-addr", `127.0.0.1:${resp}`];
     this.#server = await ServerProcess.start(this.#directory, flags);
   }
-
-  async next(signal: NodeJS.Signals): Promise<void> {
-    await this.end(signal);
-    await this.begin();
-  }
 }
