@@ -2,21 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../src/client/connect.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { GrpcCaller } from "../support/grpc-caller.ts";
+import { until, untilEqual } from "../support/until.ts";
 import { listed, wholeServer } from "../support/whole-server.ts";
 import type { WholeServer } from "../support/whole-server.ts";
-
-const patienceMs = 10_000;
-
-async function until(holds: () => Promise<boolean> | boolean, what: string): Promise<void> {
-  const deadline = Date.now() + patienceMs;
-  while (!(await holds())) {
-    if (Date.now() > deadline) assert.fail(`Not in time: ${what}`);
-    await sleep(5);
-  }
-}
 
 /** Something that a client keeps open, for a user. */
 interface Opened {
@@ -69,7 +60,7 @@ function overResp(commands: readonly string[], shown: Opened["shown"]): Open {
   };
 }
 
-const subscribe = { topic: "jobs", consumer_group: "w" };
+const subscribe = { topic: "jobs", consumer_group: "w", partition_id: -1 };
 const jobs = { topics: "jobs", groups: "w" };
 
 const kinds: Readonly<Record<string, Open>> = {
@@ -96,7 +87,9 @@ const others: Readonly<Record<string, Open>> = {
 };
 
 async function fixture(t: TestContext) {
-  const server = await wholeServer(t);
+  // In real time ages grow, and an exclusive transaction ends after a second without a command.
+  const clock = new SimulatedClock(Date.now());
+  const server = await wholeServer(t, {}, clock);
   const admin = await server.administer();
   await admin.check("ACL SETUSER bob on >x ~* &* +@all", "+OK\r\n");
   const body = new URLSearchParams({ q: "CREATE DATABASE d; GRANT READ ON d TO bob" });
@@ -109,7 +102,7 @@ async function fixture(t: TestContext) {
   };
   const open = async (kind: Open) => {
     const opened = await kind(server, "bob", t);
-    await until(async () => (await find(opened.shown)) !== undefined, JSON.stringify(opened.shown));
+    await until(() => find(opened.shown), { explain: () => JSON.stringify(opened.shown) });
     return opened;
   };
   /** One after another: they are looked for over one connection. */
@@ -118,7 +111,7 @@ async function fixture(t: TestContext) {
     for (const kind of all) opened.push(await open(kind));
     return opened;
   };
-  return { server, admin, open, openAll, find };
+  return { server, clock, admin, open, openAll, find };
 }
 
 async function stats({ http }: WholeServer) {
@@ -136,7 +129,7 @@ test("CLIENT LIST and KILL on the admin port are about clients of every protocol
     const client = await find(opened.shown);
     assert.equal(client?.["user"], "bob", name);
     await admin.check(`CLIENT KILL ID ${client?.["id"]} USER bob`, ":1\r\n");
-    await until(() => opened.ended() !== undefined, `end of ${name}`);
+    await until(() => opened.ended() !== undefined, { explain: () => `No end of ${name}` });
     assert.equal((await find(opened.shown)), undefined, name);
   }
 });
@@ -154,31 +147,34 @@ for (const [change, command] of Object.entries(changes)) {
     admin.ask(command);
     await admin.line();
     for (const [at, { ended }] of opened.entries()) {
-      await until(() => ended() !== undefined, `end of ${Object.keys(kinds)[at]}`);
+      const explain = (): string => `No end of ${Object.keys(kinds)[at]}`;
+      await until(() => ended() !== undefined, { explain });
     }
   });
 }
 
 test("what HTTP and gRPC have open ends when their user is switched off", async (t) => {
-  const { admin, openAll } = await fixture(t);
+  const { clock, admin, openAll } = await fixture(t);
   const wanted = Object.entries({ ...kinds, ...others }).filter(([name]) => {
     return !/RESP|TAKE/.test(name);
   });
   const opened = await openAll(wanted.map(([, kind]) => kind));
   await admin.check("ACL SETUSER bob off", "+OK\r\n");
+  // A query gets a moment to be answered: it may be the one that has changed its own user.
+  await clock.advance(1_000);
   for (const [at, { ended }] of opened.entries()) {
-    await until(() => ended() !== undefined, `end of ${wanted[at]?.[0]}`);
+    await until(() => ended() !== undefined, { explain: () => `No end of ${wanted[at]?.[0]}` });
   }
 });
 
 test("rules that do not concern a consumer leave it alone", async (t) => {
-  const { admin, openAll, find } = await fixture(t);
+  const { clock, admin, openAll, find } = await fixture(t);
   const opened = await openAll(Object.values(kinds));
   await admin.check("ACL SETUSER bob -set -event.publish", "+OK\r\n");
-  await sleep(50);
+  await clock.advance(1_000);
   for (const { shown, ended } of opened) {
-    assert.equal(ended(), undefined);
     assert.notEqual(await find(shown), undefined);
+    assert.equal(ended(), undefined);
   }
 });
 
@@ -192,7 +188,7 @@ test("a worker of connect() goes on when other rules of its user change", async 
     seen.push(`${id} ${attempt}`);
   });
   for (const id of ["a", "b"]) await db.events.publish({ topic: "jobs", id, at: 1, payload: "x" });
-  await until(() => seen.length === 2, "both events");
+  await until(() => seen.length === 2);
   await worker.close();
   assert.deepEqual(seen.toSorted(), ["a 1", "b 1"]);
   const { eventsInFlight, deadLetters } = await stats(server);
@@ -207,10 +203,10 @@ test("events of a client that was ended go to another one", async (t) => {
     worker.ask(`EVENT.PUBLISH jobs ${id} IN 0 x`);
     await worker.match(/duplicate[^]*\r\n$/);
   }
-  await sleep(50);
+  await untilEqual(async () => (await stats(server)).eventsInFlight, 2);
   const { id } = (await find(opened.shown)) ?? {};
   await admin.check(`CLIENT KILL ID ${id}`, ":1\r\n");
-  worker.ask("EVENT.TAKE jobs GROUP w BLOCK 5000");
+  worker.ask("EVENT.TAKE jobs GROUP w BLOCK 0");
   // One of them was in work, and waits for its next attempt.
   await worker.match(/\r\n:1\r\n\*16\r\n[^]*\r\n[ab]\r\n/);
 });
@@ -228,7 +224,7 @@ test("REVOKE ends a stream over RESP and HTTP", async (t) => {
   const answer = await fetch(`${server.http}/query?u=default&p=root`, { method: "POST", body });
   assert.doesNotMatch(await answer.text(), /error/);
   await client.match(/series\.ended[^]*not authorized/);
-  await until(() => http.ended()?.includes("not authorized") === true, "end over HTTP");
+  await until(() => http.ended()?.includes("not authorized") === true);
 });
 
 test("a transaction is run again when the rules of its user were changed", async (t) => {
@@ -259,7 +255,7 @@ test("a transaction is run again when the rules of its user were changed", async
 });
 
 test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", async (t) => {
-  const { server, admin } = await fixture(t);
+  const { server, clock, admin } = await fixture(t);
   const [holder, writer] = [await server.connect(), await server.connect()];
   await holder.check("BEGIN EXCLUSIVE", "+OK\r\n");
   writer.ask("SET a 1");
@@ -272,7 +268,7 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
   t.after(() => grpc.close());
   const configured = grpc.call("TopicService", "ConfigureTopic", { topic: "u" });
   const waiting = async () => (await listed(admin)).filter(({ flags }) => flags === "b");
-  await until(async () => (await waiting()).length === 3, "three that wait");
+  await until(async () => (await waiting()).length === 3);
   const holders = (await listed(admin)).filter(({ tx }) => tx === "exclusive");
   assert.equal(holders.length, 1);
   assert.deepEqual((await waiting()).map(({ protocol }) => protocol).toSorted(), [
@@ -283,9 +279,12 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
   admin.ask("INFO clients");
   await admin.match(/blocked_clients:3\r\n/);
   // PING keeps a connection alive, and no transaction.
-  const pings = setInterval(() => holder.ask("PING"), 200);
+  for (let pings = 0; pings < 5; pings++) {
+    await holder.check("PING", "+PONG\r\n");
+    assert.equal(writer.received, "");
+    await clock.advance(200);
+  }
   await writer.expect("+OK\r\n");
-  clearInterval(pings);
   await Promise.all([published, configured]);
   const line = /^Exclusive transaction ran into its limit: client \d+ of RESP at .* for 1\.\d s$/;
   assert.ok(server.logged.some((text) => line.test(text)), server.logged.join("\n"));
@@ -296,7 +295,7 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
 });
 
 test("an exclusive transaction of connect() is shown, and ended, like one of RESP", async (t) => {
-  const { server, admin } = await fixture(t);
+  const { server, clock, admin } = await fixture(t);
   const db = await connect(server.grpc);
   t.after(() => db.close());
   const client = await server.connect();
@@ -304,13 +303,16 @@ test("an exclusive transaction of connect() is shown, and ended, like one of RES
     async (tx) => {
       await tx.keys().set("a", "1");
       client.ask("BEGIN EXCLUSIVE");
-      await until(async () => (await listed(admin)).some(({ flags }) => flags === "b"), "a wait");
+      await until(async () => (await listed(admin)).some(({ flags }) => flags === "b"));
       const [holder] = (await listed(admin, "PROTOCOL grpc")).filter(({ tx: state }) => {
         return state === "exclusive";
       });
-      await sleep(20);
+      // Long enough for the slow log.
+      await clock.advance(20);
       await admin.check(`CLIENT KILL ID ${holder?.["id"]}`, ":1\r\n");
       await client.expect("+OK\r\n");
+      // Otherwise it would hold up the question whether the first one was committed.
+      await client.check("ROLLBACK", "+OK\r\n");
     },
     { exclusive: true, tries: 1 },
   );
@@ -321,7 +323,7 @@ test("an exclusive transaction of connect() is shown, and ended, like one of RES
 });
 
 test("CLIENT PAUSE on the admin port lets writes of every protocol wait", async (t) => {
-  const { server, admin } = await fixture(t);
+  const { server, clock, admin } = await fixture(t);
   await admin.check("CLIENT PAUSE 60000 WRITE", "+OK\r\n");
   const grpc = new GrpcCaller(server.grpc);
   t.after(() => grpc.close());
@@ -336,7 +338,13 @@ test("CLIENT PAUSE on the admin port lets writes of every protocol wait", async 
   const read = await fetch(`${server.http}/api/v1/topics`);
   assert.equal(read.status, 200);
   await grpc.call("TopicService", "ListTopics");
-  await sleep(50);
+  // All three writes have arrived.
+  await until(async () => {
+    const commands = (await listed(admin)).map(({ cmd }) => cmd);
+    return ["set", "POST:/write", "ConfigureTopic"].every((each) => commands.includes(each));
+  });
+  await clock.advance(59_000);
+  await grpc.roundTrip();
   assert.equal(answered, 0);
   assert.equal(client.received, "");
   await admin.check("CLIENT UNPAUSE", "+OK\r\n");

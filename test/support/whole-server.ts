@@ -1,16 +1,22 @@
 /** A server in this process, over a database in memory, with every listener but UDP's. */
 import type { TestContext } from "node:test";
+import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { listeners } from "../../src/server/listeners.ts";
 import { RunningSettings } from "../../src/server/running-settings.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
+import { until } from "./until.ts";
 
 /** `flags` may be changed later, for a reload. */
-export async function wholeServer(t: TestContext, flags: Readonly<Record<string, string>> = {}) {
-  const clock = new RealClock();
+export async function wholeServer(
+  t: TestContext,
+  flags: Readonly<Record<string, string>> = {},
+  clock: Clock = new RealClock(),
+) {
   const logged: string[] = [];
   const log = (_details: object, text: string): void => void logged.push(text);
   const names = ["grpc-addr", "http-addr", "resp-addr", "admin-addr"];
@@ -29,7 +35,13 @@ export async function wholeServer(t: TestContext, flags: Readonly<Record<string,
   const connections: RespConnection[] = [];
   t.after(async () => {
     for (const connection of connections) connection.close();
-    await server.stop();
+    let isStopped = false;
+    const stopping = server.stop().finally(() => (isStopped = true));
+    // A server waits some seconds for clients that do not leave.
+    if (clock instanceof SimulatedClock) {
+      await until(() => clock.advance(1_000).then(() => isStopped));
+    }
+    await stopping;
   });
   const open = async (address: string | null): Promise<RespConnection> => {
     const connection = await RespConnection.open(Number(address?.split(":").at(-1)));
