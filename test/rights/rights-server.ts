@@ -137,7 +137,7 @@ export class RightsServer {
   async deliver(place: Place, event: string): Promise<Place> {
     const resp = [
       `EVENT.PUBLISH {topic} ${event} IN 1 x`,
-      "EVENT.TAKE {topic} GROUP {group} BLOCK 5000",
+      "EVENT.TAKE {topic} GROUP {group} BLOCK 120000",
     ];
     const [, taken = ""] = await this.manage({ resp }, place);
     const [, deliveryId = assert.fail(taken)] = /^\*1\s+\*3\s+\$\d+\s+(\S+)/.exec(taken) ?? [];

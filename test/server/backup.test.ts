@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
 import { endOf, runCommand, ServerProcess, startCommand } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 async function start(t: TestContext, dataDir: string) {
   const flags = ["--memtable-size", "1MB", "--backup-dir", `${dataDir}-own`];
@@ -32,7 +33,7 @@ test("a backup of a running server holds all that was answered before", async (t
   const writing = (async () => {
     for (; !writer.isDone; writer.keys++) await client.set(`${writer.keys}`, "v".repeat(10_000));
   })();
-  while (writer.keys < 500) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until(() => writer.keys >= 500);
   const before = writer.keys;
   const { code, stdout, stderr } = await runCommand(["backup", dataDir, to]);
   const file = join(directory, "file");

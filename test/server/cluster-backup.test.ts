@@ -4,7 +4,6 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { must } from "../../src/base/assert.ts";
 import { makeBackup } from "../../src/cli/backup/make-backup.ts";
@@ -17,6 +16,7 @@ import { openNatsAccount } from "../support/nats-account.ts";
 import type { NatsAccount } from "../support/nats-account.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import { until } from "../support/until.ts";
@@ -44,7 +44,7 @@ function keepWriting(link: RespLink) {
     while (!writer.isStopped) {
       await link.run([["MULTI"], ["INCR", "count"], ["SET", writer.count, value], ["EXEC"]]);
       writer.count++;
-      await sleep(WRITE_PAUSE_MS);
+      await scenarioPause(WRITE_PAUSE_MS);
     }
   })();
   return Object.assign(writer, { done });

@@ -88,7 +88,7 @@ test("a worker thread that ends without close() leaves the directory free", asyn
       parentPort.postMessage("open");
     });
   `;
-  const module = new URL("../../src/index.js", import.meta.url).href;
+  const module = new URL("../../lib/index.js", import.meta.url).href;
   const worker = new Worker(source, { eval: true, workerData: { module, directory, event } });
   await new Promise((resolve) => worker.once("message", resolve));
   await assert.rejects(open(directory), { code: "LOCKED", message: /held by this process/ });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
@@ -10,6 +9,7 @@ import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { isExcusable, isReplyError } from "../support/redis-errors.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import type { ServerProcess } from "../support/server-process.ts";
@@ -35,7 +35,7 @@ async function transfers(node: NodeProcess) {
   const state = { isOver: false };
   let [done, next] = [0, 0];
   const run = async (at: number): Promise<void> => {
-    for (; !state.isOver; await sleep(PAUSE_MS)) {
+    for (; !state.isOver; await scenarioPause(PAUSE_MS)) {
       if (clients[at]?.status === "end") clients[at] = connectTo(node);
       const [from = "", to = ""] = [++next, 7 * next + 1].map((n) => accounts[n % accounts.length]);
       const transfer = must(clients[at]).multi().decrby(from, next).incrby(to, next);

@@ -11,6 +11,7 @@ import { test } from "node:test";
 import { createClient } from "redis";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { untilEqual } from "../support/until.ts";
 
 const value = "x".repeat(10_000);
 
@@ -38,26 +39,22 @@ test("a server whose store fails is not ready, and goes on when it works again",
   };
   let { server, client } = await start();
   let keys = 0;
-  const becomes = async (ready: boolean) => {
-    const end = Date.now() + 60_000;
-    for (;;) {
-      const answer = String(await client.set(`${keys}`, value).catch(String));
-      if (answer === "OK") keys++;
-      else assert.match(answer, /MISCONF .*Cannot write to .*base\.mdb/);
-      const { status } = await fetch(server.url("/health/ready"));
-      if ((status === 200) === ready && (answer === "OK") === ready) return;
-      assert.ok(Date.now() < end, `still ${status}, ${answer}`);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+  const state = async () => {
+    const answer = String(await client.set(`${keys}`, value).catch(String));
+    if (answer === "OK") keys++;
+    else assert.match(answer, /MISCONF .*Cannot write to .*base\.mdb/);
+    const { status } = await fetch(server.url("/health/ready"));
+    return { isReady: status === 200, writes: answer === "OK" };
   };
-  await becomes(true);
+  const [well, failed] = [true, false].map((isWell) => ({ isReady: isWell, writes: isWell }));
+  await untilEqual(state, well);
   await writeFile(failure, "");
-  await becomes(false);
+  await untilEqual(state, failed);
   assert.equal(await client.get("0"), value);
   await rm(failure);
-  await becomes(true);
+  await untilEqual(state, well);
   await writeFile(failure, "");
-  await becomes(false);
+  await untilEqual(state, failed);
   client.destroy();
   assert.equal((await server.stop()).code, 0);
 

@@ -11,7 +11,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
+import { untilEqual } from "../support/until.ts";
 
 const value = "x".repeat(40_000);
 
@@ -58,11 +60,7 @@ async function fill(client: Client, prefix: string): Promise<number> {
 }
 
 async function writable(client: Client): Promise<void> {
-  const end = Date.now() + 20_000;
-  while ((await client.set("probe", value).catch(() => "full")) !== "OK") {
-    assert.ok(Date.now() < end, "no room 20 s after the deletion");
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  await untilEqual(() => client.set("probe", value).catch(String), "OK");
 }
 
 /** What health, INFO and metrics say, which must be the same. */
@@ -87,11 +85,12 @@ test("a server that filled its disk takes deletions, and writes again after them
   await client.sendCommand(["EVENT.PUBLISH", "t", "due", "IN", "0", "payload"]);
   const count = await fill(client, "a");
   assert.ok(count * value.length > 20_000_000, `${count} values fit`);
-  const taken = await client.sendCommand(["EVENT.TAKE", "t", "GROUP", "new", "BLOCK", "5000"]);
+  const taken = await client.sendCommand(["EVENT.TAKE", "t", "GROUP", "new", "BLOCK", "0"]);
   assert.match(JSON.stringify(taken), /due/);
+  // It looks at the disk again and again, and must not change its mind in between.
   for (let look = 0; look < 10; look++) {
     assert.equal(await isReadOnly(server, client), true);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await scenarioPause(100);
   }
   for (let n = 0; n < count / 2; n++) assert.equal(await client.del(`a${n}`), 1);
   await writable(client);

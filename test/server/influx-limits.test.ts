@@ -9,16 +9,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { isAsleep } from "../support/processor-time.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 const bodyBytesMax = 25_000_000;
 const pointCount = 100_000;
 const perBody = 20_000;
 /** Rows of some 150 MB. */
 const large = Array.from({ length: 40 }, () => "SELECT v FROM m").join(";");
-const slowMs = 1_500;
 
 let directory: string;
 let server: ServerProcess;
@@ -102,14 +102,16 @@ test("a client that does not read holds up its query, not the server's memory", 
   const socket = connect(Number(url.port), url.hostname);
   socket.pause();
   socket.write(`GET ${url.pathname}${url.search} HTTP/1.1\r\nhost: localhost\r\n\r\n`);
-  await sleep(slowMs);
+  await until(async () => /FROM m;/.test(await queries()));
+  // Until the server has done all that it does without the client.
+  let looks = 0;
+  await until(() => (looks = isAsleep(server.pid) ? looks + 1 : 0) >= 10);
   const grown = memoryOf(server.pid) - idle;
   context.diagnostic(`memory grew by ${(grown / 1e6).toFixed(1)} MB`);
   assert.ok(grown < 100e6, `memory grew by ${grown} bytes`);
   assert.match(await queries(), /FROM m;/);
   socket.destroy();
-  for (let tries = 0; /FROM m;/.test(await queries()) && tries < 3_000; tries++) await sleep(20);
-  assert.doesNotMatch(await queries(), /FROM m;/);
+  await until(async () => !/FROM m;/.test(await queries()));
 });
 
 async function queries(): Promise<string> {

@@ -12,7 +12,8 @@ import type { MongoServerError } from "mongodb";
 import { connect } from "../../src/client/connect.ts";
 import type { LimitReport } from "../../src/engine/limits/limits.ts";
 import { GrpcCaller, nextOf } from "../support/grpc-caller.ts";
-import { limitedServer, until } from "../support/limited-server.ts";
+import { limitedServer } from "../support/limited-server.ts";
+import { until } from "../support/until.ts";
 
 const tooMany = "Limit of user default exceeded: at most 2 requests a second; retry after";
 const refused = { code: "LIMIT_EXCEEDED" };

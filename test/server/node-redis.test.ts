@@ -7,6 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient, createCluster } from "redis";
 import { ServerProcess } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 async function serve(t: TestContext): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-node-redis-"));
@@ -37,7 +38,7 @@ for (const version of [2, 3] as const) {
       const heard = new Promise<string>((resolve) => {
         void subscriber.pSubscribe("news.*", (text, channel) => resolve(`${channel} ${text}`));
       });
-      while ((await client.publish("news.x", "hello")) === 0);
+      await until(async () => (await client.publish("news.x", "hello")) > 0);
       assert.equal(await heard, "news.x hello");
       await assert.rejects(client.sendCommand(["NONSENSE"]), /unknown command/);
       assert.equal(typeof (await client.info("keyspace")), "string");

@@ -6,10 +6,8 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { ServerProcess } from "../support/server-process.ts";
-
-const patienceMs = 15_000;
+import { until } from "../support/until.ts";
 
 async function ask(server: ServerProcess, q: string): Promise<string> {
   const body = new URLSearchParams({ q, db: "db", epoch: "s" });
@@ -19,14 +17,6 @@ async function ask(server: ServerProcess, q: string): Promise<string> {
 async function write(server: ServerProcess, lines: string): Promise<void> {
   const url = server.url("/write?db=db&precision=s");
   assert.equal((await fetch(url, { method: "POST", body: lines })).status, 204);
-}
-
-async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadline = Date.now() + patienceMs;
-  while (!(await holds())) {
-    if (Date.now() > deadline) assert.fail(`${what} did not come`);
-    await sleep(20);
-  }
 }
 
 test("queries that stay go on over a restart of the server", async () => {
@@ -48,19 +38,19 @@ test("queries that stay go on over a restart of the server", async () => {
     assert.doesNotMatch(await ask(server, `CREATE SUBSCRIPTION ${subscription}`), /error/);
     assert.match(await ask(server, `CREATE SUBSCRIPTION ${subscription}`), /already exists/);
     await write(server, "cpu,host=a v=1 60\ncpu,host=a v=2 61");
-    await until(() => received.join("") === "cpu,host=a v=2 61000000000\n", "the point");
+    await until(() => received.join("") === "cpu,host=a v=2 61000000000\n");
     const select = "SELECT mean(v) INTO means FROM cpu GROUP BY time(1m), * FILL(none)";
     const query = `q ON db BACKFILL BEGIN ${select} END`;
     assert.doesNotMatch(await ask(server, `CREATE CONTINUOUS QUERY ${query}`), /error/);
     const means = async (text: string): Promise<boolean> =>
       (await ask(server, "SELECT mean FROM means")).includes(text);
-    await until(() => means('"values":[[60,1.5]]'), "the group of the past");
+    await until(() => means('"values":[[60,1.5]]'));
 
     await server.stop();
     server = await ServerProcess.start(directory);
     await write(server, "cpu,host=a v=6 62");
-    await until(() => means('"values":[[60,3]]'), "the group of a late point");
-    await until(() => received.join("").includes("v=6"), "the point after the restart");
+    await until(() => means('"values":[[60,3]]'));
+    await until(() => received.join("").includes("v=6"));
     const url = server.url("/query?db=db&epoch=s&stream=ndjson&q=SELECT+v+FROM+cpu&token=0");
     const stream = await fetch(url);
     const stopping = server.stop();
@@ -92,7 +82,7 @@ test("a continuous query copies every point, also when the server is killed", as
       server = await ServerProcess.start(directory);
     }
     const count = (): Promise<string> => ask(server, "SELECT count(v), sum(v) FROM copies");
-    await until(async () => (await count()).includes("[[0,6000,5997000]]"), "the last copy");
+    await until(async () => (await count()).includes("[[0,6000,5997000]]"));
   } finally {
     await server.stop("SIGKILL");
     await rm(directory, { recursive: true });

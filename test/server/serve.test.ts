@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-serve-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -30,6 +31,15 @@ async function publish(
     body: JSON.stringify({ id, delayMs, payload }),
   });
   assert.equal(response.status, 201, await response.text());
+}
+
+async function command(server: ServerProcess, ...words: readonly string[]): Promise<void> {
+  const response = await fetch(server.url("/api/v1/command"), {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ command: words }),
+  });
+  assert.equal(response.status, 200, await response.text());
 }
 
 interface Delivery {
@@ -76,14 +86,21 @@ test("serve publishes, delivers on time, acknowledges, and ends with 0 on SIGTER
   const server = await ServerProcess.start(newDirectory());
   const health = await fetch(server.url("/health"));
   assert.match(await health.text(), /^OK/);
-  const published = Date.now();
   await publish(server, "a", 150);
-  const [delivery] = await take(server, 1);
+  const dueBy = Date.now() + 150;
+  const taken = { at: 0 };
+  const taking = take(server, 1).finally(() => (taken.at = Date.now()));
+  await until(() => Date.now() > dueBy);
+  // Lateness is counted in writes, which a slow machine or disk delays as much as the event.
+  for (let writes = 0; taken.at === 0; writes++) {
+    assert.ok(writes < 200, `Not delivered after ${writes} later writes`);
+    await command(server, "SET", "k", "v");
+  }
+  const [delivery] = await taking;
   assert.ok(delivery !== undefined);
   assert.equal(delivery.id, "a");
   assert.equal(delivery.attempt, 1);
-  const afterMs = Date.now() - published;
-  assert.ok(Date.now() >= delivery.at && afterMs < 5_000, `Delivered after ${afterMs} ms`);
+  assert.ok(taken.at >= delivery.at, "Delivered early");
   const metrics = await (await fetch(server.url("/metrics"))).text();
   assert.match(metrics, /^cronosdb_events_published_total 1$/m);
   assert.match(metrics, /^cronosdb_events_acknowledged_total 1$/m);

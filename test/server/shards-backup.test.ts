@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
 
 const keys = Array.from({ length: 30 }, (_, n) => `key:${n}`);
 
@@ -31,7 +31,7 @@ test("increments of several shards follow a scheduled backup, and restore a mome
   await run("backup", dataDir, monday, "--since", sunday);
   await setAll("morning");
   const moment = Date.now();
-  while (Date.now() <= moment) await setTimeout(1);
+  await until(() => Date.now() > moment);
   await setAll("evening");
   await run("backup", server.url(""), tuesday, "--since", monday);
 

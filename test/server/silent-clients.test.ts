@@ -7,33 +7,29 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { EventStreamReader } from "../support/event-stream-reader.ts";
 import { respDatabase } from "../support/resp-database.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { until } from "../support/until.ts";
 
 /** The number of a keepalive timer in /proc/net/tcp, whose times are in hundredths of a second. */
 const keepaliveTimer = "02";
 
 /** In how many seconds the system will probe the connection at this local port. */
 async function asksIn(port: number): Promise<number> {
-  for (let tries = 0; tries < 3_000; tries++) {
-    const seconds = keepaliveSeconds(port);
-    if (seconds !== undefined) return seconds;
-    // What was sent last is not confirmed yet.
-    await sleep(10);
-  }
-  return Number.POSITIVE_INFINITY;
+  // There is no keepalive timer until what was sent last is confirmed.
+  const { seconds } = await until(() => keepaliveOf(port));
+  return seconds;
 }
 
-function keepaliveSeconds(port: number): number | undefined {
+function keepaliveOf(port: number): { readonly seconds: number } | undefined {
   const local = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
   for (const line of readFileSync("/proc/net/tcp", "utf8").split("\n")) {
     const [, address = "", , state, , timer = ""] = line.trim().split(/\s+/);
     const [kind, ticks = ""] = timer.split(":");
     const isEstablished = state === "01";
     if (!address.endsWith(local) || !isEstablished || kind !== keepaliveTimer) continue;
-    return Number.parseInt(ticks, 16) / 100;
+    return { seconds: Number.parseInt(ticks, 16) / 100 };
   }
   return undefined;
 }

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
 
 test("a worker gets each event once while its topic moves, and goes on after a kill", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
@@ -23,13 +24,13 @@ test("a worker gets each event once while its topic moves, and goes on after a k
   t.after(() => db.close());
   const handled: string[] = [];
   const worker = db.events.work({ topic: "jobs", concurrency: 4 }, async ({ id }) => {
-    await sleep(2);
+    await scenarioPause(2);
     handled.push(id);
   });
   const state = { count: 0, isOver: false };
   const publish = () => db.events.publish({ topic: "jobs", id: `${state.count++}`, payload: "x" });
   const allHandled = async (): Promise<void> => {
-    while (new Set(handled).size < state.count) await sleep(20);
+    await until(() => new Set(handled).size >= state.count);
   };
   const move = async (words: string): Promise<string> => {
     const { stdout, stderr } = await runCommand([
@@ -42,7 +43,7 @@ test("a worker gets each event once while its topic moves, and goes on after a k
   };
   await publish();
   const publishing = (async () => {
-    while (!state.isOver) await publish().then(() => sleep(5));
+    while (!state.isOver) await publish().then(() => scenarioPause(5));
   })();
   assert.match(await move("--shard 1 --topic jobs"), /^1 +up +8192 +0 +1 /m);
   assert.match(await move("--shard 1 --topic job"), /Topic job does not exist/);

@@ -8,8 +8,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
+import { createInterface } from "node:readline";
 import { createClient } from "redis";
 import { ServerProcess } from "../support/server-process.ts";
+import { untilEqual } from "../support/until.ts";
 
 /** Delivery, attempt, event. */
 type Taken = readonly [string, number, unknown];
@@ -43,19 +45,24 @@ test("ioredis: two workers share the events of a group, each of them done once",
   const port = await serve(t);
   const redis = connect(t, port);
   await publish(redis, 400);
-  const work = async (): Promise<number> => {
-    const client = connect(t, port);
-    for (let count = 0; ; ) {
-      const events = (await client.call(...take, "10", "BLOCK", "500")) as Taken[] | null;
-      if (events === null) return count;
-      for (const [delivery] of events) {
+  let left = 400;
+  const work = async (client: Redis): Promise<number> => {
+    let count = 0;
+    while (left > 0) {
+      const events = (await client.call(...take, "10", "BLOCK", "50")) as Taken[] | null;
+      for (const [delivery] of events ?? []) {
         const done = await client.multi().incr("done").call("EVENT.ACK", delivery).exec();
         assert.deepEqual(done?.at(-1), [null, 1]);
         count++;
+        left--;
       }
     }
+    return count;
   };
-  const counts = await Promise.all([work(), work()]);
+  const clients = [connect(t, port), connect(t, port)];
+  await Promise.all(clients.map((client) => client.ping()));
+  const counts = await Promise.all(clients.map(work));
+  assert.equal(await redis.call(...take, "10"), null);
   assert.equal(await redis.get("done"), "400");
   assert.ok(Math.min(...counts) > 100, `They did ${counts.join(" and ")}`);
 });
@@ -66,7 +73,7 @@ for (const version of [2, 3] as const) {
     const client = await createClient({ url, RESP: version }).connect();
     const pool = await client.duplicate().connect();
     try {
-      const waiting = client.sendCommand([...take, "1", "BLOCK", "5000"]) as Promise<unknown>;
+      const waiting = client.sendCommand([...take, "1", "BLOCK", "0"]) as Promise<unknown>;
       await pool.sendCommand(["EVENT.PUBLISH", "t", "a", "IN", "50", "hello"]);
       const [[delivery, attempt, event]] = (await waiting) as [Taken];
       assert.equal(attempt, 1);
@@ -91,23 +98,27 @@ const silentWorker = `
   }`;
 
 test("a worker that is killed keeps what it took until its time is over", async (t) => {
-  const port = await serve(t, ["--ack-timeout", "1500ms", "--retry-backoff", "10ms"]);
+  const port = await serve(t, ["--ack-timeout", "1h", "--retry-backoff", "10ms"]);
   const redis = connect(t, port);
   const args = ["--input-type=module", "-e", silentWorker, String(port)];
   const worker = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   t.after(() => worker.kill("SIGKILL"));
   await publish(redis, 1);
-  await once(worker.stdout, "data");
-  const takenAt = Date.now();
+  const [held] = (await once(createInterface(worker.stdout), "line")) as [string];
+  const blocked = async () => /blocked_clients:(\d+)/.exec(await redis.info("clients"))?.[1];
   // It waits for the next one when it dies.
+  await untilEqual(blocked, "1");
   worker.kill("SIGKILL");
-  await once(worker, "exit");
+  await untilEqual(blocked, "0");
   await redis.call("EVENT.PUBLISH", "t", "next", "IN", "0", "x");
-  const [[next, attempt]] = (await redis.call(...take, "1", "BLOCK", "5000")) as [Taken];
+  const [[next, attempt]] = (await redis.call(...take, "1", "BLOCK", "0")) as [Taken];
   assert.equal(attempt, 1);
   assert.equal(await redis.call("EVENT.ACK", next), 1);
-  const [[again, second]] = (await redis.call(...take, "1", "BLOCK", "5000")) as [Taken];
+  // The delivery is still open. Its time is shortened only now, so that no step above has to hurry.
+  const shortenedAt = Date.now();
+  assert.equal(await redis.call("EVENT.EXTEND", held, "300"), 300);
+  const [[again, second]] = (await redis.call(...take, "1", "BLOCK", "0")) as [Taken];
   assert.equal(second, 2);
-  assert.ok(Date.now() - takenAt > 1000);
+  assert.ok(Date.now() - shortenedAt >= 300);
   assert.equal(await redis.call("EVENT.ACK", again), 1);
 });

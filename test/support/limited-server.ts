@@ -63,7 +63,3 @@ export async function limitedServer(t: TestContext) {
     },
   };
 }
-
-export async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 2));
-}
