@@ -10,6 +10,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { copyLmdbTree } from "../../src/store/lmdb/copy-lmdb-tree.ts";
+import { until } from "../support/until.ts";
 
 const parts = {
   disk: new RealDisk(),
@@ -36,7 +37,7 @@ test("backupData() copies all that was answered from a database that is written 
   })();
   for (let copy = 0; copy < 3; copy++) {
     const wanted = writer.written + 300;
-    while (writer.written < wanted) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until(() => writer.written >= wanted);
     const to = `${parent}/copy-${copy}`;
     const before = writer.written;
     assert.ok((await backupData({ dataDir: `${parent}/data`, to }, parts)) > 2 * before);

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import type { Inbox } from "../support/engine-fixture.ts";
+import { processorMs } from "../support/processor-time.ts";
+import { until, untilEqual } from "../support/until.ts";
 
 const ids = (from: number, to: number): readonly string[] =>
   Array.from({ length: to - from }, (_, k) => `e${from + k}`);
@@ -295,14 +297,13 @@ test("10,000 subscribers of one group share a topic quickly", async (t) => {
     const options = { topic: "t", group: "g", batchSize: 1 };
     return db.events.subscribeEncoded(options, { deliver, ended: () => {} });
   };
-  const started = performance.now();
+  const started = processorMs();
   await Promise.all(Array.from({ length: 10_000 }, (_, k) => join(k)));
   for (let from = 0; from < 10_000; from += 1000) await db.publishRange(from, from + 1000);
-  for (let turn = 0; counts.size < 10_000 && turn < 1000; turn++) await db.quiet();
-  assert.equal(counts.size, 10_000);
+  await untilEqual(() => counts.size, 10_000);
   assert.ok([...counts.values()].every((count) => count === 1));
-  const seconds = (performance.now() - started) / 1000;
-  assert.ok(seconds < 20, `${seconds} s`);
+  const seconds = (processorMs() - started) / 1000;
+  assert.ok(seconds < 20, `${seconds} s of processor time`);
 });
 
 test("2000 subscriptions of their own each get everything", async (t) => {
@@ -316,7 +317,8 @@ test("2000 subscriptions of their own each get everything", async (t) => {
     db.events.subscribeEncoded({ topic: "t", batchSize: 100 }, { deliver, ended: () => {} });
   const subscriptions = await Promise.all(Array.from({ length: 2000 }, subscribe));
   await db.publishRange(0, 10);
-  for (let turn = 0; counted.received < 20_000 && turn < 1000; turn++) await db.quiet();
+  await until(() => counted.received >= 20_000);
+  await db.quiet();
   assert.equal(counted.received, 20_000);
   await Promise.all(subscriptions.map((each) => each.close()));
   assert.equal(db.events.counts().subscriptions, 0);

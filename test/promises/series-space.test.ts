@@ -4,11 +4,11 @@ import { mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { open } from "../../src/engine/open.ts";
+import { until } from "../support/until.ts";
 
 /** Bytes of the files of runs, where blocks are. */
 async function blockBytes(directory: string): Promise<number> {
@@ -47,19 +47,6 @@ async function settle(database: Engine): Promise<void> {
   await database.admin.compact();
 }
 
-/** Files are merged in the background: looks again until `isEnough`, for a minute at most. */
-async function waitFor(
-  measure: () => Promise<number>,
-  isEnough: (value: number) => boolean,
-): Promise<number> {
-  let value = await measure();
-  for (let tries = 0; tries < 1_200 && !isEnough(value); tries++) {
-    await sleep(50);
-    value = await measure();
-  }
-  return value;
-}
-
 test("deleting half of the points frees at least 45 % of the bytes of blocks", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-space-"));
   t.after(() => rm(directory, { recursive: true }));
@@ -70,9 +57,7 @@ test("deleting half of the points frees at least 45 % of the bytes of blocks", a
   const before = await blockBytes(directory);
   assert.ok(before > 100_000, `${before} bytes`);
   await run(database, "DELETE FROM m WHERE time < 1000s");
-  const after = await waitFor(
-    () => blockBytes(directory),
-    (bytes) => bytes <= before * 0.55,
-  );
-  assert.ok(after <= before * 0.55, `${before} bytes, then ${after}`);
+  // Files are merged in the background.
+  const explain = async () => `${before} bytes, then ${await blockBytes(directory)}`;
+  await until(async () => (await blockBytes(directory)) <= before * 0.55, { explain });
 });

@@ -13,6 +13,7 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { rounds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 
 const topic = "t";
 const colors = ["red", "green", "blue"];
@@ -205,13 +206,16 @@ class Checked {
     if (waiting.length === 0) return;
     const taken: StoredEvent[] = [];
     const subscription = this.db.events.subscribe({ topic, group: "g" });
-    const guard = setTimeout(() => void subscription.close(), 5000);
-    for await (const delivery of subscription) {
-      taken.push(delivery);
-      await delivery.ack();
-      if (taken.length === waiting.length) break;
-    }
-    clearTimeout(guard);
+    const state = { isOver: false };
+    const taking = (async () => {
+      for await (const delivery of subscription) {
+        taken.push(delivery);
+        await delivery.ack();
+        if (taken.length === waiting.length) break;
+      }
+    })().finally(() => (state.isOver = true));
+    const explain = (): string => `${taken.length} of ${waiting.length} events were delivered`;
+    await Promise.all([taking, until(() => state.isOver, { everyTurn: true, explain })]);
     assert.deepEqual(shown(taken), shown(waiting));
     for (const event of waiting) event.state = "taken";
   }

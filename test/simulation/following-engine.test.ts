@@ -11,6 +11,7 @@ import { Follower } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
+import { until } from "../support/until.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -65,10 +66,10 @@ test("a database that follows can be read, and changes nothing", async () => {
   await leader.keys.delete("k");
   await catchUp();
   // The pause between two refreshes is twenty times as long as the last one took.
-  while ((await rowCount(engine)) === 2 || engine.users.find("ann") !== undefined) {
-    await new Promise((resolve) => setTimeout(resolve, 20));
+  await until(async () => {
     engine.refresh();
-  }
+    return (await rowCount(engine)) !== 2 && engine.users.find("ann") === undefined;
+  });
   assert.equal(await rowCount(engine), 3_002);
   assert.equal(await engine.keys.get("k"), undefined);
   assert.equal(engine.users.find("ann"), undefined);

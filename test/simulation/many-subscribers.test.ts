@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, Inbox, quiet } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 
 const topic = "t";
 const subscribers = rounds(2_000, 10_000);
@@ -28,7 +29,8 @@ async function subscribeAll(
 
 async function untilReceived(inboxes: readonly Inbox[], count: number): Promise<void> {
   const received = (): number => inboxes.reduce((sum, { ids }) => sum + ids.length, 0);
-  for (let turn = 0; turn < 1000 && received() < count; turn++) await quiet();
+  await until(() => received() >= count, { explain: () => `${received()} of ${count}` });
+  await quiet();
   assert.equal(received(), count);
 }
 

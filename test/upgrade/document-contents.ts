@@ -8,6 +8,7 @@ import { encodeDocument } from "../../src/bson/write.ts";
 import type { BsonDocument } from "../../src/bson/types.ts";
 import type { FindRequest } from "../../src/engine/documents/documents-api.ts";
 import type { Engine } from "../../src/engine/engine.ts";
+import { until } from "../support/until.ts";
 
 const bucket = "people";
 
@@ -78,10 +79,8 @@ export async function checkDocuments(engine: Engine): Promise<void> {
   assert.equal((await feed.next(100, 0)).length, rows.length);
   feed.close();
   await engine.events.publish({ topic: "sizes", id: "late", at: 1, payload: '{"size":2}' });
-  for (const until = Date.now() + 20_000; (await find({}, "sizes")).length < 2; ) {
-    assert.ok(Date.now() < until, "The binding does not go on");
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  const explain = (): string => "The binding does not go on";
+  await until(async () => (await find({}, "sizes")).length >= 2, { explain });
   const sizes = ['{"_id":"early","size":1}', '{"_id":"late","size":2}'];
   assert.deepEqual(await find({}, "sizes"), sizes);
 }

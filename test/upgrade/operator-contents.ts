@@ -3,8 +3,8 @@
  * sessions and changes. What is written once never changes: see contents.ts.
  */
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Engine } from "../../src/engine/engine.ts";
+import { until } from "../support/until.ts";
 
 const topic = "hooks";
 const caller = { namespace: "global", account: undefined };
@@ -20,7 +20,7 @@ export async function writeOperator(engine: Engine): Promise<void> {
   webhooks.start({ refusalOf: () => undefined, post });
   await webhooks.put(caller, { topic, group: "shop" }, { url });
   await events.publish({ topic, id: "dead", at: 1, payload: "x" });
-  while ((await monitor.deadLetters({})).items.length === 0) await sleep(10);
+  await until(async () => (await monitor.deadLetters({})).items.length > 0);
   await monitor.startJob({ action: "retry", filter: { topic }, at: FAR });
   await events.schedule({ topic: "leap", name: "day", cron: "0 3 29 2 *", payload: "x" });
   await events.runSchedule("leap", "day");

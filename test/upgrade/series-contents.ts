@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { Database } from "../../src/index.ts";
+import { until } from "../support/until.ts";
 
 export async function writeSeries(db: Database): Promise<void> {
   const home = db.series("home");
@@ -30,10 +31,7 @@ export async function checkSeries(db: Database, sent: readonly string[]): Promis
     const all = await Promise.all(["copied", "summed", "bound"].map(hasCome));
     return all.every(Boolean) && sent.some((lines) => lines.startsWith("cpu v=2 "));
   };
-  for (const until = Date.now() + 20_000; !(await isDone()); ) {
-    assert.ok(Date.now() < until, "What was defined does not go on");
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  await until(isDone, { explain: () => "What was defined does not go on" });
   for (const what of ["CONTINUOUS QUERIES", "SUBSCRIPTIONS", "BINDINGS"]) {
     const [shown] = await home.query(`SHOW ${what}`);
     assert.ok(shown !== undefined && !shown.columns.includes("user"), what);
