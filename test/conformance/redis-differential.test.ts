@@ -16,7 +16,8 @@ import type { Reply } from "../support/resp-reader.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 
 const commandsOfSequence = 60;
-const clockMs = 2_000;
+/** TTL and EXPIRETIME round to seconds. */
+const roundingMs = 1_000;
 
 for (const seed of seeds(1, 1)) {
   test(`random commands are answered as redis-server does, seed ${seed}`, async (t) => {
@@ -33,11 +34,13 @@ for (const seed of seeds(1, 1)) {
         const version = 2 + (round % 2);
         const make = (): readonly string[] => randomRedisCommand(words);
         const commands = Array.from({ length: commandsOfSequence }, make);
+        const startMs = Date.now();
         const [got, want] = await Promise.all([
           replies(ours, commands, version),
           replies(theirs, commands, version),
         ]);
-        compare(commands, got, want);
+        // The two servers have read their clocks at any moment in between.
+        compare(commands, { got, want }, Date.now() - startMs + roundingMs);
       }
     });
   });
@@ -57,7 +60,11 @@ async function replies(
   return splitReplies(await connection.match(/the end\r\n$/));
 }
 
-function compare(commands: Commands, got: readonly string[], want: readonly string[]): void {
+function compare(
+  commands: Commands,
+  { got, want }: Readonly<Record<"got" | "want", readonly string[]>>,
+  toleranceMs: number,
+): void {
   // What EXEC answers is that of the commands since MULTI.
   let queued: (readonly string[])[] = [];
   for (const [at, command] of commands.entries()) {
@@ -73,7 +80,8 @@ function compare(commands: Commands, got: readonly string[], want: readonly stri
     };
     const before = commands.slice(0, at + 1).map((each) => JSON.stringify(each.join(" ")));
     const mine = shown(got[at] ?? "");
-    if (!isClose(mine, shown(wanted))) assert.deepEqual(mine, shown(wanted), before.join("\n"));
+    if (isClose(mine, shown(wanted), toleranceMs)) continue;
+    assert.deepEqual(mine, shown(wanted), before.join("\n"));
   }
 }
 
@@ -89,13 +97,14 @@ function comparable(name: string, reply: string): unknown {
       return pairsOf(reply).toSorted();
     case "HSCAN":
     case "SCAN":
-      return itemsOf(reply).length;
+      return `${itemsOf(reply).length} items`;
     case "HRANDFIELD":
     case "RANDOMKEY":
-      return reply.startsWith("*") ? itemsOf(reply).length : reply.startsWith("$-1");
+      return reply.startsWith("*") ? `${itemsOf(reply).length} items` : reply.startsWith("$-1");
     case "TTL":
-    case "PTTL":
     case "EXPIRETIME":
+      return Number(reply.slice(1)) * 1_000;
+    case "PTTL":
     case "PEXPIRETIME":
       return Number(reply.slice(1));
     default:
@@ -104,11 +113,13 @@ function comparable(name: string, reply: string): unknown {
 }
 
 /** Equal, or times and nearly so. */
-function isClose(a: unknown, b: unknown): boolean {
+function isClose(a: unknown, b: unknown, toleranceMs: number): boolean {
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
-    return a.every((each, at) => isClose(each, b[at]));
+    return a.every((each, at) => isClose(each, b[at], toleranceMs));
   }
-  if (typeof a === "number" && typeof b === "number" && a > 0) return Math.abs(a - b) < clockMs;
+  if (typeof a === "number" && typeof b === "number" && a > 0 && b > 0) {
+    return Math.abs(a - b) <= toleranceMs;
+  }
   return isDeepStrictEqual(a, b);
 }
 

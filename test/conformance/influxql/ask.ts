@@ -2,6 +2,9 @@
  * Queries a server with the HTTP interface of InfluxDB 1.x: writes a data set into a database of
  * its own, runs queries, and compares answers as text, number by number.
  */
+import { request } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { text as readText } from "node:stream/consumers";
 import type { DatasetName } from "./datasets.ts";
 import { datasets } from "./datasets.ts";
 
@@ -44,8 +47,11 @@ async function post(
   body: string,
   accept = "*/*",
 ): Promise<{ status: number; body: string }> {
-  const response = await fetch(url, { method: "POST", body, headers: { accept } });
-  return { status: response.status, body: await response.text() };
+  // fetch() takes several times as much processor time, for thousands of questions.
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, { method: "POST", headers: { accept } }, resolve).on("error", reject).end(body);
+  });
+  return { status: response.statusCode ?? 0, body: await readText(response) };
 }
 
 /** Strings and numbers of JSON; what is between them must be the same. */
