@@ -3,8 +3,6 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
 import type { Browser } from "playwright-core";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
@@ -56,11 +54,4 @@ export async function consoleServer(
       assert.deepEqual(visitor.faults, []);
     },
   };
-}
-
-/** For the effect of what the page has set going. */
-export async function becomes(read: () => Promise<unknown>, expected: unknown): Promise<void> {
-  for (let turn = 0; turn < 600 && !isDeepStrictEqual(await read(), expected); turn++)
-    await sleep(100);
-  assert.deepEqual(await read(), expected);
 }

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { becomes, consoleServer } from "./console-server.ts";
+import { untilEqual } from "../support/until.ts";
+import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
 import { skip, startBrowser } from "./visitor.ts";
 
@@ -25,7 +26,7 @@ describe("the console and data", { skip }, () => {
     const { page } = visitor;
     await visitor.open("series");
     await run("CREATE DATABASE home");
-    await becomes(databases, ["home"]);
+    await untilEqual(databases, ["home"]);
     await db.series("home").write(`climate,room=hall temperature=20 ${Date.now() - 5000}000000`);
     await visitor.open("series?db=home");
     await editor().fill("SELECT temperature FROM ");
@@ -108,7 +109,7 @@ describe("the console and data", { skip }, () => {
     await visitor.follow("tmp:…");
     await visitor.press("Delete by prefix…");
     await visitor.complete("Delete 2 keys");
-    await becomes(() => command("KEYS", "tm*"), ["tmq"]);
+    await untilEqual(() => command("KEYS", "tm*"), ["tmq"]);
     await visitor.sees(/No key begins with/);
   });
 
@@ -134,7 +135,8 @@ describe("the console and data", { skip }, () => {
       ["c", "edited"],
       ["d", "old"],
     ]);
-    await becomes(() => visitor.page.locator("tbody td:first-child").allInnerTexts(), ["c", "b"]);
+    const firstCells = visitor.page.locator("tbody td:first-child");
+    await untilEqual(() => firstCells.allInnerTexts(), ["c", "b"]);
   });
 
   test("a document is inserted, found, edited without rounding, indexed and deleted", async () => {
@@ -163,7 +165,7 @@ describe("the console and data", { skip }, () => {
     await visitor.press("New index");
     await visitor.complete("Build the index", { Fields: "-age" });
     const indexes = async () => (await db.bucket("people").listIndexes()).map(({ name }) => name);
-    await becomes(indexes, ["age_-1"]);
+    await untilEqual(indexes, ["age_-1"]);
     await visitor.press("Drop age_-1");
     await visitor.complete("Drop the index");
     assert.deepEqual(await indexes(), []);
@@ -189,7 +191,7 @@ describe("the console and data", { skip }, () => {
     await visitor.complete("Set the password", { Password: "second", "Once more": "second" });
     assert.notDeepEqual((await ann())?.["passwords"], old?.["passwords"]);
     await visitor.press("Switch off");
-    await becomes(async () => (await ann())?.["flags"], ["off"]);
+    await untilEqual(async () => (await ann())?.["flags"], ["off"]);
     await visitor.press("Delete…");
     await visitor.complete("Delete the user", { "Type ann": "ann" });
     assert.equal(await ann(), null);

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { becomes, consoleServer } from "./console-server.ts";
+import { untilEqual } from "../support/until.ts";
+import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
 import { skip, startBrowser } from "./visitor.ts";
 
@@ -67,7 +68,7 @@ describe("the console and events", { skip }, () => {
     await keyboard.press("Enter");
     const times = async () => (await pending("keys")).map(({ id, at }) => [id, at]).sort();
     const moved = Date.UTC(2091, 0, 1, 11);
-    await becomes(times, [
+    await untilEqual(times, [
       ["e0", moved],
       ["e1", moved],
       ["e2", FAR + 2],
@@ -109,14 +110,14 @@ describe("the console and events", { skip }, () => {
     await visitor.submit("Cancel 200 events", { "Type 200": "20" });
     await visitor.sees("Type 200 to go on");
     await visitor.complete("Cancel 200 events", { "Type 200": "200" });
-    await becomes(
+    await untilEqual(
       async () => [...new Set((await pending("bulk")).map(({ meta }) => meta["region"]))],
       ["us"],
     );
     await selectAll("");
     await visitor.press("Deliver now…");
     await visitor.complete("Move 200 events", { "Type 200": "200" });
-    await becomes(() => pending("bulk"), []);
+    await untilEqual(() => pending("bulk"), []);
   });
 
   test("dragging over the axis chooses a span of time", async () => {
@@ -149,9 +150,9 @@ describe("the console and events", { skip }, () => {
     await publish("set", 1, FAR);
     await visitor.open("topic?topic=set&tab=settings");
     await visitor.press("Pause delivery");
-    await becomes(async () => (await topic())?.paused, true);
+    await untilEqual(async () => (await topic())?.paused, true);
     await visitor.press("Resume delivery");
-    await becomes(async () => (await topic())?.paused, false);
+    await untilEqual(async () => (await topic())?.paused, false);
     await visitor.press("Edit…");
     await visitor.complete("Save settings", { Attempts: "2", "Time to answer": "1 min 30 s" });
     assert.deepEqual([(await topic())?.maxAttempts, (await topic())?.ackTimeoutMs], [2, 90_000]);
@@ -170,9 +171,9 @@ describe("the console and events", { skip }, () => {
     await visitor.open("group?topic=work&group=g");
     await visitor.sees("No worker is connected");
     await visitor.key("p", "pause");
-    await becomes(async () => (await group())?.paused, true);
+    await untilEqual(async () => (await group())?.paused, true);
     await visitor.press("Resume delivery");
-    await becomes(async () => (await group())?.paused, false);
+    await untilEqual(async () => (await group())?.paused, false);
     await visitor.press("Move position…");
     await visitor.page.getByLabel("Go on from").fill("now");
     await visitor.sees("5 events will be skipped");
@@ -191,15 +192,15 @@ describe("the console and events", { skip }, () => {
     const worker = db.events.work({ topic: "fail", group: "g", onFailure() {} }, ({ id }) => {
       throw new Error(id.length === 2 ? `No user ${id.slice(1)}` : "Gone");
     });
-    await becomes(dead, 12);
+    await untilEqual(dead, 12);
     await worker.close();
     await visitor.open("event?topic=fail&id=e0");
     await visitor.key("r", "deliver again");
-    await becomes(dead, 11);
+    await untilEqual(dead, 11);
     await visitor.open("dead-letters");
     await visitor.key("r", "deliver again");
     await visitor.press(/^Deliver only e\d$/);
-    await becomes(dead, 10);
+    await untilEqual(dead, 10);
     await visitor.open("dead-letters");
     await visitor.press("Deliver again…");
     await visitor.complete("Deliver 8 events", { Start: "in 2 h", "Per second": "3" });
@@ -209,11 +210,11 @@ describe("the console and events", { skip }, () => {
     assert.equal(await dead(), 10);
     await visitor.press("Deliver again…");
     await visitor.complete("Deliver 8 events");
-    await becomes(dead, 2);
+    await untilEqual(dead, 2);
     await visitor.sees("2 events of g on fail");
     await visitor.press("Purge…");
     await visitor.complete("Purge 2 dead letters");
-    await becomes(dead, 0);
+    await untilEqual(dead, 0);
     await visitor.open("activity");
     await visitor.sees("Purged 2 dead letters of fail");
   });
@@ -241,16 +242,16 @@ describe("the console and events", { skip }, () => {
     );
     await visitor.follow("leap");
     await visitor.press("Run now");
-    await becomes(
+    await untilEqual(
       async () =>
         (await db.events.listPartitions("cron")).some(({ lastOffset }) => lastOffset === 0),
       true,
     );
     await visitor.page.getByRole("checkbox", { name: /leap/ }).check();
     await visitor.press("Pause 1 schedule");
-    await becomes(async () => (await schedule())?.paused, true);
+    await untilEqual(async () => (await schedule())?.paused, true);
     await visitor.press("Resume");
-    await becomes(async () => (await schedule())?.paused, false);
+    await untilEqual(async () => (await schedule())?.paused, false);
     await visitor.press("Edit…");
     await visitor.complete("Save schedule", { Zone: "Asia/Tokyo" });
     const { timeZone, payload, startAt, endAt, jitterMs } = (await schedule()) ?? {};

@@ -12,6 +12,7 @@ import type { EventInput, EventWorker } from "../../src/engine/events/events-api
 import { openWith } from "../../src/engine/open.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000] as const;
@@ -140,8 +141,8 @@ export async function writeShop(directory: string, pending: number): Promise<voi
     await db.events.publishBatch(batch);
   }
   const workers = startWorkers(db, () => clock.now() > start - OUTAGE_MS);
-  const live = async (until: () => number, stepMs: number, count: number): Promise<void> => {
-    while (clock.now() + stepMs < until()) {
+  const live = async (end: () => number, stepMs: number, count: number): Promise<void> => {
+    while (clock.now() + stepMs < end()) {
       await db.events.publishBatch(traffic.events(count, () => clock.now()));
       await db.series("telemetry").write(traffic.points(clock.now()));
       await clock.advance(stepMs);
@@ -188,17 +189,20 @@ async function writeData(db: Database): Promise<void> {
 export function runShop(db: RemoteDatabase): () => Promise<void> {
   const traffic = new Traffic(5_000_000);
   const workers = startWorkers(db, () => true);
-  let last: Promise<unknown> = Promise.resolve();
-  const timer = setInterval(() => {
-    const events = traffic.events(3, (share) => Date.now() + share * 20_000);
-    last = Promise.allSettled([
-      db.events.publishBatch(events),
-      db.series("telemetry").write(traffic.points(Date.now())),
-    ]);
-  }, 1000);
+  const state = { isStopped: false };
+  const running = (async () => {
+    while (!state.isStopped) {
+      const events = traffic.events(3, (share) => Date.now() + share * 20_000);
+      await Promise.allSettled([
+        db.events.publishBatch(events),
+        db.series("telemetry").write(traffic.points(Date.now())),
+        scenarioPause(1000),
+      ]);
+    }
+  })();
   return async () => {
-    clearInterval(timer);
-    await last;
+    state.isStopped = true;
+    await running;
     await Promise.all(workers.map((worker) => worker.close()));
   };
 }

@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import { chromium } from "playwright-core";
 import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { findServer } from "../support/real-server.ts";
+import { until } from "../support/until.ts";
 
 const axeSource = readFileSync(
   createRequire(import.meta.url).resolve("axe-core/axe.min.js"),
@@ -85,13 +86,11 @@ export class Visitor {
 
   /** Playwright's own waitForFunction needs eval, which the page's policy refuses. */
   async until(expression: string): Promise<void> {
-    for (let waited = 0; !(await this.page.evaluate(expression)); waited += 50) {
-      if (waited >= PATIENCE_MS) {
-        const text = await this.page.locator("body").innerText();
-        assert.fail(`${this.page.url()}: never ${expression}. The page ends:\n${text.slice(-500)}`);
-      }
-      await this.page.waitForTimeout(50);
-    }
+    const explain = async (): Promise<string> => {
+      const text = await this.page.locator("body").innerText();
+      return `${this.page.url()}: never ${expression}. The page ends:\n${text.slice(-500)}`;
+    };
+    await until(() => this.page.evaluate(expression), { explain });
   }
 
   async press(name: string | RegExp): Promise<void> {

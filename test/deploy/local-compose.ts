@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { parse } from "yaml";
 import { must } from "../../src/base/assert.ts";
+import { until } from "../support/until.ts";
 import type { Image } from "./build-image.ts";
-import { deployFile, until } from "./stage.ts";
+import { deployFile } from "./stage.ts";
 import type { Stage, Started, StartOptions } from "./stage.ts";
 
 export const password = "rehearsal";
@@ -63,7 +64,9 @@ export class LocalCompose {
       const words = [...entrypoint, ...(this.#of(name).command ?? command)];
       this.#running.set(name, this.#parts.stage.start(...(await this.#inside(name, words))));
     }
-    for (const name of stopped) await until(`${name} to be healthy`, () => this.#isUp(name));
+    for (const name of stopped) {
+      await until(() => this.#isUp(name), { explain: () => `${name} is not healthy` });
+    }
   }
 
   async stop(...names: readonly string[]): Promise<void> {

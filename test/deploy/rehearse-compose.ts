@@ -1,13 +1,13 @@
 /** The steps of docs/deploy.md with the compose files: start, upgrade, backup, a new disk. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
 import { openRedis } from "../../src/cli/transfer/redis-links.ts";
 import type { RespCommand, RespReply } from "../../src/cli/transfer/resp-link.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
+import { until } from "../support/until.ts";
 import { LocalCompose, password } from "./local-compose.ts";
 import type { ComposeParts } from "./local-compose.ts";
-import { until } from "./stage.ts";
 
 const nodes = ["n1", "n2", "n3"];
 const brokers = ["nats1", "nats2", "nats3"];
@@ -24,7 +24,7 @@ export async function rehearseOne(parts: ComposeParts): Promise<void> {
   const topics = await fetch(`http://${await compose.published(8080)}/api/v1/topics`);
   assert.equal(topics.status, 401);
   await ask(compose, 5484, ["SET", "kept", "yes"]);
-  await until("a backup by itself", () => readdirSync(compose.volume("backups")).length > 1);
+  await until(() => readdirSync(compose.volume("backups")).length > 1);
 
   await compose.stop("cronosdb");
   assert.equal(await compose.isHealthy("cronosdb"), false);
@@ -76,7 +76,7 @@ export async function rehearseCluster(
 
 /** Until `cluster status` shows what docs/deploy.md tells to wait for. */
 async function settled(compose: LocalCompose): Promise<void> {
-  await until("all nodes and copies", async () => {
+  await until(async () => {
     const told = await compose.run("n1", "cluster", "status", ownUrl, "--json").catch(() => "{}");
     const { nodes: all = [], brokers: nats } = JSON.parse(told) as Partial<ClusterStatus>;
     const roles = all.map(({ role, lagMs }) => (lagMs < 1_000 ? role : "late"));
@@ -95,7 +95,7 @@ function keepWriting(compose: LocalCompose): () => Promise<readonly string[]> {
       const key = `k${count}`;
       const written = ask(compose, 5481 + (count % 3), ["SET", key, "x".repeat(1_000)]);
       await written.then(() => keys.push(key), () => {});
-      await sleep(50, undefined, { ref: false });
+      await scenarioPause(50, { keepsAlive: false });
     }
   })();
   return async () => {

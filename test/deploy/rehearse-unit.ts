@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { must } from "../../src/base/assert.ts";
-import { deployFile, until } from "./stage.ts";
+import { until } from "../support/until.ts";
+import { deployFile } from "./stage.ts";
 import type { Stage } from "./stage.ts";
 
 function setting(name: string): string {
@@ -31,12 +32,12 @@ export async function rehearseUnit(stage: Stage): Promise<void> {
   const status = await stage.addressed("http://127.0.0.1:8080/api/v1/server", "unit");
   // It writes where the sandbox lets it.
   assert.ok(existsSync(stage.path(`${state}/records`)));
-  await until("a backup", () => readdirSync(stage.path(backups)).length > 0);
+  await until(() => readdirSync(stage.path(backups)).length > 0);
 
   configure({ "query-timeout": "77s" });
   const reload = setting("ExecReload").replace("$MAINPID", String(child.pid));
   await stage.run(["sh", "-c", reload]);
-  await until("the reload", async () => /query-timeout/.test(await (await fetch(status)).text()));
+  await until(async () => /query-timeout/.test(await (await fetch(status)).text()));
 
   child.kill(setting("KillSignal") as NodeJS.Signals);
   assert.equal((await end).code, 0);

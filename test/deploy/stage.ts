@@ -7,14 +7,11 @@ import type { ChildProcess } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { freePort } from "../support/real-server.ts";
 import { endOf } from "../support/server-process.ts";
 import type { ProcessEnd } from "../support/server-process.ts";
 
-const WAIT_MS_MAX = 180_000;
-const LOOK_MS = 250;
 const absolutePath = /(?<=^|[\s"'=])\/(?!dev\/null)[\w./+-]+/g;
 const address = /\b([\w.]+):(\d{4})\b/g;
 const ownHosts: ReadonlySet<string> = new Set(["0.0.0.0", "127.0.0.1"]);
@@ -34,12 +31,6 @@ export interface StartOptions {
 
 export function deployFile(name: string): string {
   return readFileSync(join(projectRoot, "deploy", name), "utf8");
-}
-
-export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
-  for (const end = performance.now() + WAIT_MS_MAX; !(await isSo()); await sleep(LOOK_MS)) {
-    if (performance.now() > end) throw new Error(`Waited in vain for ${what}`);
-  }
 }
 
 export class Stage {
