@@ -4,8 +4,8 @@ import { connect, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { NetworkLink } from "./network-link.ts";
+import { scenarioPause } from "./scenario-pause.ts";
 
 /** A link to a server that sends back what comes. */
 async function echo(t: TestContext): Promise<NetworkLink> {
@@ -42,7 +42,7 @@ test("a silent NetworkLink keeps what was sent until it is open", async (t) => {
   await once(socket, "data");
   link.state = "silent";
   socket.write("b");
-  await sleep(50);
+  await scenarioPause(50);
   assert.deepEqual(received, ["a"]);
   link.state = "open";
   await once(socket, "data");

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { Transform } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
+import { scenarioPause } from "./scenario-pause.ts";
 
 export type LinkState = "open" | "silent" | "refused";
 
@@ -85,7 +85,7 @@ export class NetworkLink {
   }
 
   async #arrives(): Promise<void> {
-    if (this.delayMs > 0) await sleep(this.delayMs);
+    if (this.delayMs > 0) await scenarioPause(this.delayMs);
     while (this.#state === "silent") await this.#opened;
   }
 

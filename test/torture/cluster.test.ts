@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { requireServer } from "../support/real-server.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
 import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 import { EventClients } from "./cluster/event-clients.ts";
@@ -50,7 +50,7 @@ class Run {
     const writers = this.#write(writing.signal);
     const all = Promise.all([...writers, ...this.#handle()]);
     try {
-      await Promise.race([sleep(ms), all]);
+      await Promise.race([scenarioPause(ms), all]);
       healing.abort();
       await Promise.race([failing, all]);
       writing.abort();

@@ -4,9 +4,9 @@
  * acknowledgement was answered.
  */
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../../support/scenario-pause.ts";
 import { until } from "../../support/until.ts";
 import { outcomeOf } from "./visit-nodes.ts";
 
@@ -52,7 +52,7 @@ export class EventClients {
       if (outcome === undefined) return;
       event.isStored = true;
       this.counts.published++;
-      await sleep(random.below(restMsMax));
+      await scenarioPause(random.below(restMsMax));
     }
   }
 

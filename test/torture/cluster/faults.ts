@@ -1,8 +1,8 @@
 /** What fails in a cluster, chosen at random, and how it heals. */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { LinkState } from "../../support/network-link.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
+import { scenarioPause } from "../../support/scenario-pause.ts";
 import type { FragileCluster } from "./fragile-cluster.ts";
 
 /** Some faults are over before anybody notices, others outlive the lease and the next leader. */
@@ -51,7 +51,7 @@ export class Faults {
       if (this.#random.below(4) > 0) {
         await this.#world.cluster.until(() => isWorking() || signal.aborted);
       }
-      await sleep(this.#random.below(restMsMax));
+      await scenarioPause(this.#random.below(restMsMax));
       if (this.#lasting.size < faultsMax && !signal.aborted) this.#begin(this.#next(), signal);
     }
     await Promise.all(this.#lasting);
@@ -70,7 +70,7 @@ export class Faults {
     for (const victim of victims) this.#victims.add(victim);
     this.#tell(name);
     const heal = await begin();
-    await sleep(ms, undefined, { signal }).catch(() => undefined);
+    await scenarioPause(ms, { signal });
     await heal?.();
     this.#tell(`healed: ${name}`);
     for (const victim of victims) this.#victims.delete(victim);

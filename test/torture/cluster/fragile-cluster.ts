@@ -9,11 +9,11 @@ import { existsSync, readdirSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { NatsCluster } from "../../support/nats-cluster.ts";
 import { NetworkLink } from "../../support/network-link.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
 import { rowsOfNodes } from "../../support/node-rows.ts";
+import { scenarioPause } from "../../support/scenario-pause.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 
 const diskBytes = 96 * 1024 * 1024;
@@ -132,7 +132,7 @@ export class FragileCluster {
   }
 
   async #supervise(): Promise<void> {
-    for (; !this.#isClosed; await sleep(superviseMs)) {
+    for (; !this.#isClosed; await scenarioPause(superviseMs)) {
       for (const node of this.cluster.nodes) {
         // One that cannot start is tried again, and its log tells why.
         if (!node.isRunning && !this.down.has(node)) node.start().catch(() => undefined);

@@ -2,9 +2,9 @@
  * Clients that read, write and exchange a few registers through any node: GET, SET, SET with GET,
  * and changes of what was read under WATCH. What they saw must be linearizable.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
+import { scenarioPause } from "../../support/scenario-pause.ts";
 import { findStale } from "./register-checker.ts";
 import type { RegisterOperation } from "./register-checker.ts";
 import { outcomeOf } from "./visit-nodes.ts";
@@ -30,7 +30,7 @@ export class RegisterClients {
     for (let calls = random.below(callsOfVisitMax); calls >= 0; calls--) {
       const key = keys[random.below(keys.length)] ?? "";
       if (!(await this.#act(redis, key, random.below(4)))) return;
-      await sleep(random.below(restMsMax));
+      await scenarioPause(random.below(restMsMax));
     }
   }
 

@@ -1,9 +1,9 @@
 /** Connections of clients that go from node to node, as those of an application that reconnects. */
 import { Redis } from "ioredis";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
 import { isExcusable, isReplyError } from "../../support/redis-errors.ts";
+import { scenarioPause } from "../../support/scenario-pause.ts";
 
 /** How long an answer is waited for; what was asked may have been done. */
 const answerMsMax = 2_000;
@@ -20,7 +20,7 @@ export async function visitNodes(
   { nodes, random, signal }: Visitor,
   use: (redis: Redis) => Promise<void>,
 ): Promise<void> {
-  for (; !signal.aborted; await sleep(restMs)) {
+  for (; !signal.aborted; await scenarioPause(restMs)) {
     const { ports } = nodes[random.below(nodes.length)] as NodeProcess;
     const redis = connectTo(ports.resp);
     try {
