@@ -28,6 +28,7 @@ const cases: readonly (readonly [rule: string, files: Record<string, string>, fa
   ["hosts in lock files", {
     "package-lock.json": ['"resolved": "', "https://a"].join(""),
   }, ".npmrc"],
+  ["a sleep in a test", { "src/a.test.ts": "setTimeout(go, 5);\n" }, "src/a.test.ts:1: a real"],
   ["a long source untested", { "src/a.ts": longSource }, "no test beside it"],
   ["a long source tested", { "src/a.ts": longSource, "src/a.test.ts": opening }],
   ["a long source fuzzed", { "src/a.ts": longSource, "src/a.fuzz.test.ts": opening }],

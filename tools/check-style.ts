@@ -1,7 +1,7 @@
 /**
  * Checks what the linter cannot: sizes, openings and names of files, words that must not be in the
- * project, sources without a test beside them, and references (check-references.ts). Functions,
- * types and unused things: .oxlintrc.json.
+ * project, sources without a test beside them, references (check-references.ts), and how tests wait
+ * (check-waits.ts). Functions, types and unused things: .oxlintrc.json.
  *
  * The rules are the constants below; `untested` may only shrink: an entry that is not needed any
  * more is a fault, too.
@@ -9,6 +9,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { checkReferences } from "./check-references.ts";
+import { waitFaults } from "./check-waits.ts";
 import { blankSource } from "./scan-source.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
@@ -133,7 +134,7 @@ function sourceFaults(path: string, text: string): string[] {
   }
   if (!fileNames.test(name)) faults.push(`${path}: file names are kebab-case`);
   if (vagueNames.test(name)) faults.push(`${path}: name the file after what it holds`);
-  return [...faults, ...wordFaults(path, text, bannedInSource)];
+  return [...faults, ...wordFaults(path, text, bannedInSource), ...waitFaults(path, text)];
 }
 
 function wordFaults(path: string, text: string, words: readonly BannedWord[]): string[] {
