@@ -22,6 +22,27 @@ test("RENAME takes a hash and its expiry to another shard, and is told as ever",
   assert.deepEqual(told, [`__keyevent@0__:rename_from,${b}`, `__keyevent@0__:rename_to,${c}`]);
 });
 
+test("runSplit() reports invalid arguments before a removed namespace", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, b, c] = all.keys();
+  const removed = "-NAMESPACEBEINGREMOVED Namespace 'n' is being removed";
+  const cases = [
+    [`BITOP NO ${a} ${b}`, "-ERR syntax error"],
+    [`BITOP NOT ${a} ${b} ${c}`, "-ERR BITOP NOT must be called with a single source key."],
+    [`MSET ${a} 1 ${b} 2 ${c}`, "-ERR wrong number of arguments for 'mset' command"],
+    [`BITOP AND ${a} ${b}`, removed],
+    [`MSET ${a} 1 ${b} 2`, removed],
+    [`MGET ${a} ${b}`, removed],
+    [`DEL ${a} ${b}`, removed],
+  ] as const;
+  const commands = cases.map(([command]) => command);
+  const client = all.connect(1);
+  await client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n");
+  const replies = await client.pipeline("MULTI", "NAMESPACE REMOVE n", ...commands, "EXEC");
+  assert.deepEqual(replies.at(-1), ["OK", ...cases.map(([, error]) => error)]);
+  assert.deepEqual(await client.pipeline(...commands), cases.map(([, error]) => error));
+});
+
 test("the port of a shard answers as Redis Cluster does, unless asked for more", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const client = all.connect(0, "own");

@@ -35,7 +35,14 @@ export async function runSplit(
   reply: ReplyWriter,
 ): Promise<void> {
   const { coordinator, client } = parts;
-  const plan = new KeyPlan(coordinator).addKeys(client.session.namespace.id, keyNames(command));
+  let namespaceId: number;
+  try {
+    namespaceId = client.session.namespace.id;
+  } catch {
+    // The handler fails in the same lookup, unless it finds an error in the arguments first.
+    return command.spec.handler(client, command.args, reply);
+  }
+  const plan = new KeyPlan(coordinator).addKeys(namespaceId, keyNames(command));
   plan.isWrite = isWrite(command);
   const split = splits[command.spec.name] ?? whole;
   (await plan.atomically(() => split(parts, command)))(reply);
