@@ -58,6 +58,12 @@ export interface EventState {
   readonly progress: Map<string, Progress>;
 }
 
+/** A seek of a group. */
+export interface Move {
+  readonly topic: string;
+  readonly group: string;
+}
+
 export interface ModelOptions {
   readonly maxAttempts: number;
 }
@@ -70,6 +76,8 @@ export class NodeModel {
   readonly counts = { delivered: 0, acked: 0, dead: 0, duplicates: 0 };
   /** By topic and group: the time that the group was moved to, if it was. */
   readonly #dueMin = new Map<string, number>();
+  /** By topic and group: the seek that was requested last. */
+  readonly #lastMove = new Map<string, Move>();
   #versions = 0;
 
   constructor({ maxAttempts }: ModelOptions) {
@@ -250,8 +258,10 @@ export class NodeModel {
   }
 
   /** The group is being moved in `topic`: until that is done, anything may be delivered. */
-  moveBegun(topic: string, group: string, dueMin: number): void {
+  moveBegun(move: Move, dueMin: number): void {
+    const { topic, group } = move;
     const name = `${topic}/${group}`;
+    this.#lastMove.set(name, move);
     this.#dueMin.set(name, Math.max(this.#dueMin.get(name) ?? 0, dueMin));
     for (const event of this.#of(topic)) {
       const progress = this.progress(event, group);
@@ -263,7 +273,10 @@ export class NodeModel {
   }
 
   /** The move is done; `outcomeOf` says what the group is to get again. */
-  moved(topic: string, group: string, outcomeOf: (event: EventState) => Outcome): void {
+  moved(move: Move, outcomeOf: (event: EventState) => Outcome): void {
+    const { topic, group } = move;
+    // Seeks run in the order of their requests, so the last one decides the position.
+    if (this.#lastMove.get(`${topic}/${group}`) !== move) return;
     for (const event of this.#of(topic)) {
       const progress = this.progress(event, group);
       if (progress.outcome === "moving") progress.outcome = outcomeOf(event);
@@ -271,9 +284,9 @@ export class NodeModel {
   }
 
   /** The move failed. */
-  moveFailed(topic: string, group: string): void {
-    this.moved(topic, group, () => "free");
-    for (const event of this.#of(topic)) this.progress(event, group).isUnsure = true;
+  moveFailed(move: Move): void {
+    this.moved(move, () => "free");
+    for (const event of this.#of(move.topic)) this.progress(event, move.group).isUnsure = true;
   }
 
   /** Ids of the topic are unknown until its deletion is answered. */

@@ -133,11 +133,12 @@ export class NodeWriters {
       return !event.busy && model.isPending(event, now) ? "owed" : "free";
     };
     const outcomes = new Map([...model.events()].map((event) => [event, outcomeOf(event)]));
-    model.moveBegun(topic, group, typeof position === "string" ? 0 : time);
+    const move = { topic, group };
+    model.moveBegun(move, typeof position === "string" ? 0 : time);
     this.#world.ask(
       db.events.seekGroup(group, topic, { position }),
-      () => model.moved(topic, group, (event) => outcomes.get(event) ?? "owed"),
-      { allowed: ["NOT_FOUND"], error: () => model.moveFailed(topic, group) },
+      () => model.moved(move, (event) => outcomes.get(event) ?? "owed"),
+      { allowed: ["NOT_FOUND"], error: () => model.moveFailed(move) },
     );
   }
 
