@@ -25,15 +25,17 @@ test("SimulatedNetwork brings all bytes in order, later", async () => {
 });
 
 test("of what a process sent last, any beginning may arrive", async () => {
+  const beginnings = ["", "a", "ab", "abc", "abcd", "abcde", "abcdef"];
   const seen = new Set<string>();
-  for (const seed of seeds(20)) {
+  // The five rarest have a chance of 1/39 each: 1,000 samples miss one with a chance of 3e-11.
+  for (const seed of seeds(1_000)) {
     const { clock, client, channel, got } = await connected(seed);
     channel.write(Buffer.from("abcdef"));
     client.die();
     await clock.advance(10);
     assert.ok("abcdef".startsWith(got.text) && got.ends === 1);
     await assert.rejects(client.connect("a"));
-    seen.add(got.text);
+    if (seen.add(got.text).size === beginnings.length) break;
   }
-  assert.ok(seen.has("") && seen.has("abcdef") && seen.size > 2);
+  assert.deepEqual([...seen].sort(), beginnings);
 });
