@@ -4,6 +4,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -107,26 +109,38 @@ test("Store over LMDB agrees with a sorted map through flushes and reopens", asy
   await rm(directory, { recursive: true });
 });
 
+/** Bytes of the buffers that are reachable. When garbage is collected depends on earlier tests. */
+function liveBufferBytes(): number {
+  setFlagsFromString("--expose-gc");
+  // Buffers are freed in the background; the second collection waits for that.
+  runInNewContext("gc(); gc()");
+  setFlagsFromString("--no-expose-gc");
+  return process.memoryUsage().arrayBuffers;
+}
+
 test("Store over LMDB: memory stays bounded while a large layer is flushed", async () => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-store-"));
   const tree = openLmdbTree(directory);
   const rowCount = 100_000;
-  let arrayBuffersMax = 0;
-  const before = process.memoryUsage().arrayBuffers;
+  let [arrayBuffersMax, uncommittedMax] = [0, 0];
+  const before = liveBufferBytes();
   function* rows(): IterableIterator<Mutation> {
     const value = Buffer.alloc(500);
     for (let n = 0; n < rowCount; n++) {
-      if (n % 1000 === 0) {
-        const { arrayBuffers } = process.memoryUsage();
-        arrayBuffersMax = Math.max(arrayBuffersMax, arrayBuffers - before);
+      // At the end of a slice, which is when most rows wait for their commit.
+      if (n % 25_000 === 24_999) {
+        arrayBuffersMax = Math.max(arrayBuffersMax, liveBufferBytes() - before);
+        uncommittedMax = Math.max(uncommittedMax, n - tree.stats().rows);
       }
       yield { kind: "put", key: `k${String(n).padStart(9, "0")}`, value };
     }
   }
   await tree.write(rows(), logIndex(1));
   assert.equal(tree.stats().rows, rowCount);
-  // 50 MB were written; garbage that was not collected yet is in the figure, too.
-  assert.ok(arrayBuffersMax < 30e6, `${arrayBuffersMax} bytes`);
+  // 50 MB were written, in slices of 0.5 MB.
+  assert.ok(arrayBuffersMax < 5e6, `${arrayBuffersMax} bytes`);
+  // LMDB keeps these rows in its own memory, which is not in the figure above.
+  assert.ok(uncommittedMax <= 1000, `${uncommittedMax} rows were not committed`);
   await tree.close();
   await rm(directory, { recursive: true });
 });
