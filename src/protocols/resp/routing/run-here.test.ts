@@ -30,3 +30,18 @@ for (const shard of [0, 1]) {
     assert.equal(failed.at(-1), "1");
   });
 }
+
+test("admitted() keeps the errors in a removed namespace while keys are locked", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const [client, other] = [all.connect(0), all.connect(0)];
+  await client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", "NAMESPACE REMOVE n");
+  const commands = all.keys().flatMap((key) => {
+    return [`GETBIT ${key} -1`, `GET ${key}`];
+  });
+  const unlocked = await client.pipeline(...commands);
+  assert.equal(unlocked[0], "-ERR bit offset is not an integer or out of range");
+  const begun = await other.pipeline("BEGIN EXCLUSIVE", `DEL ${all.keys().join(" ")}`);
+  assert.deepEqual(begun, ["OK", "0"]);
+  assert.deepEqual(await client.pipeline(...commands), unlocked);
+  await other.call("ROLLBACK");
+});

@@ -55,6 +55,18 @@ export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolea
   return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
+/**
+ * False if the client's namespace is missing or removed. A command on keys or on the map then needs
+ * no locks: its handler fails in the same lookup, unless it finds an invalid argument first.
+ */
+export function hasNamespace({ session }: RespClient): boolean {
+  try {
+    return session.namespace !== undefined;
+  } catch {
+    return false;
+  }
+}
+
 /** Runs a command when its topics are here and its keys are free: see Branch.admit(). */
 export function admitted(
   { client, branch, version }: Here,
@@ -67,7 +79,8 @@ export function admitted(
     if (branch.isCalm(version)) return run();
     const need = needOf(commands, version);
     const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
-    return isOfOtherData ? run() : branch.admit(need, run);
+    const willFail = need.keys !== undefined && !hasNamespace(client);
+    return isOfOtherData || willFail ? run() : branch.admit(need, run);
   };
   const isInside = isExec || client.session.transaction !== undefined;
   const coming = isInside ? claimTopics(client, commands) : undefined;

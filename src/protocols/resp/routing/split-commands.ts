@@ -13,7 +13,7 @@ import type { SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
-import { replyOf } from "./run-here.ts";
+import { hasNamespace, replyOf } from "./run-here.ts";
 
 /** Writes the reply, when the transaction is over. */
 type Ending = (reply: ReplyWriter) => void;
@@ -35,14 +35,8 @@ export async function runSplit(
   reply: ReplyWriter,
 ): Promise<void> {
   const { coordinator, client } = parts;
-  let namespaceId: number;
-  try {
-    namespaceId = client.session.namespace.id;
-  } catch {
-    // The handler fails in the same lookup, unless it finds an error in the arguments first.
-    return command.spec.handler(client, command.args, reply);
-  }
-  const plan = new KeyPlan(coordinator).addKeys(namespaceId, keyNames(command));
+  if (!hasNamespace(client)) return command.spec.handler(client, command.args, reply);
+  const plan = new KeyPlan(coordinator).addKeys(client.session.namespace.id, keyNames(command));
   plan.isWrite = isWrite(command);
   const split = splits[command.spec.name] ?? whole;
   (await plan.atomically(() => split(parts, command)))(reply);
