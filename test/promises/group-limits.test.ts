@@ -192,3 +192,43 @@ test("a group or a topic that is paused gets nothing, and goes on where it was",
   assert.equal(new Set(runs.map(({ id }) => id)).size, 10);
   await close(worker);
 });
+
+const day = 86_400_000;
+const daily = (events: number) => ({ rate: { events, perMs: day } });
+const dailyPerKey = (events: number): GroupLimits => ({ perKey: { tag: "k", ...daily(events) } });
+
+for (const limitsOf of [daily, dailyPerKey]) {
+  test(`declaring a rate again grants no new allowance: ${limitsOf.name}`, async (t) => {
+    const { db, runs, work, publish, close } = await opened(t, limitsOf(20));
+    await publish(100, "a");
+    const startWorker = async (events: number): Promise<number> => {
+      await db.events.limitGroup(group, topic, limitsOf(events));
+      const worker = work(1, { concurrency: 10 });
+      await db.advance(1000);
+      await close(worker);
+      return runs.length;
+    };
+    assert.equal(await startWorker(20), 20);
+    assert.equal(await startWorker(20), 20);
+    await db.kill();
+    assert.equal(await startWorker(20), 20);
+    await db.restart();
+    assert.equal(await startWorker(25), 25);
+    assert.equal(await startWorker(10), 25);
+    await db.restart(1.1 * day);
+    assert.equal(await startWorker(10), 35);
+  });
+}
+
+test("a shorter window of a rate applies at once", async (t) => {
+  const { db, runs, work, publish, close } = await opened(t, daily(5));
+  await publish(10);
+  const worker = work(1, { concurrency: 10 });
+  await db.advance(100);
+  await db.events.limitGroup(group, topic, { rate: { events: 5, perMs: 1000 } });
+  await db.advance(800);
+  assert.equal(runs.length, 5);
+  await db.advance(300);
+  assert.equal(runs.length, 10);
+  await close(worker);
+});

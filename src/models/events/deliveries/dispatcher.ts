@@ -430,9 +430,9 @@ export class Dispatcher {
   /** Holds the group to its limits, which changed or were read. */
   limit(group: Group): void {
     const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
-    const isSame = group.limiter?.limits === group.limits;
-    if (!isSame) group.limiter = undefined;
-    if (group.isLimited || parked.length > 0) group.limiter ??= this.#newLimiter(group);
+    const isNeeded = group.isLimited || parked.length > 0;
+    group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
+    group.limiter?.change(group.limits);
     group.limiter?.forgetWork();
     for (const key of parked) group.limiter?.ready.add(key);
     for (const delivery of this.open) if (delivery.group === group) this.count(delivery);

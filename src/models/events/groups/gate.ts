@@ -11,8 +11,8 @@ const KEPT_FROM_MS = 10_000;
 
 export class Gate implements Sleeper {
   inWork = 0;
-  readonly #window: RateWindow | undefined;
-  readonly #concurrency: number;
+  #window: RateWindow | undefined;
+  #concurrency: number;
   readonly #onOpen: () => void;
   #isChanged = false;
 
@@ -21,6 +21,14 @@ export class Gate implements Sleeper {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     this.#window = rate === undefined ? undefined : new RateWindow(rate);
     this.#onOpen = onOpen;
+  }
+
+  /** What began lately counts for the new rate, too. */
+  change({ concurrency, rate }: Limits, now: number): void {
+    this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
+    if (rate === undefined) this.#window = undefined;
+    else if (this.#window === undefined) this.#window = new RateWindow(rate);
+    else this.#window.change(rate, now);
   }
 
   /** Events that may begin now, monotonic ms. */

@@ -214,7 +214,12 @@ export class Groups {
       group.limits = before;
     });
     const rates = ratesPrefix(group.topic.id, group.id);
-    tx.deleteRange(rates, prefixEnd(rates));
+    // What has been used of a rate stays for as long as the rate does. Rows of keys follow that of
+    // the whole group.
+    if (limits.rate === undefined) tx.delete(rates);
+    const { tag, rate } = limits.perKey ?? {};
+    const keepsKeys = rate !== undefined && tag === before.perKey?.tag;
+    if (!keepsKeys) tx.deleteRange(`${rates}\0`, prefixEnd(rates));
     this.#put(tx, group);
   }
 
@@ -280,9 +285,7 @@ export class Groups {
       group.isPaused = row.paused ?? false;
       group.isIndexed = row.indexed ?? false;
       group.deadTally = undefined;
-      const { limits = {} } = row;
-      // The same object as long as they are the same: see Dispatcher.limit().
-      if (JSON.stringify(group.limits) !== JSON.stringify(limits)) group.limits = limits;
+      group.limits = row.limits ?? {};
       group.deadLetters = countDeadLetters(view, topic, group.id);
       this.#loadPositions(view, group);
     }

@@ -31,22 +31,36 @@ export interface LimiterHooks {
 }
 
 export class Limiter {
-  readonly limits: GroupLimits;
   /** Keys with parked events, as far as it is not known that they are at their limits. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
   readonly #whole: Gate;
-  readonly #tag: Buffer | undefined;
+  #limits: GroupLimits;
+  #tag: Buffer | undefined;
   readonly #gates = new Map<string, Gate>();
   #gatesMax = KEYS_AT_FIRST;
   /** Keys of events that began since store(). */
   readonly #begun = new Set<string>();
 
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
-    this.limits = limits;
+    this.#limits = limits;
     this.#hooks = hooks;
     this.#whole = new Gate(limits, () => hooks.onOpen());
-    this.#tag = limits.perKey === undefined ? undefined : Buffer.from(limits.perKey.tag, "utf8");
+    this.#tag = tagBytes(limits);
+  }
+
+  get limits(): GroupLimits {
+    return this.#limits;
+  }
+
+  /** Keeps what has been used of the rates, so that declaring limits grants nothing new. */
+  change(limits: GroupLimits): void {
+    const { now } = this.#hooks.time();
+    if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#gates.clear();
+    this.#limits = limits;
+    this.#tag = tagBytes(limits);
+    this.#whole.change(limits, now);
+    for (const gate of this.#gates.values()) gate.change(limits.perKey ?? {}, now);
   }
 
   /** What the event counts under besides the group; undefined: nothing. */
@@ -151,6 +165,10 @@ export class Limiter {
     for (const [key, gate] of this.#gates) if (gate.isIdle(now)) this.#gates.delete(key);
     this.#gatesMax = Math.max(KEYS_AT_FIRST, 2 * this.#gates.size);
   }
+}
+
+function tagBytes({ perKey }: GroupLimits): Buffer | undefined {
+  return perKey === undefined ? undefined : Buffer.from(perKey.tag, "utf8");
 }
 
 function shortened(value: string): string {

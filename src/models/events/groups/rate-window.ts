@@ -22,19 +22,34 @@ export interface Times {
 
 interface Entry {
   /** Nothing in it began later. */
-  readonly end: number;
+  end: number;
   count: number;
 }
 
 export class RateWindow {
-  readonly limit: RateLimit;
-  readonly #entryMs: number;
+  #limit: RateLimit;
   #entries: Entry[] = [];
   #count = 0;
 
   constructor(limit: RateLimit) {
-    this.limit = limit;
-    this.#entryMs = Math.max(1, limit.perMs / ENTRIES_MAX);
+    this.#limit = limit;
+  }
+
+  get limit(): RateLimit {
+    return this.#limit;
+  }
+
+  /** What began within the old window counts in the new one. */
+  change(limit: RateLimit, now: number): void {
+    this.room(now);
+    this.#limit = limit;
+    // The last entry may reach further ahead than all of a shorter window.
+    const last = this.#entries.at(-1);
+    if (last !== undefined) last.end = Math.min(last.end, now + this.#entryMs);
+  }
+
+  get #entryMs(): number {
+    return Math.max(1, this.#limit.perMs / ENTRIES_MAX);
   }
 
   /** How many may begin at `now`, ms. */
