@@ -14,6 +14,7 @@ import { checkShape, func, namespaceName, optional, text } from "./arguments/sha
 import { checkedScope } from "./arguments/transaction-arguments.ts";
 import type { Database, TransactionScope } from "./database-api.ts";
 import type { Namespace } from "./keys/namespaces-api.ts";
+import { showOthers } from "./show-others.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);
 
@@ -46,25 +47,7 @@ export function checkedDatabase(db: Database): Database {
       return db.transact((tx) => operation(checkedScope(tx)));
     },
   });
-  showOthers(db, checked);
-  return checked;
-}
-
-/**
- * Earlier versions gave what is behind the database with all of its members, and programs may use
- * them, stats() for one. They are there still, as they are, and not listed.
- */
-function showOthers(db: object, checked: object): void {
-  for (let at: object | null = db; at !== null; at = Object.getPrototypeOf(at) as object | null) {
-    for (const name of Object.getOwnPropertyNames(at)) {
-      if (name in checked) continue;
-      const get = (): unknown => {
-        const member: unknown = Reflect.get(db, name);
-        return typeof member === "function" ? member.bind(db) : member;
-      };
-      Object.defineProperty(checked, name, { get, configurable: true });
-    }
-  }
+  return showOthers(db, checked);
 }
 
 export function checkedMembers(db: Members): Members {

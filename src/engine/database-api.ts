@@ -117,6 +117,8 @@ export interface MovableClock extends DatabaseClock {
    * handlers of `work()` are done, or wait for the clock themselves. Resolves at the new time.
    */
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
+  /** Sets the time of day forward or back, as NTP does. Timeouts are not affected. */
+  step(ms: number): void;
 }
 
 /**

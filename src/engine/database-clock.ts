@@ -4,6 +4,7 @@ import { invalidArgument } from "../base/invalid-argument.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { checkDelay } from "./events/check-delay.ts";
+import { showOthers } from "./show-others.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
 
 /** How long a handler is waited for that does not end, in real time. */
@@ -55,7 +56,7 @@ function checkAfter(ms: number, fire: () => void): void {
 export function withUsersClock(database: Database): Database {
   const { clock } = database;
   if (!(clock instanceof SimulatedClock)) return database;
-  return Object.assign(database, { clock: new AdvancedClock(clock) });
+  return Object.assign(database, { clock: showOthers(clock, new AdvancedClock(clock)) });
 }
 
 /** Time that stands still until it is moved. */
@@ -73,6 +74,11 @@ class AdvancedClock implements MovableClock {
   after(ms: number, fire: () => void): Timer {
     checkAfter(ms, fire);
     return this.#clock.afterInHandler(ms, fire);
+  }
+
+  step(ms: number): void {
+    if (!Number.isSafeInteger(ms)) throw invalidArgument("clock.step() ms", ms, "an integer");
+    this.#clock.step(ms);
   }
 
   async advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
