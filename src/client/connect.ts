@@ -150,11 +150,13 @@ class Consumers {
   }
 }
 
+type Operation<T> = (tx: RemoteTransaction & TransactionScope) => T | Promise<T>;
+
 function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase["transact"] {
   const places = new Places(TRANSACTIONS_MAX);
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.answered(deliveryIds);
-  return async <T>(
-    operation: (tx: RemoteTransaction & TransactionScope) => T | Promise<T>,
+  const transact = async <T>(
+    operation: Operation<T>,
     options: TransactOptions = {},
   ): Promise<T> => {
     checkTransact(operation, options);
@@ -175,11 +177,14 @@ function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase[
     };
     return places.use(async () => {
       try {
-        return await runTransaction({ connected }, run, options);
+        return await runTransaction({ connected }, (tx) => places.call(() => run(tx)), options);
       } finally {
         stream?.close();
       }
     });
+  };
+  return <T>(operation: Operation<T>, options?: TransactOptions): Promise<T> => {
+    return places.refuseNested() ?? transact(operation, options);
   };
 }
 

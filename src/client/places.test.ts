@@ -26,16 +26,26 @@ test("Places.use() lets so many run at a time, in their order", async () => {
   assert.deepEqual(await Promise.all(all), ["a", "b", "c", "d"]);
 });
 
-test("Places.use() refuses one inside another, but not what that left running", async () => {
-  const [places, others] = [new Places(1), new Places(1)];
-  const inner = places.use(() => others.use(() => places.use(async () => "never")));
-  await assert.rejects(inner, /cannot run inside the function of another/);
-  assert.equal(await places.use(() => others.use(async () => "both")), "both");
+const nested = /cannot run inside the function of another/;
+
+function transactWith(places: Places) {
+  return <Result>(operation: () => Promise<Result>): Promise<Result> => {
+    return places.refuseNested() ?? places.use(() => places.call(operation));
+  };
+}
+
+test("Places refuses one inside another, but not what that left running", async () => {
+  const [own, other] = [transactWith(new Places(1)), transactWith(new Places(1))];
+  await assert.rejects(own(() => other(() => own(async () => "never"))), nested);
+  assert.equal(await own(() => other(async () => "both")), "both");
   let goOn = (): void => {};
   const isOver = new Promise<void>((resolve) => (goOn = resolve));
-  const later = await places.use(async () => {
-    return { end: isOver.then(() => places.use(async () => "later")) };
-  });
+  const later = await own(async () => ({ end: isOver.then(() => own(async () => "later")) }));
   goOn();
   assert.equal(await later.end, "later");
+});
+
+test("Places fails the outer one if nobody awaits the inner one", async () => {
+  const own = transactWith(new Places(1));
+  await assert.rejects(own(async () => void own(async () => "never")), nested);
 });

@@ -2,16 +2,19 @@
  * How many transactions of one client run at a time; further ones wait for a place.
  *
  * A transaction inside the function of another one is an error: it would wait for the other one, or
- * conflict with it, and both would be retried again and again.
+ * conflict with it, and both would be retried again and again. Both fail, so the mistake is
+ * reported even if nobody awaits the inner one.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 
-/** The transaction that code runs in. Code that it did not await may continue after it. */
+/** The transaction function that code runs in. Code that it did not await may continue after it. */
 interface Running {
   readonly places: Places;
   isOver: boolean;
+  /** It has called transact(). */
+  refusal: CronosError | undefined;
   /** Of other clients. */
   readonly outer: Running | undefined;
 }
@@ -26,31 +29,45 @@ export class Places {
     this.#free = count;
   }
 
-  /** Runs it when there is a free place. Throws INVALID_ARGUMENT inside of another one. */
+  /** Runs it when there is a free place. */
   async use<Result>(run: () => Promise<Result>): Promise<Result> {
-    const outer = running.getStore();
-    this.#checkOutside(outer);
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    const own: Running = { places: this, isOver: false, outer };
     try {
-      return await running.run(own, run);
+      return await run();
     } finally {
-      own.isOver = true;
       const next = this.#waiting.shift();
       if (next === undefined) this.#free++;
       else next();
     }
   }
 
-  #checkOutside(innermost: Running | undefined): void {
-    for (let one = innermost; one !== undefined; one = one.outer) {
+  /** Calls the function of a transaction. It fails if refuseNested() refuses meanwhile. */
+  async call<Result>(operation: () => Promise<Result>): Promise<Result> {
+    const outer = running.getStore();
+    const own: Running = { places: this, isOver: false, refusal: undefined, outer };
+    try {
+      const result = await running.run(own, operation);
+      if (own.refusal !== undefined) throw own.refusal;
+      return result;
+    } finally {
+      own.isOver = true;
+    }
+  }
+
+  /** Inside call(): what transact() returns, which is never an unhandled rejection. */
+  refuseNested(): Promise<never> | undefined {
+    for (let one = running.getStore(); one !== undefined; one = one.outer) {
       if (one.places !== this || one.isOver) continue;
-      throw new CronosError(
+      one.refusal = new CronosError(
         "INVALID_ARGUMENT",
         "Transaction cannot run inside the function of another one: use the tx of that one, or " +
           "begin it before or afterwards",
       );
+      const refused = Promise.reject(one.refusal);
+      refused.catch(() => {});
+      return refused;
     }
+    return undefined;
   }
 }

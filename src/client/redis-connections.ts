@@ -19,7 +19,7 @@ export class RedisConnections<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly #places = new Places(TRANSACTIONS_MAX);
+  readonly places = new Places(TRANSACTIONS_MAX);
   /** Which of several addresses is used; it only grows. */
   #turn = 0;
   readonly #turnOf = new WeakMap<RedisConnection<Client>, number>();
@@ -38,7 +38,7 @@ export class RedisConnections<Client extends RedisClient> {
     run: (lane: Lane<Client>) => Promise<Result>,
     addresses: readonly RedisAddress[] = [],
   ): Promise<Result> {
-    return this.#places.use(async () => {
+    return this.places.use(async () => {
       let connection: RedisConnection<Client> | undefined;
       const connected = async (): Promise<RedisConnection<Client>> => {
         if (connection?.isLost === true) {

@@ -38,10 +38,18 @@ const connectionsOf = new WeakMap<RedisClient, RedisConnections<RedisClient>>();
  * when the tries are used up; a CronosError UNAVAILABLE with the `token` in its details when the
  * connection was lost during COMMIT and the outcome is still unknown.
  */
-export async function transact<Client extends RedisClient, Result>(
+export function transact<Client extends RedisClient, Result>(
   client: Client,
   run: (tx: Client) => Promise<Result>,
   options: RedisTransactOptions = {},
+): Promise<Result> {
+  return connectionsOf.get(client)?.places.refuseNested() ?? transactOn(client, run, options);
+}
+
+async function transactOn<Client extends RedisClient, Result>(
+  client: Client,
+  run: (tx: Client) => Promise<Result>,
+  options: RedisTransactOptions,
 ): Promise<Result> {
   checkRedisTransact(run, options);
   const addresses = (options.addresses ?? []).map(redisAddress);
@@ -49,7 +57,7 @@ export async function transact<Client extends RedisClient, Result>(
   const call = (tx: Client): Promise<Result> => {
     // It is the same client: nested transactions are an error.
     connectionsOf.set(tx, connections as unknown as RedisConnections<RedisClient>);
-    return run(tx);
+    return connections.places.call(() => run(tx));
   };
   return connections.use((lane) => runTransaction(lane, call, options), addresses);
 }

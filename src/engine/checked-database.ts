@@ -10,7 +10,7 @@ import { checkedKeys, checkedNamespaces, checkedZMap } from "./arguments/data-ar
 import { keyRows, mapRows } from "./arguments/data-arguments.ts";
 import { checkedEvents, eventRows } from "./arguments/event-arguments.ts";
 import { checkedSeries } from "./arguments/series-arguments.ts";
-import { checkShape, func, namespaceName, optional, text } from "./arguments/shape.ts";
+import { func, namespaceName, optional, refusalOf, text } from "./arguments/shape.ts";
 import { checkedScope } from "./arguments/transaction-arguments.ts";
 import type { Database, TransactionScope } from "./database-api.ts";
 import type { Namespace } from "./keys/namespaces-api.ts";
@@ -42,8 +42,11 @@ const checkedFunctions = checkedBy<Functions>("db", {
 /** The database with checks. */
 export function checkedDatabase(db: Database): Database {
   const checked = Object.assign(checkedMembers(db), {
-    transact: async <T>(operation: (tx: TransactionScope) => T): Promise<T> => {
-      checkShape(func, operation, "db.transact() operation");
+    // Not async: inside another transaction it throws, and leaves no promise that nobody awaits.
+    transact: <T>(operation: (tx: TransactionScope) => T): Promise<T> => {
+      if (!func.accepts(operation)) {
+        return Promise.reject(refusalOf(func, operation, "db.transact() operation"));
+      }
       return db.transact((tx) => operation(checkedScope(tx)));
     },
   });
