@@ -4,11 +4,36 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { open } from "../../src/index.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
+import { oddThrows } from "../support/odd-throws.ts";
+import { untilEqual } from "../support/until.ts";
 
 async function embedded(t: TestContext) {
   const db = await open(":memory:");
   t.after(() => db.close());
   return db;
+}
+
+async function remote(t: TestContext) {
+  return (await serveDatabase(t)).remote;
+}
+
+for (const opened of [embedded, remote]) {
+  test(`whatever a handler or onFailure throws is a dead letter: ${opened.name}`, async (t) => {
+    const { events } = await opened(t);
+    await events.configureTopic("t", { partitions: 1, maxAttempts: 1 });
+    const all = oddThrows.map((_, n) => ({ topic: "t", id: String(n), at: 1, payload: "x" }));
+    await events.publishBatch(all);
+    const onFailure = ({ error }: { error: unknown }): Promise<void> => Promise.reject(error);
+    const worker = events.work({ topic: "t", onFailure }, ({ id }) => {
+      throw oddThrows[Number(id)]?.[0];
+    });
+    const errors = async (): Promise<string[]> => {
+      const { items } = await events.listDeadLetters({ topic: "t" });
+      return items.map(({ lastError }) => lastError);
+    };
+    await untilEqual(errors, oddThrows.map(([, text]) => text));
+    await worker.close();
+  });
 }
 
 test("a transaction that nobody awaits fails the one around it, embedded", async (t) => {
@@ -22,7 +47,7 @@ test("a transaction that nobody awaits fails the one around it, embedded", async
 });
 
 test("a transaction that nobody awaits fails the one around it, over the network", async (t) => {
-  const { remote: db } = await serveDatabase(t);
+  const db = await remote(t);
   const outer = db.transact(async (tx) => {
     await tx.keys().set("a", "1");
     void db.transact(async (inner) => inner.keys().set("b", "1"));

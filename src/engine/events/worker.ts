@@ -5,8 +5,8 @@
  *   working ──close()──▶ closing ──(the last handler is done)──▶ closed
  *      └──(the subscription ended)──▶ subscribing again, unless trying again would not help
  */
-import { isError } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { thrownText, thrownTrace } from "../../base/thrown-text.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
 import { checkShape, fields, number, optional } from "../arguments/shape.ts";
@@ -165,7 +165,7 @@ export class Worker implements EventWorker {
       } catch (error) {
         // It was cancelled, moved, or returned by close(): that is no failure of its handler.
         const isTakenAway = isCronosError(current.signal.reason, "CLOSED");
-        this.#answer(current, () => current.nack(textOf(error)));
+        this.#answer(current, () => current.nack(thrownText(error)));
         if (!isTakenAway) this.#report({ event: current, error });
       } finally {
         this.#running.delete(current);
@@ -225,14 +225,13 @@ export class Worker implements EventWorker {
     const { onFailure } = this.#options;
     const { topic, id, attempt } = failure.event;
     if (onFailure === undefined) {
-      this.#warn(`Event ${topic}/${id}, attempt ${attempt}: ${traceOf(failure.error)}`);
+      this.#warn(`Event ${topic}/${id}, attempt ${attempt}: ${thrownTrace(failure.error)}`);
       return;
     }
-    try {
-      onFailure(failure);
-    } catch (error) {
-      this.#warn(`onFailure of the worker on ${topic}: ${traceOf(error)}`);
-    }
+    // It may be an async function, whose rejection would end the process.
+    new Promise((resolve) => resolve(onFailure(failure))).catch((error: unknown) => {
+      this.#warn(`onFailure of the worker on ${topic}: ${thrownTrace(error)}`);
+    });
   }
 
   /** Warns once a second at most: what fails may fail thousands of times. */
@@ -280,12 +279,4 @@ function checkOptions({ concurrency = 1, timeoutMs }: WorkOptions, handler: Work
 function isWorthRetrying(error: unknown): boolean {
   if (!isCronosError(error)) return false;
   return error.kind === "retry" || error.kind === "closed";
-}
-
-function textOf(error: unknown): string {
-  return isError(error) ? `${error.name}: ${error.message}` : String(error);
-}
-
-function traceOf(error: unknown): string {
-  return isError(error) ? (error.stack ?? textOf(error)) : String(error);
 }

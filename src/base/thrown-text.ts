@@ -1,0 +1,60 @@
+/**
+ * Text for whatever an application has thrown. That may be an object without a prototype, a revoked
+ * proxy, or an error whose getters throw, so nothing here throws.
+ */
+import { isError } from "./any-realm.ts";
+import { beginOf } from "./begin-of.ts";
+
+const CAUSES_MAX = 4;
+const PART_CHARACTERS_MAX = 4096;
+
+/** "TypeError: fetch failed, caused by Error: connect ECONNREFUSED 127.0.0.1:80". */
+export function thrownText(thrown: unknown): string {
+  return withCauses(thrown).map(summaryOf).join(", caused by ");
+}
+
+/** The same with the stack of each error, for a log. */
+export function thrownTrace(thrown: unknown): string {
+  const traces = withCauses(thrown).map((each) => {
+    const stack = orUndefined(() => (isError(each) ? each.stack : undefined));
+    return typeof stack === "string" ? stack : summaryOf(each);
+  });
+  return traces.join("\nCaused by ");
+}
+
+function withCauses(thrown: unknown): unknown[] {
+  const chain = [thrown];
+  while (chain.length <= CAUSES_MAX) {
+    const cause = orUndefined(() => causeOf(chain.at(-1)));
+    if (cause === undefined || chain.includes(cause)) break;
+    chain.push(cause);
+  }
+  return chain;
+}
+
+function causeOf(error: unknown): unknown {
+  if (!isError(error)) return undefined;
+  // A connection to a name with several addresses fails with an AggregateError without a message.
+  const others: unknown = Reflect.get(error, "errors");
+  return error.cause ?? (Array.isArray(others) ? others[0] : undefined);
+}
+
+function summaryOf(value: unknown): string {
+  const text = orUndefined(() => {
+    if (isError(value)) return `${value.name}: ${value.message}`;
+    const own = orUndefined(() => String(value));
+    if (own !== undefined && own !== "[object Object]") return own;
+    return JSON.stringify(beginOf(value, PART_CHARACTERS_MAX), (_, part: unknown) => {
+      return typeof part === "bigint" ? String(part) : part;
+    });
+  });
+  return (text ?? "(a value that cannot be shown)").slice(0, PART_CHARACTERS_MAX).toWellFormed();
+}
+
+function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
