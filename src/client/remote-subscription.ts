@@ -41,6 +41,9 @@ const backoffMsMax = 400;
  */
 const BLOCKED_MS = 10;
 
+/** How long close() waits for the server. Older ones do not answer. */
+const LEAVE_MS_MAX = 1000;
+
 /** Of a name that no other member has by chance. */
 const memberNameBytes = 12;
 /** Default number of events that a consumer may hold. */
@@ -90,6 +93,7 @@ export class RemoteSubscription implements EventSource {
   #deafSince: number | undefined;
   readonly #alive: Timer;
   #end: { readonly error?: CronosError } | undefined;
+  #left: Promise<void> | undefined;
 
   constructor(options: SubscribeOptions, parts: Parts) {
     this.#parts = parts;
@@ -101,9 +105,28 @@ export class RemoteSubscription implements EventSource {
   }
 
   async close(): Promise<void> {
-    // Events in progress are still ours: the server must know that before the stream ends.
-    if (this.#end === undefined) for (const event of this.#inWork.values()) event.keep();
-    this.#finish({});
+    if (this.#end === undefined) {
+      // Events in progress are still ours: the server must know that before the stream ends.
+      for (const event of this.#inWork.values()) event.keep();
+      if (!this.#isPrivate) this.#left = this.#leave();
+      this.#finish({});
+    }
+    await this.#left;
+  }
+
+  /** Otherwise the server would count an attempt for events that are on their way to a handler. */
+  async #leave(): Promise<void> {
+    const stream = this.#stream;
+    if (stream === undefined) return;
+    this.#tell({ leaves: true, held_delivery_ids: this.#heldIds });
+    this.#stream = undefined;
+    const patience = this.#parts.clock.after(LEAVE_MS_MAX, () => stream.cancel());
+    await new Promise((resolve) => stream.once("status", resolve));
+    patience.cancel();
+  }
+
+  get #heldIds(): string[] {
+    return [...this.#inWork.keys(), ...this.#unsettled];
   }
 
   async abandon(error: string): Promise<void> {
@@ -122,6 +145,8 @@ export class RemoteSubscription implements EventSource {
       const event = this.#fetched.shift();
       if (event !== undefined) {
         if (event.isTakenAway || !(await event.isStillOurs())) continue;
+        // It was closed meanwhile, and has given the event back.
+        if (this.#end !== undefined) continue;
         this.#inWork.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
         this.#taken();
@@ -220,13 +245,13 @@ export class RemoteSubscription implements EventSource {
       // Once moved, the group must not be moved again by a reconnection.
       replay: this.#request.replay && !this.#wasOpen,
       ...(this.#isPrivate && this.#retryMs > 0 ? { resume_id: this.#resumeId } : {}),
-      held_delivery_ids: [...this.#inWork.keys(), ...this.#unsettled],
+      held_delivery_ids: this.#heldIds,
     });
   }
 
   #received(message: Buffer): void {
     const delivery = decodeSingleDelivery(message);
-    if (delivery === undefined) return;
+    if (delivery === undefined || this.#end !== undefined) return;
     const { deliveryId } = delivery;
     if (delivery.event === undefined) {
       if ("revoked" in delivery) this.#revoked(deliveryId, delivery.revoked);
@@ -330,5 +355,6 @@ function subscribeRequest(options: SubscribeOptions, handlers: number): Subscrib
     returns: options.group !== undefined,
     held_delivery_ids: [],
     occupied_handlers: 0,
+    leaves: false,
   };
 }

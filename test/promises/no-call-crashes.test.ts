@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { open } from "../../src/index.ts";
+import { quiet } from "../support/engine-fixture.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 import { oddThrows } from "../support/odd-throws.ts";
 import { untilEqual } from "../support/until.ts";
@@ -54,4 +55,24 @@ test("a transaction that nobody awaits fails the one around it, over the network
   });
   await assert.rejects(outer, /Transaction cannot run inside the function of another/);
   assert.deepEqual([await db.keys.get("a"), await db.keys.get("b")], [undefined, undefined]);
+});
+
+test("a worker that is closed at any moment costs no event an attempt", async (t) => {
+  const { remote: db, clock } = await serveDatabase(t);
+  const all = Array.from({ length: 200 }, (_, n) => ({ topic: "t", id: `e${n}`, at: 1 }));
+  await db.events.publishBatch(all.map((event) => ({ ...event, payload: "x" })));
+  const attempts: number[] = [];
+  const work = () => {
+    return db.events.work({ topic: "t", concurrency: 3 }, ({ attempt }) => attempts.push(attempt));
+  };
+  for (let turns = 0; turns < 20; turns++) {
+    const worker = work();
+    await quiet(turns);
+    await worker.close();
+  }
+  const last = work();
+  await untilEqual(() => attempts.length, all.length);
+  await last.close();
+  await clock.advance(3_600_000);
+  assert.deepEqual(attempts, all.map(() => 1));
 });

@@ -71,8 +71,9 @@ export interface EncodedSubscription {
   /**
    * Ends it, because its consumer is gone: the event in work has failed, with `error` if there is
    * something to say about that.
+   * With `heldIds`, its handlers have only these deliveries, and the others return to the queue.
    */
-  close(error?: string): Promise<void>;
+  close(error?: string, heldIds?: readonly string[]): Promise<void>;
   /**
    * Ends it, because its consumer broke on this delivery: that has failed with `error`, and nothing
    * else. As close() if the delivery is no longer in progress.

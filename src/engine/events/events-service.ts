@@ -305,7 +305,10 @@ export class EventsService
       resume: () => consumers.resume(member),
       allow: (credits) => consumers.allow(member, credits),
       occupied: (count) => dispatcher.occupy(member, count),
-      close: (error: string = unanswered.gone) => consumers.leave(member, { kind: "gone", error }),
+      close: (error: string = unanswered.gone, held?: readonly string[]) => {
+        if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
+        return consumers.leave(member, { kind: "gone", error });
+      },
       brokeOn: (deliveryId, error) => {
         const brokeOn = dispatcher.open.find(deliveryId);
         const isKnown = brokeOn?.member === member;

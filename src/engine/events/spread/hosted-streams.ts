@@ -33,7 +33,7 @@ export interface StreamPlace {
 /** What a subscriber says to its subscription. */
 export type Order =
   | readonly ["allow" | "occupied" | "read", count: number]
-  | readonly ["close", error: string | undefined]
+  | readonly ["close", error: string | undefined, heldIds?: readonly string[] | undefined]
   | readonly ["brokeOn", deliveryId: string, error: string]
   | readonly ["giveBack", deliveryIds: readonly string[]]
   | readonly ["release"];
@@ -218,7 +218,7 @@ function askerOf(id: number): number {
 function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
   switch (order[0]) {
     case "close":
-      return subscription.close(order[1]);
+      return subscription.close(order[1], order[2]);
     case "brokeOn":
       return subscription.brokeOn(order[1], order[2]);
     case "giveBack":

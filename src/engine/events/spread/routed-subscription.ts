@@ -95,8 +95,8 @@ export class RoutedSubscription implements EncodedSubscription {
     this.#queue.occupy(handlers);
   }
 
-  close(error?: string): Promise<void> {
-    return this.#leave(["close", error]);
+  close(error?: string, heldIds?: readonly string[]): Promise<void> {
+    return this.#leave(["close", error, heldIds]);
   }
 
   brokeOn(deliveryId: string, error: string): Promise<void> {

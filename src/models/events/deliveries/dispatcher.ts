@@ -204,6 +204,14 @@ export class Dispatcher {
     this.requestPump(delivery.group);
   }
 
+  /** The member is about to leave, and its handlers have these deliveries and no others. */
+  keepOnly(member: Member, heldIds: ReadonlySet<string>): void {
+    for (const delivery of Array.from(member.deliveries)) {
+      if (heldIds.has(delivery.deliveryId)) this.start(delivery);
+      else if (!delivery.isSettling) this.giveBack(delivery);
+    }
+  }
+
   /** The member is gone: returns the events that none of its handlers had to the queue. */
   left(member: Member): void {
     this.#timeouts.cancel(member.doubt);

@@ -74,6 +74,11 @@ export function errorOfStatus(
   failure: StatusObject | ServiceError,
   details?: CronosError["details"],
 ): CronosError {
+  // A stream also reports failures of its own, such as a write to a call that has just ended.
+  if (isError(failure) && typeof failure.details !== "string") {
+    const options = { cause: failure, details: { ...details } };
+    return new CronosError("UNAVAILABLE", failure.message, options);
+  }
   const sent = failure.metadata?.get(codeTrailer)[0];
   const code = isErrorCode(sent) ? sent : codeOf(failure);
   const isNotRun = (failure.metadata?.get(notRunTrailer).length ?? 0) > 0;

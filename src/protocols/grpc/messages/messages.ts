@@ -60,6 +60,7 @@ export interface SubscribeRequest {
   readonly held_delivery_ids: readonly string[];
   readonly occupied_handlers: number;
   readonly resume_id?: string;
+  readonly leaves: boolean;
 }
 
 export interface AckResponse {

@@ -1,7 +1,7 @@
 /**
  * Subscribe: the first message on the stream has the parameters; later ones can only raise the
- * number of events that the consumer can hold. Closing the sending side has no effect (grpcurl does
- * it at once). The subscription ends when the client cancels or its connection breaks.
+ * number of events that the consumer can hold, or leave. Closing the sending side has no effect
+ * (grpcurl does it at once). It also ends when the client cancels or its connection breaks.
  *
  *   waiting ──(first message)──▶ opening ──▶ open ⇄ full ──▶ closed
  *
@@ -97,6 +97,8 @@ class CallSubscriber implements EncodedSubscriber {
   /** The first delivery that the client may have ended the call for. */
   #tooLarge: { readonly deliveryId: string; readonly size: number } | undefined;
   #closed = false;
+  /** What the client's handlers have, if it has said so when it left. */
+  #heldIds: readonly string[] | undefined;
 
   constructor(call: SubscribeCall, live: LiveCalls) {
     this.#call = call;
@@ -119,6 +121,10 @@ class CallSubscriber implements EncodedSubscriber {
       void this.#open(events, request);
       return;
     }
+    if (request.leaves) {
+      this.#leave(request.held_delivery_ids);
+      return;
+    }
     if (request.max_buffer_size > 0) this.#subscription?.allow(request.max_buffer_size);
     this.#subscription?.occupied(request.occupied_handlers);
   }
@@ -137,7 +143,7 @@ class CallSubscriber implements EncodedSubscriber {
     }
     try {
       const subscription = await events.subscribeEncoded(subscribeOptions(request), this);
-      if (this.#closed) await subscription.close();
+      if (this.#closed) await subscription.close(undefined, this.#heldIds);
       else this.#opened(subscription);
     } catch (thrown) {
       this.#close();
@@ -213,6 +219,13 @@ class CallSubscriber implements EncodedSubscriber {
     failCall(this.#call, { code, details });
   }
 
+  #leave(heldIds: readonly string[]): void {
+    if (this.#closed) return;
+    this.#heldIds = heldIds;
+    this.#close();
+    this.#call.end();
+  }
+
   /** The client cancelled the call, or its connection is gone. */
   #clientEnded(): void {
     if (this.#tooLarge !== undefined && !this.#closed) {
@@ -227,6 +240,6 @@ class CallSubscriber implements EncodedSubscriber {
     this.#closed = true;
     this.#forget();
     // The engine delivers unacknowledged events to other consumers, in the background.
-    void this.#subscription?.close().catch(() => undefined);
+    void this.#subscription?.close(undefined, this.#heldIds).catch(() => undefined);
   }
 }
