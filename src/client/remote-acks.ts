@@ -110,5 +110,6 @@ function refusalIn(bytes: Buffer): CronosError | undefined {
   if (bytes.subarray(0, answerSuccess.length).equals(answerSuccess)) return undefined;
   const answer = messageDefinition("AckResponse").deserialize(bytes) as AckResponse;
   const { error_code: code, error } = answer;
-  return new CronosError(isErrorCode(code) ? code : "INTERNAL", error);
+  const details = code === "NOT_FOUND" ? { isSettled: !answer.not_stored } : {};
+  return new CronosError(isErrorCode(code) ? code : "INTERNAL", error, { details });
 }

@@ -7,6 +7,7 @@ import { RemoteEvent } from "./remote-event.ts";
 
 const away = new CronosError("UNAVAILABLE", "Connection dropped");
 const unknown = new CronosError("NOT_FOUND", "Delivery is not known");
+const settled = new CronosError("NOT_FOUND", "It is settled", { details: { isSettled: true } });
 
 /** An event whose server answers with these errors, then with none. */
 function newEvent(answers: readonly (CronosError | undefined)[], isReturning = true) {
@@ -42,11 +43,18 @@ test("an acknowledgement is sent again until the server is back", async () => {
 });
 
 test("one whose answer got lost is known to have arrived", async () => {
-  const { event, clock } = newEvent([away, unknown]);
+  const { event, clock } = newEvent([away, settled]);
   const acked = event.ack();
   await clock.advance(1000);
   await acked;
-  await assert.rejects(newEvent([unknown]).event.ack(), unknown);
+  await assert.rejects(newEvent([settled]).event.ack(), settled);
+});
+
+test("one that is sent again fails if the server has stored neither", async () => {
+  const { event, clock } = newEvent([away, unknown]);
+  const refused = assert.rejects(event.ack(), unknown);
+  await clock.advance(1000);
+  await refused;
 });
 
 test("a private subscription does not outlive its connection, nor do its answers", async () => {

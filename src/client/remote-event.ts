@@ -191,7 +191,7 @@ export class RemoteEvent implements TakenEvent {
         return;
       } catch (error) {
         // The first one arrived, and its answer got lost.
-        if (isAgain && isCronosError(error, "NOT_FOUND")) return;
+        if (isAgain && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
         const isPassing = isCronosError(error) && isNotLeading(error);
         if (isLate || !isReturning || !isPassing) throw error;

@@ -25,8 +25,9 @@ import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.t
 import { checkReached } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
 import { newName } from "../groups/new-name.ts";
+import { notFound, takenAway, withAnother } from "./delivery-errors.ts";
 import { RETURN_MS } from "./leases.ts";
-import { groupOf, recall } from "./recall.ts";
+import { groupOf, holderOf, recall } from "./recall.ts";
 import type { RecallParts } from "./recall.ts";
 import type { Outcome, Settler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
@@ -375,8 +376,11 @@ export class Consumers {
     if (found === undefined) throw notFound();
     const { group, place, delivery } = found;
     const { partition, attempt } = place;
+    if (outcome.ok) this.#dispatcher.heardLate(group);
+    // A batch can only be settled as a whole.
+    const batch = delivery === undefined && holderOf(this.#dispatcher.open, group, place);
+    if (batch && !group.ephemeral) throw withAnother();
     if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
-    this.#dispatcher.heardLate(group);
     if (delivery !== undefined) {
       const offset = await this.#settler.settle(delivery, outcome);
       delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
@@ -386,7 +390,7 @@ export class Consumers {
     const { shard } = this.#options;
     const isDead = await shard.execute((tx) => acknowledgeDeadLetter(tx, group, place));
     // A private subscription need not answer in time: see Dispatcher.
-    if (!isDead && !group.ephemeral) throw notFound();
+    if (!isDead && !group.ephemeral) throw notFound({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
   }
 
@@ -411,18 +415,21 @@ export class Consumers {
   }
 
   /** A late rejection counts unless that attempt was given up already, when its time was over. */
-  #refuseLate(
+  async #refuseLate(
     delivery: Delivery | undefined,
     attempt: number,
     outcome: Outcome,
   ): Promise<number> {
-    if (delivery === undefined || delivery.member !== undefined) throw notFound();
-    if (isAttempt(delivery, attempt)) {
+    if (delivery !== undefined && isAttempt(delivery, attempt)) {
+      if (delivery.member !== undefined) throw withAnother();
       return this.#settler.settle(delivery, outcome);
     }
     // #recall() took it out of the queue, unless it is leased.
-    if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
-    throw notFound();
+    if (delivery !== undefined && delivery.member === undefined) {
+      if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
+    }
+    await this.#options.shard.tipDurable();
+    throw notFound({ isSettled: true });
   }
 
   #ensureGroup(tx: Transaction, request: SubscribeRequest, name: string): Group {
@@ -563,16 +570,4 @@ export class Consumers {
 /** Whether `attempt`, of a delivery id, is that of the delivery. */
 function isAttempt(delivery: Delivery, attempt: number): boolean {
   return Math.min(delivery.attempt, ATTEMPT_MAX) === attempt;
-}
-
-function takenAway(id: string): CronosError {
-  const state =
-    "its time ran out, it was answered before, or its group was moved. " +
-    "Pass the event, or its deliveryId: the id of an event is none";
-  const text = `Delivery is not with its consumer any more, and nothing was written: ${state}`;
-  return new CronosError("NOT_FOUND", text, { details: { word: "NOSUCHDELIVERY", id } });
-}
-
-function notFound(): CronosError {
-  return new CronosError("NOT_FOUND", "Delivery is unknown: its event is settled or was moved");
 }

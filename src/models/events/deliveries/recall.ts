@@ -51,7 +51,8 @@ export function recall(
   if (at === undefined) return undefined;
   const taken = takeWaiting(parts.views, at, place);
   if (taken !== undefined) return parts.unclaimed(group, taken);
-  return outElsewhere(parts.open, at, place.offset);
+  const holder = holderOf(parts.open, group, place);
+  return holder?.events.length === 1 ? holder : undefined;
 }
 
 /** Removes the event from what waits in the partition: the fired log, or the retries. */
@@ -93,17 +94,18 @@ export function readSent(
   return block === undefined || block.isGone(position) ? noBytes : block.event(position);
 }
 
-/** The delivery that has this event and no other. */
-function outElsewhere(
+/** The delivery that has this event, alone or with others. */
+export function holderOf(
   open: Iterable<Delivery>,
-  at: GroupPartition,
-  offset: number,
+  group: Group,
+  place: Pick<DeliveryPlace, "partition" | "offset">,
 ): Delivery | undefined {
+  // Not by its spans: those of cancelled events may be of another partition.
+  const isIt = ({ partition, offset }: Pick<EventSource, "partition" | "offset">): boolean => {
+    return offset === place.offset && partition === place.partition;
+  };
   for (const delivery of open) {
-    const { events, group } = delivery;
-    // Not by its spans: those of cancelled events may be of another partition.
-    const place = events.length === 1 ? events[0] : undefined;
-    if (place?.offset === offset && group.partitions.get(place.partition) === at) return delivery;
+    if (delivery.group === group && delivery.events.some(isIt)) return delivery;
   }
   return undefined;
 }

@@ -114,6 +114,7 @@ test("encodeAckResponse and encodeAckFailure are AckResponses", () => {
     committed_offset: 300,
     error_code: "",
     lease_ms: 0,
+    not_stored: false,
   });
   assert.deepEqual(read("AckResponse", encodeAckFailure(wrong)), {
     success: false,
@@ -121,5 +122,6 @@ test("encodeAckResponse and encodeAckFailure are AckResponses", () => {
     committed_offset: 0,
     error_code: "INVALID_ARGUMENT",
     lease_ms: 0,
+    not_stored: false,
   });
 });

@@ -92,5 +92,7 @@ export function encodeExtended(leaseMs: number): Buffer {
 
 /** The answer to an acknowledgement of something unknown, or that could not be stored. */
 export function encodeAckFailure(error: CronosError): Buffer {
-  return Buffer.concat([bytesField(2, error.message), bytesField(4, error.code)]);
+  const fields = [bytesField(2, error.message), bytesField(4, error.code)];
+  const isNotStored = error.code === "NOT_FOUND" && error.details["isSettled"] !== true;
+  return Buffer.concat(isNotStored ? [...fields, varintField(6, 1)] : fields);
 }

@@ -69,6 +69,7 @@ export interface AckResponse {
   readonly committed_offset: number;
   readonly error_code: string;
   readonly lease_ms: number;
+  readonly not_stored: boolean;
 }
 
 export interface ReplayRequest {

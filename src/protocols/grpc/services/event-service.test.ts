@@ -89,7 +89,7 @@ test("Ack answers each request in order, unknown deliveries with success = false
   stream.write({ delivery_id: "d2", success: true });
   stream.end();
   await once(stream, "end");
-  const taken = { success: true, error: "", error_code: "", lease_ms: 0 };
+  const taken = { success: true, error: "", error_code: "", lease_ms: 0, not_stored: false };
   assert.deepEqual(answers, [
     { ...taken, committed_offset: 1 },
     {
@@ -98,6 +98,7 @@ test("Ack answers each request in order, unknown deliveries with success = false
       error_code: "NOT_FOUND",
       committed_offset: 0,
       lease_ms: 0,
+      not_stored: true,
     },
     { ...taken, committed_offset: 2 },
   ]);
