@@ -16,6 +16,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { steadyFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
@@ -98,7 +99,8 @@ async function measure(server: LoadedServer, scale: number, topics = 1): Promise
 }
 
 async function measureCluster(program: string, scale: number): Promise<ClusterFigures> {
-  const cluster = await ServerCluster.start(await NatsCluster.start(program));
+  const nats = await NatsCluster.start(program);
+  const cluster = await ServerCluster.start(nats, { flags: steadyFlags });
   try {
     const leader = await cluster.leader();
     const [follower] = cluster.followers(leader);
