@@ -32,7 +32,7 @@ export const eventConversations: readonly Conversation[] = [
       ["ROLLBACK", "+OK"],
       ["EVENT.GET t a", "nil"],
       ["EVENT.PENDING t", noTopic],
-      ["EVENT.CANCEL t a", noTopic],
+      ["EVENT.CANCEL t a", ":0"],
     ],
   },
   {

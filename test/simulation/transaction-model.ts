@@ -263,8 +263,7 @@ export class RandomCommands {
         const events = tx.eventsIn(space);
         return isCancelled ? events.cancel(selector) : events.reschedule(selector, at);
       },
-      apply: ({ events, ids }) => {
-        if (ids.size === 0) throw new Refused();
+      apply: ({ events }) => {
         if (!events.has(id)) return;
         if (isCancelled) events.delete(id);
         else events.set(id, at);

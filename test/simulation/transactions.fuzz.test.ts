@@ -43,8 +43,6 @@ class Run {
     this.#random = new SeededRandom(seed);
     this.#commands = new RandomCommands(this.#random, VALUE_BYTES_MAX);
     this.#client = new LocalRespClient(fixture.engine, fixture.clock);
-    // The fixture has made the topic there.
-    this.#model.get("global")?.ids.add("");
   }
 
   /** One transaction and what comes between two. */

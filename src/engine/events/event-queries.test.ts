@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import type { EventInput, PendingQuery, StoredEvent } from "./events-api.ts";
@@ -237,6 +238,19 @@ test("Selectors, times, limits and tokens that are wrong are told", async (t) =>
   await assert.rejects(events.listPending({ topic, limit: 0 }), invalid(/limit/));
   await assert.rejects(events.listPending({ topic, from: -1 }), invalid(/from/));
   await assert.rejects(events.listPending({ topic, after: "?" }), invalid(/token/));
-  const nowhere = events.cancel({ topic: "nowhere", prefix: "" });
-  await assert.rejects(nowhere, (error) => isCronosError(error, "NOT_FOUND"));
+});
+
+test("cancel() and reschedule() count 0 in a topic that has had no events", async (t) => {
+  const { engine, events, now } = await EngineFixture.start(t);
+  const selector = { topic: "nowhere", ids: ["a", "b"] };
+  assert.equal((await events.cancelEvents(selector)).unknown, 2);
+  assert.equal(await events.reschedule(selector, now), 0);
+  const counts = await engine.transact((tx) => {
+    tx.keys().set("kept", "1");
+    return [tx.events.cancel(selector), tx.events.reschedule(selector, now)];
+  });
+  assert.deepEqual(counts, [0, 0]);
+  assert.equal(String(await engine.keys.get("kept")), "1");
+  await events.configureTopic("reminders", {});
+  await assert.rejects(events.cancel({ topic: "remidners", prefix: "" }), /did you mean reminders/);
 });

@@ -217,6 +217,7 @@ export class EventsService
   }
 
   async cancelEvents(selector: EventSelector): Promise<ChangedEvents> {
+    this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
     return this.#parts.queries.cancel(this.#within(selector));
   }
 
@@ -225,6 +226,7 @@ export class EventsService
   }
 
   async rescheduleEvents(selector: EventSelector, at: number): Promise<ChangedEvents> {
+    this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
     return this.#parts.queries.reschedule(this.#within(selector), at);
   }
 

@@ -66,6 +66,7 @@ export class EventChanges {
   /** Changes the selected events in the running operation. */
   change(tx: Transaction, selector: InNamespace<Selector>, change: PendingChange): ChangeCounts {
     const wanted = this.#wanted(selector);
+    if (wanted instanceof ChangeCounts) return wanted;
     const step = new ChangeStep(tx, change, this.#hooks);
     const views = { tip: tx, view: tx, now: tx.now };
     for (const found of searchEvents(views, this.#dedup, wanted)) {
@@ -79,6 +80,7 @@ export class EventChanges {
   /** Changes the selected events in as many operations as it takes. */
   async changeAll(selector: InNamespace<Selector>, change: PendingChange): Promise<ChangeCounts> {
     const wanted = this.#wanted(selector);
+    if (wanted instanceof ChangeCounts) return wanted;
     const counts = await this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
         const views = { tip: this.#shard.tip, view, now: this.#shard.now };
@@ -185,9 +187,14 @@ export class EventChanges {
     });
   }
 
-  #wanted(selector: InNamespace<Selector>): Wanted {
+  /** What to search for, or the result at once: a topic is only made by its first event. */
+  #wanted(selector: InNamespace<Selector>): Wanted | ChangeCounts {
     const selection = selectionOf(selector);
-    return { topic: this.#catalog.get(selector.topic), selection, unknown: new Set() };
+    const topic = this.#catalog.find(selector.topic);
+    if (topic !== undefined) return { topic, selection, unknown: new Set() };
+    const counts = new ChangeCounts();
+    if (selection.kind === "ids") counts.unknown = selection.ids.size;
+    return counts;
   }
 
   async #changeFound(
