@@ -57,6 +57,7 @@ const events: Readonly<Record<string, Cases>> = {
     [[{ topic: "t", concurency: 2 }, () => {}], "options.concurency 2: expected one of topic"],
   ],
   subscribe: [
+    [[{ topic: "t", from: "begin" }], 'options.from "begin": expected "earliest", "latest" or'],
     [[], "options undefined: expected an object with topic"],
     [[{ topic: "t", concurrency: 1 }], "options.concurrency 1: expected one of"],
   ],
@@ -95,9 +96,12 @@ const events: Readonly<Record<string, Cases>> = {
     [["g", "t", { concurency: 1 }], "limits.concurency 1: expected one of concurrency, rate"],
     [["g", "t", { rate: { events: 1, per: 1 } }], "limits.rate.per 1: expected one of events"],
   ],
-  seekGroup: [[["g", "t", { offset: 5 }], "to.offset 5: expected one of partition, position"]],
+  seekGroup: [
+    [["g", "t", { offset: 5 }], "to.offset 5: expected one of partition, position"],
+    [["g", "t", {}], 'to.position undefined: expected "earliest", "latest", { offset }'],
+  ],
   listPartitions: [[[5], "topic 5: expected text"]],
-  schedulerStatus: [[["1"], 'partition "1": expected a number']],
+  schedulerStatus: [[["1"], 'partition "1": expected an integer']],
   runRetention: [[[{ maxAge: 5 }], "options.maxAge 5: expected one of topic, partition"]],
 };
 
@@ -193,6 +197,7 @@ const bucketName: Cases = [[[""], 'name "": expected text of one character or mo
 const point = { measurement: "m", fields: { v: 1 } };
 const write: Cases = [
   [[5], "input 5: expected a list of points, or text or bytes of the line protocol"],
+  [[[{ measurement: "m" }]], "input[0].fields undefined: expected an object"],
   [
     [[point, { ...point, timestamp: 5 }]],
     "input[1].timestamp 5: expected one of measurement, tags, fields, time",

@@ -25,6 +25,7 @@ import type {
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
 import type { Rows } from "./check-calls.ts";
 import { anything, checkShape, fields, flag, func, listOf, number, onOff } from "./shape.ts";
+import { int32, integer, ordinal, positive } from "./shape.ts";
 import { optional, recordOf, someText, text, textOrNumber, value } from "./shape.ts";
 import type { Shape } from "./shape.ts";
 
@@ -40,22 +41,40 @@ const delivery: Shape = {
 const eventList: Shape = { expected: "a list of events", accepts: Array.isArray };
 const nackOptions = fields<NackOptions>({ delayMs: optional(number) });
 
+const eventCount: Shape = {
+  expected: "an integer, 1 or more",
+  accepts: (given) => integer.accepts(given) && Number(given) >= 1,
+};
+const isEdge = (given: unknown): boolean => given === "earliest" || given === "latest";
+const isOffset = (given: unknown): boolean => Number.isInteger(given) && Number(given) >= 0;
+const start: Shape = {
+  expected: '"earliest", "latest" or an offset',
+  accepts: (given) => isEdge(given) || isOffset(given),
+};
+const position: Shape = {
+  expected: '"earliest", "latest", { offset } or { time }, with an integer, 0 or more',
+  accepts: (given) => {
+    if (typeof given !== "object" || given === null) return isEdge(given);
+    const [first, ...others] = Object.values(given);
+    return ("offset" in given || "time" in given) && isOffset(first) && others.length === 0;
+  },
+};
+
 const publishOptions = fields<PublishOptions>({
   allowDuplicate: optional(flag),
   replace: optional(flag),
 });
 
-/** Where a group begins is checked with the offsets that there are. */
 const subscribed = {
   topic: text,
   group: optional(text),
-  partition: optional(number),
-  from: optional(anything),
+  partition: optional(ordinal),
+  from: optional(start),
 };
 const subscribeOptions = fields<SubscribeOptions>({
   ...subscribed,
   replay: optional(flag),
-  credits: optional(number),
+  credits: optional(positive),
   subscriptionId: optional(text),
 });
 const workOptions = fields<WorkOptions>({
@@ -79,15 +98,15 @@ const deadLetterSelector = fields<DeadLetterSelector>({
   group: optional(text),
   ids: optional(listOf(text)),
 });
-const page = { topic: text, limit: optional(number), after: optional(text) };
+const page = { topic: text, limit: optional(positive), after: optional(text) };
 
 /** Programs that change a schedule pass back the fields that they read from it. */
 const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
 const ruleFields = {
   cron: text,
   timeZone: optional(text),
-  startAt: optional(number),
-  endAt: optional(number),
+  startAt: optional(integer),
+  endAt: optional(integer),
 };
 const schedule = fields<ScheduleInput>(
   {
@@ -96,10 +115,10 @@ const schedule = fields<ScheduleInput>(
     ...ruleFields,
     payload: value,
     meta: optional(meta),
-    jitterMs: optional(number),
+    jitterMs: optional(integer),
     missed: optional(text),
     overlap: optional(text),
-    priority: optional(number),
+    priority: optional(int32),
   },
   ofSchedules,
 );
@@ -119,13 +138,13 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
 const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
 const topicSettings = fields<TopicSettings>(
   {
-    partitions: optional(number),
-    retentionMs: optional(number),
-    retentionBytes: optional(number),
-    dedupTtlMs: optional(number),
-    maxAttempts: optional(number),
-    ackTimeoutMs: optional(number),
-    retryBackoffMs: optional(number),
+    partitions: optional(positive),
+    retentionMs: optional(integer),
+    retentionBytes: optional(integer),
+    dedupTtlMs: optional(integer),
+    maxAttempts: optional(positive),
+    ackTimeoutMs: optional(integer),
+    retryBackoffMs: optional(integer),
   },
   ofTopics,
 );
@@ -143,7 +162,7 @@ type Seek = Parameters<EventsApi["seekGroup"]>[2];
 type Preview = NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>;
 
 const selected = takes({ selector });
-const moved = takes({ selector, at: number });
+const moved = takes({ selector, at: integer });
 const published = takes({ event: anything, options: optional(publishOptions) });
 const ofTopic = takes({ topic: text });
 const ofSomeTopic = takes({ topic: optional(text) });
@@ -160,11 +179,11 @@ export const eventRows: Rows<EventsApi> = {
     takes({
       options: fields<ReplayOptions>({
         topic: text,
-        partition: optional(number),
-        from: optional(number),
-        to: optional(number),
-        startOffset: optional(number),
-        count: optional(number),
+        partition: optional(ordinal),
+        from: optional(integer),
+        to: optional(integer),
+        startOffset: optional(integer),
+        count: optional(eventCount),
         speed: optional(number),
       }),
     }),
@@ -175,7 +194,7 @@ export const eventRows: Rows<EventsApi> = {
   rescheduleEvents: moved,
   eventState: ofEvent,
   listPending: takes({
-    query: fields<PendingQuery>({ ...page, from: optional(number), to: optional(number) }),
+    query: fields<PendingQuery>({ ...page, from: optional(integer), to: optional(integer) }),
   }),
   get: ofEvent,
   schedule: takes({ schedule }),
@@ -185,7 +204,7 @@ export const eventRows: Rows<EventsApi> = {
   deleteSchedule: ofSchedule,
   previewSchedule: takes({
     schedule: fields<Rule>(ruleFields, [...otherFields, ...ofSchedules]),
-    options: optional(fields<Preview>({ count: optional(number), from: optional(number) })),
+    options: optional(fields<Preview>({ count: optional(positive), from: optional(integer) })),
   }),
   listDeadLetters: takes({
     query: fields<DeadLetterQuery>({ ...page, group: optional(text) }),
@@ -204,15 +223,15 @@ export const eventRows: Rows<EventsApi> = {
   limitGroup: takes({ ...ofGroup, limits: groupLimits }),
   seekGroup: takes({
     ...ofGroup,
-    to: fields<Seek>({ partition: optional(number), position: anything }),
+    to: fields<Seek>({ partition: optional(ordinal), position }),
   }),
   listPartitions: ofSomeTopic,
-  schedulerStatus: takes({ partition: optional(number) }),
+  schedulerStatus: takes({ partition: optional(int32) }),
   runRetention: takes({
     options: optional(
       fields<RetentionOptions>({
         topic: optional(text),
-        partition: optional(number),
+        partition: optional(ordinal),
         maxAgeMs: optional(number),
         maxBytes: optional(number),
         minOffset: optional(number),

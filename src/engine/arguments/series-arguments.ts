@@ -18,11 +18,12 @@ const pointFields: FieldShapes<Point> = {
 const point = fields<Point>(pointFields);
 const pointNames = new Set(Object.keys(pointFields));
 
-/** There may be a million: what has no other names needs no closer look. */
+/** There may be a million: what has fields and no other names needs no closer look. */
 function isPoint(given: unknown): boolean {
   if (typeof given !== "object" || given === null) return false;
   for (const name in given) if (!pointNames.has(name)) return point.accepts(given);
-  return true;
+  const { tags, fields: values } = given as Partial<Point>;
+  return object.accepts(values) && tags !== null;
 }
 
 /** Points, or lines. */

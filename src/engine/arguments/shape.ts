@@ -68,6 +68,25 @@ export const textOrNumber = simple("text or a number", (given) => {
   return typeof given === "string" || isFiniteNumber(given);
 });
 
+const int32Max = 2 ** 31 - 1;
+
+/**
+ * Over the network, other numbers would be rounded or wrapped, or taken for "not set", before the
+ * server could refuse them. Infinity arrives as the greatest integer.
+ */
+export const integer = simple("an integer", (given) => {
+  return typeof given === "number" && Math.trunc(given) === given;
+});
+export const int32 = int32From(-int32Max - 1, "an integer of 32 bits");
+export const ordinal = int32From(0, "an integer of 32 bits, 0 or more");
+export const positive = int32From(1, "an integer of 32 bits, 1 or more");
+
+function int32From(min: number, expected: string): Shape {
+  return simple(expected, (given) => {
+    return Number.isInteger(given) && Number(given) >= min && Number(given) <= int32Max;
+  });
+}
+
 const int64Max = 2n ** 63n - 1n;
 
 /** What is exact in 64 bits. */
