@@ -16,7 +16,9 @@ export async function lostBeforeCall(t: TestContext, next: string): Promise<Remo
   const channels = t.mock.method(Client.prototype, "getChannel");
   const db = await connect([listener.address, next]);
   t.after(() => db.close());
-  const channel = must(channels.mock.calls.at(-1)?.result);
+  // Timers of earlier clients in this process call it too.
+  const seen = channels.mock.calls.map(({ result }) => must(result));
+  const channel = must(seen.findLast((each) => each.getTarget().endsWith(listener.address)));
   channels.mock.restore();
   await listener.close();
   await until(() => channel.getConnectivityState(false) !== connectivityState.READY);
