@@ -61,6 +61,18 @@ export const tierByPath: ByPath<Tier> = {
     "src/server/processes/supervisor.test.ts",
     "tools/testing/shared-brokers.test.ts",
   ], "integration"),
+  // Simulations of several shards, and the properties that take longest.
+  ...all([
+    "src/engine/backup/create-backup.fuzz.test.ts",
+    "src/engine/documents/index-entries.fuzz.test.ts",
+    "src/engine/events/monitor/monitor.fuzz.test.ts",
+    "src/engine/events/spread/",
+    "src/engine/series/points/point-views.test.ts",
+    "src/engine/series/spread/",
+    "src/engine/series/standing/continuous-runner.fuzz.test.ts",
+    "src/mql/expression/compile-expression.fuzz.test.ts",
+    "src/protocols/resp/routing/router.fuzz.test.ts",
+  ], "integration"),
   ...all(Object.keys(longParts), "long"),
 };
 
