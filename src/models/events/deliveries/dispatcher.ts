@@ -391,33 +391,34 @@ export class Dispatcher {
     const { now, room } = at;
     const countMax = Math.min(member.credits, member.pace.batch, room);
     const draft = new Draft(this.#shard, countMax, member.group.limiter);
-    // Of partitions with the same priority each gets its turn.
+    // Of partitions with the same priority each is looked at first in turn.
     const { turns } = member;
     for (let first = 0, next = 0; first < partitions.length && draft.hasRoom; first = next) {
       const { priority } = (partitions[first] as GroupPartition).partition;
       while (partitions[next]?.partition.priority === priority) next++;
-      const start = turns.get(priority) ?? 0;
-      for (let k = 0; k < next - first && draft.hasRoom; k++) {
-        const turn = (start + k) % (next - first);
-        turns.set(priority, turn + 1);
-        this.#fill(draft, partitions[first + turn] as GroupPartition, now);
-      }
+      const turn = (turns.get(priority) ?? 0) % (next - first);
+      turns.set(priority, turn + 1);
+      const places = partitions.slice(first + turn, next);
+      for (let k = first; k < first + turn; k++) places.push(partitions[k] as GroupPartition);
+      this.#fill(draft, places, now);
     }
     return draft;
   }
 
-  /** Takes what the place has for the draft. */
-  #fill(draft: Draft, place: GroupPartition, now: number): void {
-    const { retries } = place;
-    retries.readDue(this.#shard.tip, now);
-    if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
-      this.#alarm.set(place, retries.nextAt);
+  /** Takes what the places have for the draft: first what has waited already, then the earliest. */
+  #fill(draft: Draft, places: readonly GroupPartition[], now: number): void {
+    for (const place of places) {
+      const { retries } = place;
+      retries.readDue(this.#shard.tip, now);
+      if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
+        this.#alarm.set(place, retries.nextAt);
+      }
+      draft.addRetry(place);
+      draft.addParked(place);
+      if (!draft.hasRoom) return;
+      place.fill(this.#shard.durable);
     }
-    draft.addRetry(place);
-    draft.addParked(place);
-    if (!draft.hasRoom) return;
-    place.fill(this.#shard.durable);
-    draft.addSpans(place);
+    draft.addSpans(places);
   }
 
   /** False when nothing can be written now: the group is looked at again later. */

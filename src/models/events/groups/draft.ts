@@ -81,8 +81,11 @@ export class Draft implements DeliveryContent {
     }
   }
 
-  addSpans(at: GroupPartition): void {
+  /** Takes queued events in the order of their due times; at equal times in that of `places`. */
+  addSpans(places: readonly GroupPartition[]): void {
     while (this.hasRoom && this.#canPark) {
+      const at = earliestOf(places);
+      if (at === undefined) return;
       const wanted = this.#countMax - this.events.length;
       const span = at.take(this.#limiter?.limits.perKey === undefined ? wanted : 1);
       if (span === undefined) return;
@@ -156,4 +159,16 @@ export class Draft implements DeliveryContent {
     this.#limiter.begin(key);
     this.keys?.push(key);
   }
+}
+
+function earliestOf(places: readonly GroupPartition[]): GroupPartition | undefined {
+  let earliest: GroupPartition | undefined;
+  let dueMin = Number.POSITIVE_INFINITY;
+  for (const at of places) {
+    const due = at.nextDue;
+    if (due >= dueMin) continue;
+    earliest = at;
+    dueMin = due;
+  }
+  return earliest;
 }

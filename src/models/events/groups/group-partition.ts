@@ -162,6 +162,11 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#onWork();
   }
 
+  /** Due time of the event that take() would begin with; Infinity when none is queued. */
+  get nextDue(): number {
+    return this.#spans.firstQueued()?.due ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The next queued events, at most `countMax`, as one span that is now out. */
   take(countMax: number): GroupSpan | undefined {
     return this.#spans.take(countMax);

@@ -91,11 +91,16 @@ export class SpanList {
     for (let span = this.#head; span !== undefined; span = span.next) yield span;
   }
 
-  /** The next queued events, at most `countMax`, as one span that is now out. */
-  take(countMax: number): GroupSpan | undefined {
+  /** The span from which take() takes. */
+  firstQueued(): GroupSpan | undefined {
     let span = this.#queued;
     while (span !== undefined && span.state !== "queued") span = span.next;
-    this.#queued = span;
+    return (this.#queued = span);
+  }
+
+  /** The next queued events, at most `countMax`, as one span that is now out. */
+  take(countMax: number): GroupSpan | undefined {
+    const span = this.firstQueued();
     if (span === undefined) return undefined;
     if (span.count > countMax) this.#split(span, countMax);
     this.#queued = span.next;
