@@ -20,6 +20,7 @@ import { Fifo } from "../base/fifo.ts";
 import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
 import { eventsOf } from "../engine/events/event-source.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
+import { cancelledReason } from "../models/events/groups/unanswered.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { errorOfStatus } from "../protocols/grpc/messages/grpc-status.ts";
@@ -281,7 +282,10 @@ export class RemoteSubscription implements EventSource {
       this.#tell({});
     }
     for (const event of this.#fetched) {
-      if (event.deliveryId === deliveryId) event.takeAway(takenAway);
+      if (event.deliveryId !== deliveryId) continue;
+      event.takeAway(takenAway);
+      // The server may think that a handler has it, and keep its slot until it is answered.
+      if (reason === cancelledReason) event.nack().catch(() => {});
     }
   }
 

@@ -43,6 +43,7 @@ import type { OccurrenceEvent } from "./schedules/schedule.ts";
 import type { ExtraOccurrence } from "./schedules/schedules.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
+import { cancelledReason } from "./groups/unanswered.ts";
 import { deliveryKeyKey, ratesPrefix } from "./topics/rows.ts";
 import type { Outcome } from "./deliveries/settler.ts";
 import { Settler } from "./deliveries/settler.ts";
@@ -195,7 +196,7 @@ export class EventsModel implements DerivedState {
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
-      revoke: (delivery) => this.dispatcher.cancelled(delivery, "Event was cancelled or moved"),
+      revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
       publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
     });
   }

@@ -155,6 +155,7 @@ export class Consumers {
     if (this.isInTransaction) return this.#options.shard.execute(() => 0);
     const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
     if (known?.isOut === true) return this.#answered(known, outcome);
+    this.#dispatcher.cancelledWork.end(delivery);
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
     return this.#settleLate(id, outcome);
   }
@@ -196,7 +197,10 @@ export class Consumers {
    */
   extend(delivery: Delivery | string, ms?: number): number {
     const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
-    if (known === undefined || !known.isOut || known.isSettling) throw notFound();
+    if (known === undefined || !known.isOut || known.isSettling) {
+      this.#dispatcher.cancelledWork.extend(delivery, ms);
+      throw notFound();
+    }
     const leaseMs = ms ?? known.ackTimeoutMs;
     this.#dispatcher.heardOf(known);
     this.#dispatcher.start(known);

@@ -14,6 +14,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { Balancer } from "./balancer.ts";
+import { CancelledWork } from "./cancelled-work.ts";
 import { Draft } from "../groups/draft.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
@@ -46,6 +47,7 @@ export interface DispatchListener {
 
 export class Dispatcher {
   readonly open: OpenDeliveries;
+  readonly cancelledWork: CancelledWork;
   readonly #shard: Shard;
   readonly #clock: Clock;
   /** For retries, which wait for a time of the wall clock. */
@@ -72,6 +74,7 @@ export class Dispatcher {
     this.#timeouts = options.timeouts;
     this.#listener = options.listener;
     this.open = options.open;
+    this.cancelledWork = new CancelledWork(options.clock, options.timeouts);
     this.#balancer = new Balancer(options.clock, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.nameOf(delivery),
@@ -295,6 +298,8 @@ export class Dispatcher {
     // The transaction that cancelled it has settled it, too.
     if (delivery.isStored) return;
     for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
+    const isRunning = delivery.isOut && delivery.startedAt !== undefined && !delivery.isSettling;
+    if (isRunning && delivery.keys !== undefined) this.cancelledWork.add(delivery);
     this.revoke(delivery, reason);
   }
 
@@ -445,6 +450,7 @@ export class Dispatcher {
     group.limiter?.forgetWork();
     for (const key of parked) group.limiter?.ready.add(key);
     for (const delivery of this.open) if (delivery.group === group) this.count(delivery);
+    this.cancelledWork.countAgain(group);
     for (const member of group.members.values()) member.queueUp();
     this.requestPump(group);
   }

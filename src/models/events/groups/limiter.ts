@@ -102,9 +102,13 @@ export class Limiter {
   /** The event was delivered before: it is in work, but does not begin now. Returns its key. */
   adopt(event: Uint8Array): string | undefined {
     const key = this.keyOf(event);
+    this.adoptKey(key);
+    return key;
+  }
+
+  adoptKey(key: string | undefined): void {
     this.#whole.inWork++;
     if (key !== undefined) this.#gate(key).inWork++;
-    return key;
   }
 
   end(key: string | undefined): void {

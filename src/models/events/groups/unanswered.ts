@@ -15,3 +15,6 @@ const late = "Not acknowledged within";
 export function isUnanswered(error: string): boolean {
   return error === unanswered.gone || error === unanswered.notBack || error.startsWith(late);
 }
+
+/** Why a delivery is revoked whose event no longer exists in its place. */
+export const cancelledReason = "Event was cancelled or moved";
