@@ -106,7 +106,12 @@ const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
 };
 
 /** Seconds of processor time for the files that need more than the default of their tier. */
-export const budgetSecondsByPath: ByPath<number> = {};
+export const budgetSecondsByPath: ByPath<number> = {
+  "test/crash/kill-events.test.ts": 9,
+  "test/rights/rights.test.ts": 55,
+  "test/server/detach-shards.test.ts": 35,
+  "test/simulation/shards.fuzz.test.ts": 60,
+};
 
 export function tierOf(file: string): Tier {
   const tier = lookUp(tierByPath, file);
