@@ -16,6 +16,8 @@ import type { SettingValues } from "./config/declaration.ts";
 import { afterDetach, serverConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
+import { firstSignal } from "./first-signal.ts";
+import type { EndSignal } from "./first-signal.ts";
 import { RunningSettings } from "./running-settings.ts";
 import { listenerNames, Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
@@ -27,9 +29,6 @@ import { furtherShards } from "../engine/shards/directories.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 
 const stderrDescriptor = 2;
-/** What a shell reports for a process that a signal ended. */
-const signalExitCodes = { SIGTERM: 143, SIGINT: 130, SIGHUP: 129 } as const;
-type EndSignal = keyof typeof signalExitCodes;
 
 export interface RunOptions {
   readonly values: SettingValues;
@@ -168,16 +167,7 @@ function endSignal(hangUp: () => void): Promise<EndSignal> {
   const signals: EndSignal[] = ["SIGTERM", "SIGINT"];
   if (process.stdout.isTTY || process.stderr.isTTY) signals.push("SIGHUP");
   else process.on("SIGHUP", hangUp);
-  return new Promise((resolve) => {
-    let isEnding = false;
-    for (const signal of signals) {
-      process.on(signal, () => {
-        if (isEnding) process.exit(signalExitCodes[signal]);
-        isEnding = true;
-        resolve(signal);
-      });
-    }
-  });
+  return firstSignal(signals);
 }
 
 /** Node's own exit aborts when it cannot set back a terminal that is closed. */

@@ -12,6 +12,7 @@ import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
+import { firstSignal } from "../../server/first-signal.ts";
 import { LocalBrokers } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
@@ -33,9 +34,7 @@ export async function tryCluster(
   print: (line: string) => void,
   ports: FirstPorts,
 ): Promise<void> {
-  const signalled = new Promise((resolve) => {
-    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, resolve);
-  });
+  const signalled = firstSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const broker = findBroker();
   print("Starting three NATS servers and three nodes …");
   const brokers = await LocalBrokers.start(broker, { isDetached: true });

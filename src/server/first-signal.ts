@@ -1,0 +1,35 @@
+/** The signal that asks a program to stop in order. Another one ends the process at once. */
+import { RealClock } from "../ports/real-clock.ts";
+import type { Clock } from "../ports/clock.ts";
+
+/** What a shell reports for a process that a signal ended. */
+const exitCodes = { SIGTERM: 143, SIGINT: 130, SIGHUP: 129 } as const;
+export type EndSignal = keyof typeof exitCodes;
+
+/**
+ * A terminal sends Ctrl-C to all processes of a command, and npm passes its own on. So the same
+ * signal within this time is the same request.
+ */
+const ECHO_MS = 1000;
+
+export interface Signalled {
+  on(signal: EndSignal, listener: () => void): unknown;
+  exit(code: number): void;
+}
+
+export function firstSignal(
+  signals: readonly EndSignal[],
+  program: Signalled = process,
+  clock: Clock = new RealClock(),
+): Promise<EndSignal> {
+  return new Promise((resolve) => {
+    let first: { readonly signal: EndSignal; readonly at: number } | undefined;
+    for (const signal of signals) {
+      program.on(signal, () => {
+        first ??= { signal, at: clock.monotonic() };
+        if (signal === first.signal && clock.monotonic() - first.at < ECHO_MS) resolve(signal);
+        else program.exit(exitCodes[signal]);
+      });
+    }
+  });
+}
