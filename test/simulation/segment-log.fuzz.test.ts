@@ -273,6 +273,9 @@ async function openWithFailures(world: World): Promise<void> {
   }
 }
 
+/** In fsync-mode periodic: the timer's sync ends after a roll, and the next sync fails. */
+const rareSeeds: [number][] = [[1_032_325_400]];
+
 for (const fsyncMode of fsyncModes) {
   test(`${fsyncMode}: nothing acknowledged is lost, nothing else appears by halves`, async () => {
     await fc.assert(
@@ -285,7 +288,7 @@ for (const fsyncMode of fsyncModes) {
           world.adopt(log);
         }
       }),
-      { numRuns: rounds(40, 5000) },
+      { numRuns: rounds(40, 5000) + rareSeeds.length, examples: rareSeeds },
     );
   });
 }

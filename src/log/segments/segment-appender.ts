@@ -309,7 +309,8 @@ export class SegmentAppender {
     const synced = { position: this.#head, offset: writer.offset };
     const startMs = this.#components.clock.monotonic();
     await writer.sync();
-    this.#synced = synced;
+    // A new segment may have begun meanwhile, and this offset means nothing there.
+    if (writer === this.#writer) this.#synced = synced;
     this.#tellSynced(startMs);
   }
 
