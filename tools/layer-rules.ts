@@ -132,7 +132,7 @@ export const rooms: readonly Rooms[] = [
     names: ["points", "state", "results", "show", "standing", "statements", "spread"],
   },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },
-  { folder: "src/protocols/grpc/", names: ["messages", "services"] },
+  { folder: "src/protocols/grpc/", names: ["messages", "services", "envelopes"] },
 ];
 
 /** Something that only some folders may use. */

@@ -20,6 +20,8 @@ const bytesOnly: ReadonlySet<string> = new Set([
   "PublishReceipt",
   "Delivery",
   "AckRequest",
+  "Envelopes",
+  "Envelope",
 ]);
 
 const scalars: Readonly<Record<string, string>> = {

@@ -40,7 +40,7 @@ test("listenGrpc lists the health of its services, and does not know others", as
   list.end({});
   const { statuses } = await nextOf(list);
   const serving = { status: "SERVING" };
-  assert.equal(Object.keys(statuses as object).length, 7);
+  assert.equal(Object.keys(statuses as object).length, 8);
   assert.deepEqual((statuses as Record<string, object>)["cronos_db.EventService"], serving);
   const check = caller.streamOf(must(healthService["Check"]));
   check.end({ service: "other" });

@@ -1,5 +1,5 @@
 /**
- * The gRPC listener: HTTP/2, plain and over TLS, with the six services, server reflection (v1 and
+ * The gRPC listener: HTTP/2, plain and over TLS, with our services, server reflection (v1 and
  * v1alpha) and the standard health service.
  *
  *   serving ──drain()──▶ draining ──close()──▶ closed
@@ -7,13 +7,15 @@
  * Draining: no new connections or calls, health says NOT_SERVING, subscriptions and replays end
  * with UNAVAILABLE so that their clients reconnect elsewhere; calls in progress are still answered.
  */
-import { logVerbosity, Server, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
-import type { ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
+import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
+import type { Server, ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { traceCalls } from "./call-spans.ts";
 import { takeConnections } from "./connections.ts";
+import { requestBytesMax } from "./envelopes/envelope.ts";
+import { EnvelopeServer } from "./envelopes/envelope-server.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute, MetaRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
@@ -38,9 +40,6 @@ import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
 import { topicServiceHandlers } from "./services/topic-service.ts";
-
-/** Largest request: a batch of many events, or one of 4 MB and what is around it. */
-const requestBytesMax = 64 * 1024 * 1024;
 
 /** Calls at the same time on one connection; a subscription is one. */
 const streamsPerConnectionMax = 100_000;
@@ -98,13 +97,10 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   // Errors are thrown or returned to the client; the library would also print them to stderr.
   setLogVerbosity(logVerbosity.NONE);
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
-  const server = new Server({
-    ...serverOptions,
-    "grpc.keepalive_time_ms": everyMs,
-    "grpc.keepalive_timeout_ms": timeoutMs,
-    interceptors: interceptors(options),
-  });
+  const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LiveCalls();
+  const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
+  const server = new EnvelopeServer(settings, live);
   const relayed = options.front && new RelayedCalls(options.front, live);
   addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);

@@ -90,6 +90,13 @@ export function errorOfStatus(
   return error;
 }
 
+/** A status as the gRPC library reports it. Its stack has the callers that await the call. */
+export function serviceError(failure: StatusObject): ServiceError {
+  const error = new Error(`${failure.code} ${status[failure.code]}: ${failure.details}`);
+  error.stack = error.stack?.replace(error.message, () => `${error.message}\nfor call at`) ?? "";
+  return Object.assign(error, failure);
+}
+
 /** The same for what a stream was ended with; other things thrown stay as they are. */
 export function errorOfFailure(failure: unknown): unknown {
   return isServiceError(failure) ? errorOfStatus(failure) : failure;

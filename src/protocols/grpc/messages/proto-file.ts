@@ -18,6 +18,7 @@ export const serviceNames = [
   "TopicService",
   "ScheduleService",
   "DataService",
+  "EnvelopeService",
 ] as const;
 
 export type ServiceName = (typeof serviceNames)[number];
@@ -27,6 +28,7 @@ export type Method = MethodDefinition<object, object>;
 export type Service = Readonly<Record<string, Method>> & ServiceDefinition;
 
 let loaded: protobuf.Root | undefined;
+const services = new Map<ServiceName, Service>();
 const codecs = new Map<string, MessageCodec>();
 
 /** Everything the files define. */
@@ -51,7 +53,9 @@ export function fullServiceName(service: ServiceName): string {
 
 /** The rpcs of a service. */
 export function serviceDefinition(service: ServiceName): Service {
-  return serviceOf(fullServiceName(service));
+  let found = services.get(service);
+  if (found === undefined) services.set(service, (found = serviceOf(fullServiceName(service))));
+  return found;
 }
 
 /** The rpcs of any service, by its full name. */

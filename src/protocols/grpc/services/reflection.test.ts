@@ -26,6 +26,7 @@ test("reflection is served under both of its names", async (t) => {
       "cronos_db.TopicService",
       "cronos_db.ScheduleService",
       "cronos_db.DataService",
+      "cronos_db.EnvelopeService",
       "grpc.health.v1.Health",
     ]);
     stream.end();

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CallFlow, MESSAGE_OVERHEAD_BYTES, WINDOW_BYTES } from "./call-flow.ts";
+import { kinds } from "./envelope.ts";
+import type { Envelope } from "./envelope.ts";
+
+const quarter = Buffer.alloc(WINDOW_BYTES / 4 - MESSAGE_OVERHEAD_BYTES);
+
+function connected() {
+  const read: (number | "end")[] = [];
+  const reader = {
+    onMessage: ({ length }: Buffer) => void read.push(length),
+    onEnd: () => void read.push("end"),
+  };
+  const toReceiver = ({ bytes }: Envelope) => assert.ok(receiver.receive(bytes));
+  const toSender = ({ kind, number }: Envelope) => {
+    assert.equal(kind, kinds.read);
+    queueMicrotask(() => sender.wasRead(number));
+  };
+  const sender: CallFlow = new CallFlow(1, { add: toReceiver }, reader);
+  const receiver: CallFlow = new CallFlow(1, { add: toSender }, reader);
+  return { sender, receiver, read };
+}
+
+test("a sender stops at the window, and goes on as the receiver reads", async () => {
+  const { sender, receiver } = connected();
+  let sent = 0;
+  const send = (): void => {
+    sent++;
+    sender.send(quarter, send);
+  };
+  send();
+  assert.equal(sent, 4);
+  assert.equal(receiver.receive(quarter), false);
+  receiver.want();
+  await Promise.resolve();
+  assert.equal(sent, 5);
+});
+
+test("the end comes after the messages, and nothing is taken after it", () => {
+  const { sender, receiver, read } = connected();
+  sender.send(Buffer.of(1), undefined);
+  sender.send(Buffer.of(), undefined);
+  receiver.receiveEnd();
+  receiver.want();
+  assert.deepEqual(read, [1]);
+  receiver.want();
+  assert.deepEqual(read, [1, 0, "end"]);
+  assert.equal(receiver.receive(Buffer.of()), false);
+});

@@ -1,0 +1,57 @@
+/** A gRPC server whose rpcs can also be called in envelopes. */
+import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
+import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
+import type { LiveCalls } from "../services/live-calls.ts";
+import { exchangePath } from "./envelope.ts";
+import type { Rpc } from "./run-handler.ts";
+import { serveExchange } from "./serve-exchange.ts";
+import type { InnerCall } from "./served-call.ts";
+
+export class EnvelopeServer extends Server {
+  readonly #rpcs: Map<string, Rpc>;
+
+  constructor(options: ServerOptions, live: LiveCalls) {
+    const { interceptors = [] } = options;
+    const rpcs = new Map<string, Rpc>();
+    // The interceptors see the calls in an exchange, and not the exchange.
+    const intercept: ServerInterceptor = (method, outer) => {
+      if (method.path === exchangePath) {
+        return new TakenCall(outer, () => serveExchange(outer, { rpcs, interceptors, live }));
+      }
+      const call = interceptors.reduce<InnerCall>((inner, each) => each(method, inner), outer);
+      return call instanceof ServerInterceptingCall ? call : new ServerInterceptingCall(call);
+    };
+    super({ ...options, interceptors: [intercept] });
+    this.#rpcs = rpcs;
+    const asIs = (bytes: Buffer): Buffer => bytes;
+    super.register(exchangePath, () => {}, asIs, asIs, "bidi");
+  }
+
+  override register<Request, Response>(
+    ...args: Parameters<typeof Server.prototype.register<Request, Response>>
+  ): boolean {
+    const [path, handler, responseSerialize, requestDeserialize, type] = args;
+    const requestStream = type === "bidi" || type === "clientStream";
+    const responseStream = type === "bidi" || type === "serverStream";
+    const method = { path, requestStream, responseStream, requestDeserialize, responseSerialize };
+    this.#rpcs.set(path, { ...method, handler } as unknown as Rpc);
+    return super.register(...args);
+  }
+}
+
+/**
+ * A call that never reaches the library's handler: an exchange needs no stream object, but it needs
+ * the addresses of the connection, which only interceptors can see.
+ */
+class TakenCall extends ServerInterceptingCall {
+  readonly #serve: () => void;
+
+  constructor(call: InnerCall, serve: () => void) {
+    super(call);
+    this.#serve = serve;
+  }
+
+  override start(): void {
+    this.#serve();
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Collects the envelopes of one end of an exchange, and sends them together when the promises of
+ * this turn are done, or when the previous message has left. No timer delays a single call.
+ */
+import { Fifo } from "../../../base/fifo.ts";
+import { afterPromises } from "../../../ports/machine-time.ts";
+import { encodeEnvelopes, sizeOf } from "./envelope.ts";
+import type { Envelope } from "./envelope.ts";
+
+/** A message is larger only if it has a single envelope. */
+const MESSAGE_BYTES_MAX = 256 * 1024;
+
+export interface OutboxOptions {
+  /** Sends a message, and calls `sent` when the next one may follow. */
+  write(message: Buffer, sent: () => void): void;
+  /** Everything has been sent. */
+  onEmpty(): void;
+}
+
+export class Outbox {
+  readonly #options: OutboxOptions;
+  readonly #waiting = new Fifo<Envelope>();
+  #bytes = 0;
+  #isBusy = false;
+
+  constructor(options: OutboxOptions) {
+    this.#options = options;
+  }
+
+  /** The size of the envelopes that wait. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isEmpty(): boolean {
+    return !this.#isBusy;
+  }
+
+  add(envelope: Envelope): void {
+    this.#waiting.push(envelope);
+    this.#bytes += sizeOf(envelope);
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    afterPromises(this.#send);
+  }
+
+  readonly #send = (): void => {
+    const envelopes: Envelope[] = [];
+    let size = 0;
+    for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
+      if (size > 0 && size + sizeOf(next) > MESSAGE_BYTES_MAX) break;
+      size += sizeOf(next);
+      envelopes.push(next);
+      this.#waiting.shift();
+    }
+    this.#bytes -= size;
+    this.#isBusy = size > 0;
+    if (this.#isBusy) this.#options.write(encodeEnvelopes(envelopes), this.#send);
+    else this.#options.onEmpty();
+  };
+}

@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { Metadata, status } from "@grpc/grpc-js";
+import { must } from "../../../base/assert.ts";
+import { runHandler } from "./run-handler.ts";
+import type { Rpc } from "./run-handler.ts";
+import type { InnerCall } from "./served-call.ts";
+
+/** Runs a handler for one request; `sent` has its messages and its status. */
+function run(responseStream: boolean, handler: Rpc["handler"]) {
+  const sent: unknown[] = [];
+  const started: Parameters<InnerCall["start"]>[0][] = [];
+  const call: Partial<InnerCall> = {
+    start: (given) => void started.push(given),
+    startRead: () => {},
+    sendMessage: (message, done) => {
+      sent.push(message);
+      done();
+    },
+    sendStatus: ({ code, details }) => sent.push(`${status[code]}: ${details}`),
+  };
+  runHandler(call as InnerCall, { requestStream: false, responseStream, handler } as Rpc);
+  const listener = must(started[0]);
+  listener.onReceiveMetadata(new Metadata());
+  listener.onReceiveMessage("request");
+  listener.onReceiveHalfClose();
+  return { sent, listener };
+}
+
+test("the answer of a handler is followed by OK", () => {
+  const { sent } = run(false, (call, respond) => respond(null, `${call.request} answered`));
+  assert.deepEqual(sent, ["request answered", "OK: OK"]);
+});
+
+test("what a handler throws is not shown to the client", () => {
+  assert.deepEqual(run(false, () => assert.fail("secret")).sent, ["UNKNOWN: Unknown error"]);
+});
+
+test("a stream fails after the messages that were written", async () => {
+  const { sent } = run(true, (call) => {
+    if ("write" in call) call.write("part");
+    call.emit("error", { code: status.ABORTED, details: "Deleted" });
+  });
+  await turn();
+  assert.deepEqual(sent, ["part", "ABORTED: Deleted"]);
+});
+
+test("the handler of a stream learns that its call was cancelled", async () => {
+  const heard: string[] = [];
+  const { listener } = run(true, (call) => {
+    for (const name of ["cancelled", "close"]) call.once(name, () => heard.push(name));
+  });
+  listener.onCancel();
+  await turn();
+  assert.deepEqual(heard, ["cancelled", "close"]);
+});

@@ -1,0 +1,155 @@
+/**
+ * A call that came in envelopes, in the form that the gRPC library gives to interceptors. So login,
+ * limits, pauses, metrics and traces treat it as any other call.
+ */
+import { status } from "@grpc/grpc-js";
+import type { Metadata, ServerInterceptor, ServerMethodDefinition } from "@grpc/grpc-js";
+import { afterPromises } from "../../../ports/machine-time.ts";
+import { CallFlow } from "./call-flow.ts";
+import { encodeMetadata, envelope, kinds, noBytes } from "./envelope.ts";
+import type { Envelope } from "./envelope.ts";
+import type { Outbox } from "./outbox.ts";
+
+/** What interceptors take and return. */
+export type InnerCall = Parameters<ServerInterceptor>[1];
+export type SentStatus = Parameters<InnerCall["sendStatus"]>[0];
+export type AnyMethod = ServerMethodDefinition<unknown, unknown>;
+type Listener = Parameters<InnerCall["start"]>[0];
+
+/** The exchange that a call belongs to. */
+export interface Carrier {
+  readonly outbox: Pick<Outbox, "add">;
+  /** The call of the exchange itself, which knows the connection. */
+  readonly outer: InnerCall;
+  readonly peer: string;
+  onEnded(call: number): void;
+}
+
+export function statusEnvelope(call: number, { code, details, metadata }: SentStatus): Envelope {
+  const bytes = code === status.OK ? noBytes : Buffer.from(details);
+  return envelope(call, kinds.status, { number: code, bytes, metadata: encodeMetadata(metadata) });
+}
+
+export class ServedCall implements InnerCall {
+  readonly #id: number;
+  readonly #carrier: Carrier;
+  readonly #method: AnyMethod;
+  readonly #metadata: Metadata;
+  readonly #flow: CallFlow;
+  #listener: Listener | undefined;
+  /** The client has ended its requests, and the listener does not know yet. */
+  #isEndDue = false;
+  #hasSentHeaders = false;
+  #isOver = false;
+
+  constructor(
+    id: number,
+    carrier: Carrier,
+    opened: { readonly method: AnyMethod; readonly metadata: Metadata },
+  ) {
+    this.#id = id;
+    this.#carrier = carrier;
+    this.#method = opened.method;
+    this.#metadata = opened.metadata;
+    this.#flow = new CallFlow(id, carrier.outbox, this);
+  }
+
+  /** Takes an envelope of the client. Unknown kinds are those of a later release. */
+  receive({ kind, bytes, number }: Envelope): void {
+    if (kind === kinds.end) this.#flow.receiveEnd();
+    else if (kind === kinds.read) this.#flow.wasRead(number);
+    else if (kind === kinds.cancel) this.cancel();
+    else if (kind === kinds.message && !this.#flow.receive(bytes)) {
+      const details = "A message was sent beyond the window of the call, or after its end";
+      this.sendStatus({ code: status.INVALID_ARGUMENT, details });
+    }
+  }
+
+  /** Ends it without a status. As in the library, the listener is notified at every end. */
+  cancel(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#flow.close();
+    afterPromises(() => this.#listener?.onCancel());
+    this.#carrier.onEnded(this.#id);
+  }
+
+  onMessage(bytes: Buffer): void {
+    let request: unknown;
+    try {
+      request = this.#method.requestDeserialize(bytes);
+    } catch {
+      this.sendStatus({ code: status.INTERNAL, details: "Error deserializing request" });
+      return;
+    }
+    this.#listener?.onReceiveMessage(request);
+  }
+
+  onEnd(): void {
+    // It must not overtake a message that an interceptor holds back.
+    if (this.#flow.isWanted) this.#listener?.onReceiveHalfClose();
+    else this.#isEndDue = true;
+  }
+
+  start(listener: Listener): void {
+    this.#listener = listener;
+    listener.onReceiveMetadata(this.#metadata);
+  }
+
+  startRead(): void {
+    if (this.#isOver) return;
+    if (!this.#isEndDue) return this.#flow.want();
+    this.#isEndDue = false;
+    this.#listener?.onReceiveHalfClose();
+  }
+
+  sendMetadata(metadata: Metadata): void {
+    if (this.#isOver || this.#hasSentHeaders) return;
+    this.#hasSentHeaders = true;
+    const lines = encodeMetadata(metadata);
+    if (lines.length === 0 && !this.#method.responseStream) return;
+    this.#carrier.outbox.add(envelope(this.#id, kinds.headers, { metadata: lines }));
+  }
+
+  sendMessage(message: unknown, onRoom: () => void): void {
+    if (this.#isOver) return;
+    let bytes: Buffer;
+    try {
+      bytes = this.#method.responseSerialize(message);
+    } catch {
+      this.sendStatus({ code: status.INTERNAL, details: "Error serializing response" });
+      return;
+    }
+    this.#flow.send(bytes, onRoom);
+  }
+
+  sendStatus(sent: SentStatus): void {
+    if (this.#isOver) return;
+    this.#carrier.outbox.add(statusEnvelope(this.#id, sent));
+    this.cancel();
+  }
+
+  getPeer(): string {
+    return this.#carrier.peer;
+  }
+
+  getDeadline(): ReturnType<InnerCall["getDeadline"]> {
+    return this.#carrier.outer.getDeadline();
+  }
+
+  getHost(): string {
+    return this.#carrier.outer.getHost();
+  }
+
+  getAuthContext(): ReturnType<InnerCall["getAuthContext"]> {
+    return this.#carrier.outer.getAuthContext();
+  }
+
+  getConnectionInfo(): ReturnType<InnerCall["getConnectionInfo"]> {
+    return this.#carrier.outer.getConnectionInfo();
+  }
+
+  getMetricsRecorder(): ReturnType<InnerCall["getMetricsRecorder"]> {
+    return this.#carrier.outer.getMetricsRecorder();
+  }
+}
