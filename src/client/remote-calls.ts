@@ -16,10 +16,12 @@ import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { errorOfStatus, isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
+import { serviceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
+import { EnvelopeChannel } from "./envelope-channel.ts";
 import { channelTls, tlsFault } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { isReading, isRefusal, Retries } from "./retries.ts";
@@ -27,6 +29,7 @@ import { serverAddresses } from "./server-addresses.ts";
 import { ServerChannel } from "./server-channel.ts";
 import { inCallSpan, withTrace } from "./traced-calls.ts";
 import type { Rpc } from "./traced-calls.ts";
+import { callOnce } from "./unary-call.ts";
 
 /** What a stream may have on its way to us before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
@@ -62,11 +65,6 @@ export interface CallOptions {
   readonly isRepeatable?: boolean;
 }
 
-/** How one try of a call ended. */
-type Outcome<Answer> =
-  | { readonly answer: Answer }
-  | { readonly failure: ServiceError; readonly wasSent: boolean };
-
 interface Parts {
   readonly channel: ServerChannel;
   readonly clock: Clock;
@@ -88,9 +86,10 @@ export class RemoteCalls {
     const isOne = addresses.length === 1;
     const { tls = false, retryMs = isOne ? 0 : retryMsOfSeveral } = options;
     const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
+    const clock = new RealClock();
     const open = (address: string): Client => {
       const { credentials, servername } = must(secured.get(address));
-      return new Client(address, credentials, {
+      const settings = {
         "grpc.max_receive_message_length": -1,
         "grpc.max_send_message_length": -1,
         "grpc.keepalive_time_ms": isOne ? keepaliveMs : keepaliveMsOfSeveral,
@@ -104,9 +103,10 @@ export class RemoteCalls {
         "grpc.use_local_subchannel_pool": 1,
         "grpc-node.flow_control_window": receiveWindowBytes,
         ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
-      });
+      };
+      const channelOverride = new EnvelopeChannel(address, { credentials, settings, clock });
+      return new Client(address, credentials, { channelOverride });
     };
-    const clock = new RealClock();
     const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
     return new RemoteCalls({ channel, clock, retryMs }, authorization(options));
   }
@@ -182,45 +182,24 @@ export class RemoteCalls {
     request: object,
     { signal, isRepeatable = isReading(service, name, request) }: CallOptions = {},
   ): Promise<Answer> {
+    const { channel } = this.#parts;
     const method = methodOf(service, name);
     const retries = this.retries();
     for (;;) {
       signal?.throwIfAborted();
-      const outcome = await this.#callOnce<Answer>(method, request, signal);
-      if ("answer" in outcome) return outcome.answer;
-      const { failure, wasSent } = outcome;
+      const { client } = channel;
+      const asked = { method, request, metadata: withTrace(this.#metadata), signal };
+      const outcome = await callOnce(client.getChannel() as EnvelopeChannel, asked);
+      channel.answered(client, "answer" in outcome ? status.OK : outcome.failure.code);
+      if ("answer" in outcome) return outcome.answer as Answer;
+      const { wasSent } = outcome;
+      const failure = serviceError(outcome.failure);
       if (signal?.aborted === true) throw signal.reason;
       const error = errorOfStatus(failure);
       const isSafe = isRepeatable || !wasSent || isRefusal(error, service, name);
       if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
       if (!isSafe || !(await retries.again(error))) throw error;
     }
-  }
-
-  #callOnce<Answer>(
-    method: Method,
-    request: object,
-    signal: AbortSignal | undefined,
-  ): Promise<Outcome<Answer>> {
-    const { channel } = this.#parts;
-    const { client } = channel;
-    return new Promise((resolve) => {
-      const call = client.makeUnaryRequest(
-        method.path,
-        (message: object) => (isEncoded(message) ? message : method.requestSerialize(message)),
-        method.responseDeserialize,
-        request,
-        withTrace(this.#metadata),
-        (failure, answer) => {
-          signal?.removeEventListener("abort", abort);
-          channel.answered(client, failure?.code ?? status.OK);
-          if (failure === null) return resolve({ answer: answer as Answer });
-          resolve({ failure, wasSent: hasPeer(call, client) });
-        },
-      );
-      const abort = (): void => call.cancel();
-      signal?.addEventListener("abort", abort, { once: true });
-    });
   }
 
   /** One request, a stream of answers. */
@@ -341,10 +320,6 @@ function hasPeer(call: { getPeer(): string }, client: Client): boolean {
 function unknownOutcome(name: string, failure: ServiceError): CronosError {
   failure.details = `Outcome of ${name} is not known: ${failure.details}`;
   return errorOfStatus(failure, { outcome: "unknown" });
-}
-
-function isEncoded(message: object): message is Buffer {
-  return Buffer.isBuffer(message);
 }
 
 function asIs(bytes: Buffer): Buffer {

@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { Channel, Server } from "@grpc/grpc-js";
+import { serveDatabase } from "../../test/support/grpc-database.ts";
+import { until } from "../../test/support/until.ts";
+import { must } from "../base/assert.ts";
+import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
+import { connect } from "./connect.ts";
+import type { RemoteDatabase } from "./connect.ts";
+
+/** The rpcs that get an HTTP/2 stream from now on. */
+function watchStreams(t: TestContext): () => string[] {
+  const { mock } = t.mock.method(Channel.prototype, "createCall");
+  return () => mock.calls.map(({ arguments: [path] }) => must(path.split("/").at(-1)));
+}
+
+/** Begins a call of each shape at the same time. */
+async function useEverything(db: RemoteDatabase): Promise<void> {
+  const handled: string[] = [];
+  const worker = db.events.work({ topic: "t" }, ({ id }) => void handled.push(id));
+  const users = db.bucket("users");
+  await Promise.all([
+    db.events.publish({ topic: "t", id: "a", at: 1, payload: "x" }),
+    db.transact(async (tx) => void (await tx.keys().set("key", "value"))),
+    users.insert({ _id: 1 }),
+  ]);
+  assert.equal(String(await db.keys.get("key")), "value");
+  assert.deepEqual(await users.find({}).toArray(), [{ _id: 1 }]);
+  await until(() => handled.length > 0);
+  await worker.close();
+  assert.equal(await db.events.eventState("t", "a"), "acknowledged");
+}
+
+test("calls, transactions, queries and workers share one stream", async (t) => {
+  const { remote } = await serveDatabase(t);
+  const streams = watchStreams(t);
+  await useEverything(remote);
+  assert.deepEqual(streams(), ["Exchange"]);
+});
+
+test("with a server of an earlier release each call has its own stream", async (t) => {
+  const { register } = Server.prototype;
+  t.mock.method(Server.prototype, "register", function (this: Server, ...args: unknown[]) {
+    return args[0] === exchangePath || Reflect.apply(register, this, args);
+  });
+  const { remote } = await serveDatabase(t);
+  const streams = watchStreams(t);
+  await useEverything(remote);
+  assert.equal(streams().lastIndexOf("Exchange"), 0);
+  for (const rpc of ["Publish", "Subscribe", "Ack", "Transact", "QueryDocuments"]) {
+    assert.ok(streams().includes(rpc), rpc);
+  }
+});
+
+test("a query that is not read does not hold up other calls", async (t) => {
+  const { remote } = await serveDatabase(t);
+  const text = "x".repeat(200_000);
+  const large = remote.bucket("large");
+  await Promise.all(Array.from({ length: 40 }, (_, _id) => large.insert({ _id, text })));
+  let count = 0;
+  for await (const { _id } of large.find({})) {
+    assert.equal(await remote.keys.increment("n"), BigInt(++count), String(_id));
+  }
+  assert.equal(count, 40);
+});
+
+test("a message that is too large for the server fails its call only", async (t) => {
+  const { address } = await serveDatabase(t);
+  const db = await connect(address);
+  t.after(() => db.close());
+  const streams = watchStreams(t);
+  const changed = db.zmap().watch("key");
+  const huge = Buffer.alloc(64 * 1024 * 1024);
+  const written = db.transact(async (tx) => tx.keys().set("key", huge), { retryMs: 0 });
+  await assert.rejects(written, /larger than max/);
+  await db.zmap().set("key", "value");
+  await changed;
+  assert.deepEqual(streams(), ["Exchange"]);
+});

@@ -1,0 +1,58 @@
+/**
+ * A gRPC channel whose calls share one stream (exchange.ts). With a server of an older release each
+ * call has its own stream.
+ */
+import { Channel, connectivityState } from "@grpc/grpc-js";
+import type { ChannelCredentials, ChannelOptions } from "@grpc/grpc-js";
+import type { Clock } from "../ports/clock.ts";
+import type { Call } from "./enveloped-call.ts";
+import { Exchange } from "./exchange.ts";
+
+/** Streams of much data, which would delay small calls and gain nothing. */
+const bulk = /\/(?:Replay|QuerySeries|StreamSeries)$/;
+
+export interface EnvelopeChannelOptions {
+  readonly credentials: ChannelCredentials;
+  readonly settings: ChannelOptions;
+  readonly clock: Clock;
+}
+
+export class EnvelopeChannel extends Channel {
+  readonly #clock: Clock;
+  #exchange: Exchange | undefined;
+  /** Holds for this connection: the next one may reach an upgraded server. */
+  #isUnsupported = false;
+
+  constructor(address: string, { credentials, settings, clock }: EnvelopeChannelOptions) {
+    super(address, credentials, settings);
+    this.#clock = clock;
+  }
+
+  /** The client sets no deadlines, and its calls have no parents. */
+  override createCall(path: string): Call {
+    if (this.getConnectivityState(false) !== connectivityState.READY) {
+      this.#isUnsupported = false;
+      // The server has asked to make no more calls over the connection of this exchange.
+      if (this.#exchange?.isAccepted === true) this.#exchange.retire();
+    }
+    if (this.#isUnsupported || bulk.test(path)) return this.plainCall(path);
+    if (this.#exchange?.isOpen !== true) {
+      this.#exchange = new Exchange({
+        clock: this.#clock,
+        plainCall: (each) => this.plainCall(each),
+        onUnsupported: () => (this.#isUnsupported = true),
+      });
+    }
+    return this.#exchange.createCall(path);
+  }
+
+  /** A call with an HTTP/2 stream of its own. */
+  plainCall(path: string): Call {
+    return super.createCall(path, Infinity, undefined, null, undefined);
+  }
+
+  override close(): void {
+    this.#exchange?.retire();
+    super.close();
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * A call that travels in envelopes, in the form that the gRPC library expects from a channel. If
+ * the server does not take it that way, it goes on as a call of its own.
+ */
+import { Metadata, status } from "@grpc/grpc-js";
+import type { experimental, StatusObject } from "@grpc/grpc-js";
+import { afterPromises, nextTurn } from "../ports/machine-time.ts";
+import { CallFlow } from "../protocols/grpc/envelopes/call-flow.ts";
+import { decodeMetadata, encodeMetadata } from "../protocols/grpc/envelopes/envelope.ts";
+import { envelope, kinds, requestBytesMax } from "../protocols/grpc/envelopes/envelope.ts";
+import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
+import type { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
+
+export type Call = experimental.CallStream;
+export type CallListener = Parameters<Call["start"]>[1];
+type SendContext = Parameters<Call["sendMessageWithContext"]>[0];
+
+/** A larger one would end the exchange, with all its calls. */
+const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
+
+/** The exchange that a call belongs to. */
+export interface Carrier {
+  readonly outbox: Pick<Outbox, "add">;
+  /** The call of the exchange itself, which knows the connection. */
+  readonly outer: Call;
+  /** The server has answered that it takes envelopes. */
+  readonly isAccepted: boolean;
+  /** A call with an HTTP/2 stream of its own. */
+  plainCall(path: string): Call;
+  onEnded(call: number): void;
+}
+
+export class EnvelopedCall implements Call {
+  readonly #id: number;
+  readonly #path: string;
+  readonly #carrier: Carrier;
+  readonly #flow: CallFlow;
+  #started: { readonly metadata: Metadata; readonly listener: CallListener } | undefined;
+  /** Kept for a plain call, as long as it is all that was sent and nothing was received. */
+  #firstMessage: Buffer | undefined;
+  #canStartAgain = true;
+  /** Lets the caller send its second message, once the server has accepted the exchange. */
+  #afterAccepted: (() => void) | undefined;
+  #isHalfClosed = false;
+  #hasMessages = false;
+  #status: StatusObject | undefined;
+  #hasEnded = false;
+  #plain: Call | undefined;
+
+  constructor(id: number, path: string, carrier: Carrier) {
+    this.#id = id;
+    this.#path = path;
+    this.#carrier = carrier;
+    this.#flow = new CallFlow(id, carrier.outbox, this);
+  }
+
+  start(metadata: Metadata, listener: CallListener): void {
+    this.#started = { metadata, listener };
+    const opening = { bytes: pathBytes(this.#path), metadata: encodeMetadata(metadata) };
+    this.#carrier.outbox.add(envelope(this.#id, kinds.open, opening));
+  }
+
+  sendMessageWithContext(context: SendContext, message: Buffer): void {
+    if (this.#plain !== undefined) return this.#plain.sendMessageWithContext(context, message);
+    if (message.length > MESSAGE_BYTES_MAX) {
+      const details = `Message larger than max (${message.length} vs ${MESSAGE_BYTES_MAX})`;
+      this.cancelWithStatus(status.RESOURCE_EXHAUSTED, details);
+    }
+    const { callback } = context;
+    if (this.#status !== undefined) return callback?.();
+    this.#canStartAgain &&= this.#firstMessage === undefined;
+    this.#firstMessage = this.#canStartAgain ? message : undefined;
+    if (callback === undefined) return this.#flow.send(message, undefined);
+    return this.#flow.send(message, () => {
+      if (this.#carrier.isAccepted) callback();
+      else this.#afterAccepted = callback;
+    });
+  }
+
+  halfClose(): void {
+    this.#isHalfClosed = true;
+    if (this.#plain !== undefined) this.#plain.halfClose();
+    else if (this.#status === undefined) this.#carrier.outbox.add(envelope(this.#id, kinds.end));
+  }
+
+  startRead(): void {
+    if (this.#plain === undefined) this.#flow.want();
+    else this.#plain.startRead();
+  }
+
+  cancelWithStatus(code: status, details: string): void {
+    if (this.#plain !== undefined) return this.#plain.cancelWithStatus(code, details);
+    if (this.#status === undefined) this.#carrier.outbox.add(envelope(this.#id, kinds.cancel));
+    this.#status = { code, details, metadata: new Metadata() };
+    this.#flow.close();
+    this.#carrier.onEnded(this.#id);
+    return afterPromises(() => this.#passStatus());
+  }
+
+  getPeer(): string {
+    return (this.#plain ?? this.#carrier.outer).getPeer();
+  }
+
+  getCallNumber(): number {
+    return this.#id;
+  }
+
+  /** Logins are metadata. */
+  setCredentials(): void {}
+
+  getAuthContext(): ReturnType<Call["getAuthContext"]> {
+    return this.#carrier.outer.getAuthContext();
+  }
+
+  /** Takes an envelope of the server. Unknown kinds are those of a later release. */
+  receive({ kind, bytes, number, metadata }: Envelope): void {
+    if (kind === kinds.refused) return this.startAgain();
+    this.#canStartAgain = false;
+    this.#firstMessage = undefined;
+    if (kind === kinds.message) this.#flow.receive(bytes);
+    else if (kind === kinds.read) this.#flow.wasRead(number);
+    else if (kind === kinds.headers) {
+      this.#started?.listener.onReceiveMetadata(decodeMetadata(metadata));
+    } else if (kind === kinds.status) {
+      this.end({ code: number, details: bytes.toString(), metadata: decodeMetadata(metadata) });
+    }
+    return undefined;
+  }
+
+  accepted(): void {
+    const callback = this.#afterAccepted;
+    this.#afterAccepted = undefined;
+    callback?.();
+  }
+
+  /** The server has not begun it, and will not in this exchange. */
+  startAgain(): void {
+    const started = this.#started;
+    const plain = this.#canStartAgain ? this.#plainCall() : undefined;
+    if (started === undefined || plain === undefined) {
+      const details = "Server is shutting down";
+      return this.end({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
+    }
+    this.#plain = plain;
+    this.#carrier.onEnded(this.#id);
+    plain.start(started.metadata, started.listener);
+    if (this.#flow.isWanted) plain.startRead();
+    if (this.#firstMessage !== undefined) this.#sendAgain(plain, this.#firstMessage);
+    return this.#isHalfClosed ? plain.halfClose() : undefined;
+  }
+
+  #plainCall(): Call | undefined {
+    try {
+      return this.#carrier.plainCall(this.#path);
+    } catch {
+      // The channel was closed meanwhile.
+      return undefined;
+    }
+  }
+
+  #sendAgain(plain: Call, message: Buffer): void {
+    this.#firstMessage = undefined;
+    const callback = (): void => {
+      this.#flow.wasRead(Infinity);
+      this.accepted();
+    };
+    plain.sendMessageWithContext({ callback }, message);
+  }
+
+  /** The listener gets the status after the messages that were received. */
+  end(received: StatusObject): void {
+    this.#status = received;
+    this.#carrier.onEnded(this.#id);
+    this.#flow.receiveEnd();
+  }
+
+  onMessage(message: Buffer): void {
+    this.#hasMessages = true;
+    this.#started?.listener.onReceiveMessage(message);
+  }
+
+  onEnd(): void {
+    // A stream emits a failure at once, ahead of the messages in its buffer.
+    if (this.#hasMessages && this.#status?.code !== status.OK) nextTurn(() => this.#passStatus());
+    else this.#passStatus();
+  }
+
+  #passStatus(): void {
+    if (this.#hasEnded || this.#status === undefined) return;
+    this.#hasEnded = true;
+    this.#started?.listener.onReceiveStatus(this.#status);
+  }
+}
+
+/** There are as many as rpcs. */
+const paths = new Map<string, Buffer>();
+
+function pathBytes(path: string): Buffer {
+  let bytes = paths.get(path);
+  if (bytes === undefined) paths.set(path, (bytes = Buffer.from(path)));
+  return bytes;
+}

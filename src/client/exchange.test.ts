@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { status } from "@grpc/grpc-js";
+import { fakeExchange } from "../../test/support/fake-exchange.ts";
+import { envelope, kinds } from "../protocols/grpc/envelopes/envelope.ts";
+import { IDLE_MS } from "./exchange.ts";
+
+test("an exchange ends when it has had no calls for a while, and only then", async () => {
+  const { exchange, begin, answer, clock, plain } = fakeExchange();
+  for (let call = 1; call <= 6; call++) {
+    begin("/short");
+    answer(envelope(call, kinds.status));
+    await clock.advance(IDLE_MS / 2);
+  }
+  begin("/long");
+  await clock.advance(10 * IDLE_MS);
+  assert.equal(exchange.isOpen, true);
+  answer(envelope(7, kinds.status));
+  await clock.advance(2 * IDLE_MS);
+  assert.deepEqual([exchange.isOpen, plain[0]?.steps.at(-1)], [false, "cancel"]);
+});
+
+test("when the server announces its shutdown, the calls in progress go on", () => {
+  const { exchange, begin, answer, plain } = fakeExchange();
+  const { heard } = begin("/a");
+  answer(envelope(0, kinds.refused));
+  assert.deepEqual([exchange.isOpen, plain[0]?.steps.includes("cancel")], [false, false]);
+  answer(envelope(1, kinds.status));
+  assert.deepEqual([heard, plain[0]?.steps.at(-1)], [[status.OK], "cancel"]);
+});
+
+for (const code of [status.OK, status.UNIMPLEMENTED]) {
+  test(`calls that an exchange left unanswered with ${status[code]} are made again`, () => {
+    const { begin, end, plain } = fakeExchange();
+    const { call, heard, send } = begin("/a");
+    send("request");
+    call.halfClose();
+    end(code);
+    assert.deepEqual([plain[1]?.steps, heard], [["/a", "request", "end"], []]);
+  });
+}
+
+test("calls of an exchange that breaks fail, and are not made again", () => {
+  const { begin, end, plain } = fakeExchange();
+  const { heard, send } = begin("/a");
+  send("request");
+  end(status.UNAVAILABLE);
+  assert.deepEqual([heard, plain.length], [[status.UNAVAILABLE], 1]);
+});

@@ -1,0 +1,135 @@
+/**
+ * The client's end of EnvelopeService.Exchange: many calls on one stream.
+ *
+ *   open ──(idle, or the server or the channel closes)──▶ retired ──(no calls left)──▶ ended
+ *
+ * An open stream keeps the process alive, and a node that shuts down waits for it. So an exchange
+ * without calls ends soon, and the next call opens another one.
+ */
+import { Metadata, status } from "@grpc/grpc-js";
+import type { StatusObject } from "@grpc/grpc-js";
+import { toCronosError } from "../base/errors.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
+import { EnvelopeReader, exchangePath, kinds } from "../protocols/grpc/envelopes/envelope.ts";
+import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
+import { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
+import { EnvelopedCall } from "./enveloped-call.ts";
+import type { Call, Carrier } from "./enveloped-call.ts";
+
+/** An exchange ends after one to two such intervals without calls. */
+export const IDLE_MS = 250;
+
+export interface ExchangeOptions {
+  readonly clock: Clock;
+  plainCall(path: string): Call;
+  /** The server is of a release without envelopes. */
+  onUnsupported(): void;
+}
+
+export class Exchange implements Carrier {
+  readonly outer: Call;
+  readonly outbox: Outbox;
+  isAccepted = false;
+  readonly #options: ExchangeOptions;
+  readonly #calls = new Map<number, EnvelopedCall>();
+  #lastId = 0;
+  #idle: Timer | undefined;
+  #state: "open" | "retired" | "ended" = "open";
+
+  constructor(options: ExchangeOptions) {
+    this.#options = options;
+    const outer = options.plainCall(exchangePath);
+    this.outer = outer;
+    this.outbox = new Outbox({
+      write: (message, callback) => outer.sendMessageWithContext({ callback }, message),
+      onEmpty: () => this.#endIfDone(),
+    });
+    outer.start(new Metadata(), {
+      onReceiveMetadata: () => this.#accepted(),
+      onReceiveMessage: (message: Buffer) => this.#received(message),
+      onReceiveStatus: (received) => this.#ended(received),
+    });
+    outer.startRead();
+  }
+
+  /** Whether it takes new calls. */
+  get isOpen(): boolean {
+    return this.#state === "open";
+  }
+
+  /** The call must be started at once. */
+  createCall(path: string): Call {
+    const call = new EnvelopedCall(++this.#lastId, path, this);
+    this.#calls.set(this.#lastId, call);
+    return call;
+  }
+
+  /** Takes no more calls; those in progress go on. */
+  retire(): void {
+    if (this.#state === "open") this.#state = "retired";
+    this.#idle?.cancel();
+    this.#endIfDone();
+  }
+
+  plainCall(path: string): Call {
+    return this.#options.plainCall(path);
+  }
+
+  onEnded(call: number): void {
+    this.#calls.delete(call);
+    if (this.#calls.size > 0) return;
+    if (this.#state !== "open") this.#endIfDone();
+    else if (this.#idle === undefined) this.#retireIfIdle();
+  }
+
+  /** One timer for many calls: a timer for each would cost more than the call. */
+  #retireIfIdle(): void {
+    const lastId = this.#lastId;
+    this.#idle = this.#options.clock.after(IDLE_MS, () => {
+      this.#idle = undefined;
+      if (this.#lastId === lastId) this.retire();
+      else if (this.#calls.size === 0) this.#retireIfIdle();
+    });
+  }
+
+  /** Cancelled and not half-closed: a server that is frozen must not keep the process alive. */
+  #endIfDone(): void {
+    if (this.#state !== "retired" || this.#calls.size > 0) return;
+    this.#state = "ended";
+    this.outer.cancelWithStatus(status.CANCELLED, "No calls are left");
+  }
+
+  #accepted(): void {
+    this.isAccepted = true;
+    for (const call of this.#calls.values()) call.accepted();
+  }
+
+  #received(message: Buffer): void {
+    const reader = new EnvelopeReader(message);
+    for (let next = this.#next(reader); next !== undefined; next = this.#next(reader)) {
+      if (next.kind === kinds.refused) this.retire();
+      this.#calls.get(next.call)?.receive(next);
+    }
+    this.outer.startRead();
+  }
+
+  #next(reader: EnvelopeReader): Envelope | undefined {
+    try {
+      return reader.next();
+    } catch (error) {
+      this.outer.cancelWithStatus(status.INTERNAL, toCronosError(error).message);
+      return undefined;
+    }
+  }
+
+  #ended(received: StatusObject): void {
+    this.#state = "ended";
+    this.#idle?.cancel();
+    const isUnsupported = received.code === status.UNIMPLEMENTED;
+    if (isUnsupported) this.#options.onUnsupported();
+    for (const call of this.#calls.values()) {
+      if (isUnsupported || received.code === status.OK) call.startAgain();
+      else call.end(received);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * One request and one answer, straight on the channel. The library's client would add an event
+ * emitter, interceptors and a stack trace to each call, which cost more than the call in envelopes.
+ */
+import { status } from "@grpc/grpc-js";
+import type { Metadata, StatusObject } from "@grpc/grpc-js";
+import { toCronosError } from "../base/errors.ts";
+import type { Method } from "../protocols/grpc/messages/proto-file.ts";
+import type { EnvelopeChannel } from "./envelope-channel.ts";
+
+/** A larger request gets its own stream, so that small calls can overtake it. */
+const ENVELOPED_BYTES_MAX = 1024 * 1024;
+
+export interface UnaryRequest {
+  readonly method: Method;
+  /** A Buffer is encoded already. */
+  readonly request: object;
+  readonly metadata: Metadata;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** How one try of a call ended. */
+export type Outcome =
+  | { readonly answer: object }
+  | { readonly failure: StatusObject; readonly wasSent: boolean };
+
+export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise<Outcome> {
+  const { method, request, metadata, signal } = asked;
+  const bytes = Buffer.isBuffer(request) ? request : method.requestSerialize(request);
+  const isLarge = bytes.length > ENVELOPED_BYTES_MAX;
+  const call = isLarge ? channel.plainCall(method.path) : channel.createCall(method.path);
+  const abort = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
+  signal?.addEventListener("abort", abort, { once: true });
+  return new Promise((resolve) => {
+    let answer: Buffer | undefined;
+    call.start(metadata, {
+      onReceiveMetadata: () => {},
+      onReceiveMessage: (message: Buffer) => (answer = message),
+      onReceiveStatus: (ended) => {
+        signal?.removeEventListener("abort", abort);
+        if (ended.code === status.OK) return resolve(decoded(method, answer, ended));
+        // Until a call is sent, its peer is the address that was asked for.
+        return resolve({ failure: ended, wasSent: call.getPeer() !== channel.getTarget() });
+      },
+    });
+    call.startRead();
+    call.sendMessageWithContext({}, bytes);
+    call.halfClose();
+  });
+}
+
+function decoded(method: Method, answer: Buffer | undefined, ended: StatusObject): Outcome {
+  let details = "No message received";
+  try {
+    if (answer !== undefined) return { answer: method.responseDeserialize(answer) };
+  } catch (error) {
+    details = `Response message parsing error: ${toCronosError(error).message}`;
+  }
+  return { failure: { ...ended, code: status.INTERNAL, details }, wasSent: true };
+}

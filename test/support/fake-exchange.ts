@@ -1,0 +1,54 @@
+/** The client's end of an exchange over calls that a test answers by hand. */
+import { Metadata } from "@grpc/grpc-js";
+import { must } from "../../src/base/assert.ts";
+import type { Call, CallListener } from "../../src/client/enveloped-call.ts";
+import { Exchange } from "../../src/client/exchange.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { encodeEnvelopes } from "../../src/protocols/grpc/envelopes/envelope.ts";
+import type { Envelope } from "../../src/protocols/grpc/envelopes/envelope.ts";
+
+export function fakeExchange() {
+  const clock = new SimulatedClock();
+  /** What was done with each call that has its own stream; the first is the exchange. */
+  const plain: { readonly steps: string[]; listener?: CallListener }[] = [];
+  const plainCall = (path: string): Call => {
+    const seen: (typeof plain)[number] = { steps: [path] };
+    plain.push(seen);
+    const call: Partial<Call> = {
+      start: (_metadata, listener) => void (seen.listener = listener),
+      startRead: () => {},
+      halfClose: () => void seen.steps.push("end"),
+      cancelWithStatus: () => void seen.steps.push("cancel"),
+      sendMessageWithContext: ({ callback }, message) => {
+        seen.steps.push(message.toString());
+        callback?.();
+      },
+    };
+    return call as Call;
+  };
+  const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {} });
+  const outer = must(plain[0]?.listener);
+  /** Starts a call; `heard` has its messages and its status. */
+  const begin = (path: string) => {
+    const heard: (string | number)[] = [];
+    const call = exchange.createCall(path);
+    call.start(new Metadata(), {
+      onReceiveMetadata: () => {},
+      onReceiveMessage: (message: Buffer) => void heard.push(message.toString()),
+      onReceiveStatus: ({ code }) => void heard.push(code),
+    });
+    const send = (text: string, callback = () => {}): void => {
+      call.sendMessageWithContext({ callback }, Buffer.from(text));
+    };
+    return { call, heard, send };
+  };
+  return {
+    clock,
+    exchange,
+    plain,
+    begin,
+    accept: () => outer.onReceiveMetadata(new Metadata()),
+    answer: (...envelopes: Envelope[]) => outer.onReceiveMessage(encodeEnvelopes(envelopes)),
+    end: (code: number) => outer.onReceiveStatus({ code, details: "", metadata: new Metadata() }),
+  };
+}
