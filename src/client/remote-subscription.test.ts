@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { Metadata } from "@grpc/grpc-js";
 import { FakeEncodedEvents, fakeDelivery } from "../../test/support/fake-encoded-events.ts";
 import type { FakeEncodedSubscription } from "../../test/support/fake-events.ts";
 import { listenFake, serveFakeEvents } from "../../test/support/grpc-fixture.ts";
@@ -8,8 +10,14 @@ import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
+import { EventEncoder } from "../models/events/messages/event-encoder.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { encodeDelivery } from "../protocols/grpc/messages/encode-delivery.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
+import { RemoteAcks } from "./remote-acks.ts";
+import type { RemoteCalls } from "./remote-calls.ts";
+import { RemoteSubscription } from "./remote-subscription.ts";
 
 async function remote(t: TestContext, options: ConnectOptions = {}) {
   const fake = new FakeEncodedEvents();
@@ -46,6 +54,7 @@ test("RemoteSubscription gives events that are acknowledged one by one", async (
     subscriptionId: "",
     handlers: 1,
     heldIds: [],
+    takesByPriority: true,
   });
   for (const id of ["a", "b", "gone"]) subscriber.deliver(fakeDelivery(id, [id]));
   const seen: string[] = [];
@@ -206,4 +215,25 @@ test("RemoteSubscription.close ends a waiting loop without an error", async (t) 
   await held(0);
   await subscription.close();
   assert.equal((await next).done, true);
+});
+
+test("RemoteSubscription keeps the order of arrival for an older server", async () => {
+  const stream = Object.assign(new EventEmitter(), { write() {}, cancel() {} });
+  const calls = { stream: () => stream } as unknown as RemoteCalls;
+  const parts = { calls, acks: new RemoteAcks(calls), clock: new SimulatedClock(), handlers: 1 };
+  const options = { topic: "t", group: "g" };
+  const subscription = new RemoteSubscription(options, { ...parts, warn() {}, ended() {} });
+  stream.emit("metadata", new Metadata());
+  for (const [id, priority] of Object.entries({ usual: 0, urgent: 9 })) {
+    const encoder = new EventEncoder();
+    encoder.add({ topic: "t", id, at: 1, payload: "p", priority });
+    const bytes = encoder.bytes.subarray(0, encoder.length);
+    const events = [{ bytes, partition: 0, offset: 0, createdAt: 1 }];
+    stream.emit("data", encodeDelivery({ deliveryId: id, attempt: 1, ackTimeoutMs: 1000, events }));
+  }
+  const taken = [await subscription.take(), await subscription.take()];
+  assert.deepEqual(taken.map((event) => [event?.id, event?.priority]), [
+    ["usual", 0],
+    ["urgent", 9],
+  ]);
 });

@@ -16,7 +16,6 @@ import { status } from "@grpc/grpc-js";
 import type { ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { Fifo } from "../base/fifo.ts";
 import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
 import { eventsOf } from "../engine/events/event-source.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
@@ -26,9 +25,10 @@ import { RealRandom } from "../ports/real-random.ts";
 import { errorOfStatus } from "../protocols/grpc/messages/grpc-status.ts";
 import type { SubscribeRequest } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
-import { warningMetadata } from "../protocols/grpc/services/subscribe.ts";
+import { byPriorityMetadata, warningMetadata } from "../protocols/grpc/services/subscribe.ts";
 import type { ConnectionWarnings } from "./connection-warnings.ts";
 import { decodeSingleDelivery } from "./decode-delivery.ts";
+import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { RemoteAcks } from "./remote-acks.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { RemoteEvent } from "./remote-event.ts";
@@ -38,7 +38,7 @@ const backoffMsMin = 50;
 const backoffMsMax = 400;
 
 /**
- * If a handler blocks the event loop for this long, messages that arrived meanwhile are read first.
+ * If handlers block the event loop for this long, messages that arrived meanwhile are read first.
  */
 const BLOCKED_MS = 10;
 
@@ -77,7 +77,9 @@ export class RemoteSubscription implements EventSource {
   #resumeId = "";
   /** Monotonic ms, while there is no connection. */
   #lostAt: number | undefined;
-  readonly #fetched = new Fifo<RemoteEvent>();
+  readonly #fetched = new PrefetchBuffer<RemoteEvent>();
+  /** The server of this connection lets urgent events overtake others in the buffer. */
+  #isByPriority = false;
   /** Events that were taken and not answered, by delivery id. */
   readonly #inWork = new Map<string, RemoteEvent>();
   /** Settled events whose acknowledgement the server may not have yet, by delivery id. */
@@ -88,7 +90,7 @@ export class RemoteSubscription implements EventSource {
   #credits = 0;
   #waiting: (() => void)[] = [];
   #isWaking = false;
-  /** When the last event was taken, if the event loop had no turn since. */
+  /** When the first event of this turn of the event loop was taken. */
   #takenAt: number | undefined;
   /** Nothing was read from then on until now. */
   #deafSince: number | undefined;
@@ -143,6 +145,7 @@ export class RemoteSubscription implements EventSource {
   async take(): Promise<TakenEvent | undefined> {
     for (;;) {
       await this.#readOn();
+      const isOvertaking = this.#fetched.isNextOvertaking;
       const event = this.#fetched.shift();
       if (event !== undefined) {
         if (event.isTakenAway || !(await event.isStillOurs())) continue;
@@ -150,6 +153,8 @@ export class RemoteSubscription implements EventSource {
         if (this.#end !== undefined) continue;
         this.#inWork.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
+        // The server assumes that handlers take events in the order in which it sent them.
+        if (isOvertaking) event.keep();
         this.#taken();
         return event;
       }
@@ -167,16 +172,16 @@ export class RemoteSubscription implements EventSource {
 
   #taken(): void {
     const { clock } = this.#parts;
-    const at = clock.monotonic();
-    this.#takenAt = at;
+    if (this.#takenAt !== undefined) return;
+    this.#takenAt = clock.monotonic();
     clock.soon(() => {
-      if (this.#takenAt === at) this.#takenAt = undefined;
+      this.#takenAt = undefined;
     });
   }
 
   /**
-   * Reads what came while a handler let nothing else run: events may have been taken back. What it
-   * did is acknowledged, too, before the next one does the same.
+   * Reads what came while handlers let nothing else run: events may have been taken back, or be
+   * more urgent. What they did is acknowledged, too, before the next ones do the same.
    */
   async #readOn(): Promise<void> {
     const { clock } = this.#parts;
@@ -226,7 +231,9 @@ export class RemoteSubscription implements EventSource {
     const stream = this.#parts.calls.stream("EventService", "Subscribe");
     this.#stream = stream;
     this.#credits = 0;
+    this.#isByPriority = false;
     stream.on("metadata", (metadata: Metadata) => {
+      this.#isByPriority = metadata.get(byPriorityMetadata).length > 0;
       const [warning] = metadata.get(warningMetadata);
       if (warning !== undefined && !this.#wasOpen) this.#parts.warn(warning.toString());
       this.#wasOpen = true;
@@ -270,7 +277,8 @@ export class RemoteSubscription implements EventSource {
     const listener = { onAnswered, onSettled, onLost };
     const receivedAt = this.#deafSince ?? clock.monotonic();
     const parts = { acks, clock, ...listener, isReturning: this.#isReturning, receivedAt };
-    this.#fetched.push(new RemoteEvent(delivery, parts));
+    const event = new RemoteEvent(delivery, parts);
+    this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
   }
 
@@ -360,5 +368,6 @@ function subscribeRequest(options: SubscribeOptions, handlers: number): Subscrib
     held_delivery_ids: [],
     occupied_handlers: 0,
     leaves: false,
+    by_priority: options.group !== undefined,
   };
 }

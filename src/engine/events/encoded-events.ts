@@ -100,6 +100,11 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
   readonly batchSize?: number;
   /** So many handlers take deliveries, in the order in which they come. Default 1. */
   readonly handlers?: number;
+  /**
+   * With a group: they take the most urgent delivery first, and extend it at once if it overtakes
+   * another one. Urgent events are then sent although the buffer is full.
+   */
+  readonly takesByPriority?: boolean;
   /** So many of them still work on revoked events. */
   readonly occupied?: number;
   /**

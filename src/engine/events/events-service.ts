@@ -294,7 +294,8 @@ export class EventsService
     const isResumed = asked.group === undefined && resumeId !== undefined;
     const from = isResumed ? resumeTarget(this.#model, resumeId, asked) : asked.from;
     const warning = this.#parts.topics.mistyped(asked.topic, this.#isVisible);
-    const request = { ...asked, from, handlers, heldIds, moved, privateGroup };
+    const takesByPriority = options.takesByPriority === true;
+    const request = { ...asked, from, handlers, heldIds, moved, privateGroup, takesByPriority };
     const member = await consumers.subscribe(request, subscriber);
     if (occupied > 0) dispatcher.occupy(member, occupied);
     const sent = member.group.ephemeral ? new SentPosition(this.#model, member) : undefined;

@@ -155,3 +155,26 @@ test("a private subscriber keeps its deliveries, and each keeps its time", async
     ["t-0", "t-2"],
   );
 });
+
+test("an urgent event is sent beyond the window from whichever shard has the topic", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 12);
+  const { inbox, subscription } = await world.subscribe({
+    topic: "t",
+    group: "g",
+    batchSize: 1,
+    heldIds: [],
+    takesByPriority: true,
+  });
+  subscription.allow(4);
+  await world.pass(20);
+  for (const [round, shard] of [1, 2].entries()) {
+    if (round > 0) await world.move("t", shard);
+    const urgent = { topic: "t", id: `urgent-${round}`, payload: "p", priority: 8 + round };
+    await world.done(world.events.publish(urgent));
+    await world.pass(20);
+    assert.deepEqual(inbox.ids.slice(4 + round), [urgent.id]);
+  }
+  assert.deepEqual(inbox.told, []);
+});

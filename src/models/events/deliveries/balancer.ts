@@ -6,7 +6,8 @@
  * that has been silent for a second may hold more and more, if no other member acknowledges
  * anything.
  *
- * Events in the buffer of a busy member move to an idle one.
+ * Events in the buffer of a busy member move to an idle one. Urgent events also move to a member
+ * that has handled a less urgent event from start to end while they waited.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Delivery, Group, Member, TakenRetry, TakenSpan } from "../groups/group.ts";
@@ -41,10 +42,12 @@ export class Balancer {
 
   /** Checks the group repeatedly, as long as something is in the wrong place. */
   watch(group: Group): void {
-    if (group.look !== undefined || !(hasSurplus(group) || isUneven(group))) return;
+    if (group.look !== undefined) return;
+    if (!hasSurplus(group) && !isUneven(group) && !mayInvertPriorities(group)) return;
     group.look = this.#clock.after(LOOK_MS, () => {
       group.look = undefined;
       if (this.#closed) return;
+      if (mayInvertPriorities(group)) this.#shareUrgent(group);
       if (isUneven(group)) this.#share(group);
       else this.#handOutSurplus(group);
     });
@@ -83,6 +86,41 @@ export class Balancer {
     }
     this.watch(group);
   }
+
+  /**
+   * That the other member has only started an event is not enough: an urgent event would go back
+   * and forth between two slow members, and always miss the moment when a handler is free.
+   */
+  #shareUrgent(group: Group): void {
+    const old = this.#clock.monotonic() - BUFFERED_MS;
+    const members = Array.from(group.members.values());
+    for (const member of members) {
+      if (!canShare(member)) continue;
+      const quicker = members.filter(({ doneStartedAt, takesByPriority, isPaced }) => {
+        return doneStartedAt > member.doneStartedAt && takesByPriority && isPaced;
+      });
+      if (quicker.length === 0) continue;
+      const waiting = member.waiting.filter((delivery) => {
+        return delivery.sentAt <= old && quicker.some((other) => hasPassed(other, delivery));
+      });
+      if (waiting.length === 0) continue;
+      member.pace.stalled(member.inWork);
+      this.#dispatcher.takeBack(member, waiting, "Another consumer was quicker");
+    }
+  }
+}
+
+/** The member could have had the delivery, and has handled a less urgent one since it was sent. */
+function hasPassed(member: Member, { sentAt, priority, spans, retries }: Delivery): boolean {
+  if (member.doneStartedAt <= sentAt || member.donePriority >= priority) return false;
+  return [...spans, ...retries].every(({ at }) => member.partitions.includes(at));
+}
+
+/** One member's buffer may hold more urgent events than another member works on. */
+function mayInvertPriorities({ members, topic }: Group): boolean {
+  if (members.size < 2 || topic.priorities.length === 0) return false;
+  for (const member of members.values()) if (canShare(member)) return true;
+  return false;
 }
 
 /** Its buffer holds something, and it supports revocations. */

@@ -59,7 +59,8 @@ export interface SubscribeRequest {
   readonly moved?: MovedMember | undefined;
   /** Of a divided topic: its ephemeral group, which is the same on all shards. */
   readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
-  /** See MemberOptions. */
+  /** These two: see MemberOptions. */
+  readonly takesByPriority?: boolean;
   readonly isBrief?: boolean;
 }
 
@@ -368,8 +369,10 @@ export class Consumers {
     return Array.from(members ?? []).some(({ isWatching }) => isWatching);
   }
 
-  #keepPace({ member, events, sentAt, startedAt }: Delivery): void {
+  #keepPace({ member, events, sentAt, startedAt, priority }: Delivery): void {
     if (member === undefined) return;
+    member.doneStartedAt = startedAt ?? sentAt;
+    member.donePriority = priority;
     const now = this.#options.clock.monotonic();
     const workMs = now - (startedAt ?? sentAt);
     member.pace.acknowledged(events.length, { now, workMs, isFull: member.credits <= 0 });
@@ -499,6 +502,7 @@ export class Consumers {
       creditsMax,
       handlers,
       isReturning: request.heldIds !== undefined,
+      takesByPriority: request.takesByPriority === true && !group.ephemeral,
       isBrief: request.isBrief === true,
     });
     member.join();

@@ -1,33 +1,26 @@
 /**
- * Delivers fired events to the members of groups, as far as their credits and sockets allow, and
- * tracks since when a handler has had each event.
- *
- * pump(group) runs at most once per turn of the event loop and group, however many reasons there
- * are: something fired, a retry is due, credits came back, a socket drained, a member joined.
+ * Tracks the deliveries that pump.ts makes for the members of groups, and since when a handler has
+ * had each of them.
  *
  * A consumer over the network buffers events, and does not report when its handler takes the next
  * one. Handlers take events in order, so this is inferred: the first deliveries, one for each
- * handler, are in work, and so is everything sent before a delivery that is acknowledged.
+ * handler, are in work, and so is everything sent before a delivery that is acknowledged. A
+ * consumer that takes an urgent event out of turn does report that: see overtaking.ts.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
-import { Balancer } from "./balancer.ts";
 import { CancelledWork } from "./cancelled-work.ts";
-import { Draft } from "../groups/draft.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
-import type { DeliveryHooks, Group, Member, TakenRetry, TakenSpan } from "../groups/group.ts";
+import type { DeliveryContent, DeliveryHooks, Group, Member } from "../groups/group.ts";
+import type { TakenRetry, TakenSpan } from "../groups/group.ts";
 import { Limiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";
-import { park } from "../groups/park.ts";
+import { wronglyStarted } from "./overtaking.ts";
+import { isPaused, Pump } from "./pump.ts";
 import { readSent } from "./recall.ts";
-
-/** Pause before a group is looked at again that could not be written to, or handed events. */
-const WRITE_AGAIN_MS = 1000;
-/** Deliveries of one pump before the event loop gets its turn. */
-const DELIVERIES_PER_PUMP = 64;
 
 /** Reports of the dispatcher. */
 export interface DispatchListener {
@@ -50,15 +43,12 @@ export class Dispatcher {
   readonly cancelledWork: CancelledWork;
   readonly #shard: Shard;
   readonly #clock: Clock;
-  /** For retries, which wait for a time of the wall clock. */
-  readonly #alarm: Alarm;
   /** For deliveries: a clock step neither ends nor extends the time to acknowledge. */
   readonly #timeouts: Alarm;
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
-  readonly #balancer: Balancer;
+  readonly #pump: Pump;
   #inFlightEvents = 0;
-  #closed = false;
 
   constructor(options: {
     readonly shard: Shard;
@@ -70,12 +60,11 @@ export class Dispatcher {
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
-    this.#alarm = options.alarm;
     this.#timeouts = options.timeouts;
     this.#listener = options.listener;
     this.open = options.open;
     this.cancelledWork = new CancelledWork(options.clock, options.timeouts);
-    this.#balancer = new Balancer(options.clock, this);
+    this.#pump = new Pump(options, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.nameOf(delivery),
       read: (delivery, event) => readSent(this.#shard.tip, delivery, event),
@@ -117,16 +106,20 @@ export class Dispatcher {
 
   /** What was assumed to be in work, but has no handler, waits in the member's buffer. */
   buffer(member: Member): void {
-    const { handlers = Infinity, occupied, buffered } = member;
+    const { handlers = Infinity, occupied } = member;
     const inWork = Array.from(member.deliveries).filter(({ startedAt }) => startedAt !== undefined);
-    const waiting = inWork.slice(Math.max(0, handlers - occupied));
-    for (const delivery of waiting) {
+    this.#stop(member, inWork.slice(Math.max(0, handlers - occupied)));
+  }
+
+  /** No handler has these deliveries after all: they are the first in the member's buffer. */
+  #stop(member: Member, deliveries: readonly Delivery[]): void {
+    for (const delivery of deliveries) {
       delivery.startedAt = undefined;
       member.inWork--;
       this.#timeouts.cancel(delivery);
       this.#listener.stopped(delivery);
     }
-    member.refill([...waiting, ...buffered]);
+    member.refill([...deliveries, ...member.buffered]);
     this.#startNext(member);
   }
 
@@ -146,9 +139,16 @@ export class Dispatcher {
     member.hasAnswered = true;
     // Handlers take deliveries in order, so earlier ones have been taken, too.
     if (member.handlers === undefined || delivery.startedAt !== undefined) return;
+    const overtaken: Delivery[] = [];
     while (member.buffered.size > 0 && delivery.startedAt === undefined) {
-      this.start(member.buffered.shift() as Delivery);
+      const next = member.buffered.shift() as Delivery;
+      if (member.takesByPriority && next.priority < delivery.priority) overtaken.push(next);
+      else this.start(next);
     }
+    if (overtaken.length > 0) member.refill([...overtaken, ...member.buffered]);
+    if (!member.takesByPriority || member.lowestPriority >= delivery.priority) return;
+    const wrong = wronglyStarted(member, delivery);
+    if (wrong.length > 0) this.#stop(member, wrong);
   }
 
   /** A handler has the delivery, and its consumer is not back yet. */
@@ -171,6 +171,7 @@ export class Dispatcher {
     delivery.startedAt = undefined;
     member.deliveries.add(delivery);
     member.hold(events.length);
+    member.lowestPriority = Math.min(member.lowestPriority, delivery.priority);
     this.open.add(delivery);
     if (delivery.keys === undefined) this.count(delivery);
     this.start(delivery);
@@ -339,106 +340,12 @@ export class Dispatcher {
   }
 
   close(): void {
-    this.#closed = true;
-    this.#balancer.close();
+    this.#pump.close();
     this.#timeouts.close();
   }
 
   requestPump(group: Group): void {
-    if (group.pumpScheduled || group.available.size === 0 || this.#closed) return;
-    group.pumpScheduled = true;
-    this.#clock.soon(() => {
-      group.pumpScheduled = false;
-      if (!this.#closed) this.#pump(group);
-    });
-  }
-
-  #pump(group: Group): void {
-    const now = this.#clock.now();
-    let made = 0;
-    let hasMore = false;
-    if (isPaused(group)) return;
-    if (!this.#shard.isCurrent) return this.#pumpLater(group);
-    // A member that gets a delivery goes to the end of `available`, so this loop comes to it again.
-    for (const member of group.available) {
-      const room = group.limiter?.room() ?? Number.POSITIVE_INFINITY;
-      if (room <= 0) return;
-      // One that is stuck is tried all the same where there is no other.
-      const partitions = member.isStuck
-        ? member.partitions.filter((at) => !group.isServed(at))
-        : member.partitions;
-      const draft = this.#compose(member, partitions, { now, room });
-      if (draft.hasParked && !this.#park(group, draft)) return;
-      if (!draft.isEmpty) {
-        const delivery = new Delivery({ group, member }, draft, this.#hooks);
-        this.#handOut(delivery, member);
-        hasMore = ++made >= DELIVERIES_PER_PUMP;
-        if (hasMore) break;
-        continue;
-      }
-      hasMore ||= draft.hasParked || partitions.some((at) => at.isBehind);
-      // Other members cannot find anything where one with all partitions found nothing.
-      if (partitions.length === group.partitions.size) break;
-    }
-    if (hasMore && group.available.size > 0) this.requestPump(group);
-    else this.#balancer.watch(group);
-  }
-
-  /**
-   * Takes the events that can be delivered to the member now, and parks those whose key is at its
-   * limit.
-   */
-  #compose(
-    member: Member,
-    partitions: readonly GroupPartition[],
-    at: { readonly now: number; readonly room: number },
-  ): Draft {
-    const { now, room } = at;
-    const countMax = Math.min(member.credits, member.pace.batch, room);
-    const draft = new Draft(this.#shard, countMax, member.group.limiter);
-    // Of partitions with the same priority each is looked at first in turn.
-    const { turns } = member;
-    for (let first = 0, next = 0; first < partitions.length && draft.hasRoom; first = next) {
-      const { priority } = (partitions[first] as GroupPartition).partition;
-      while (partitions[next]?.partition.priority === priority) next++;
-      const turn = (turns.get(priority) ?? 0) % (next - first);
-      turns.set(priority, turn + 1);
-      const places = partitions.slice(first + turn, next);
-      for (let k = first; k < first + turn; k++) places.push(partitions[k] as GroupPartition);
-      this.#fill(draft, places, now);
-    }
-    return draft;
-  }
-
-  /** Takes what the places have for the draft: first what has waited already, then the earliest. */
-  #fill(draft: Draft, places: readonly GroupPartition[], now: number): void {
-    for (const place of places) {
-      const { retries } = place;
-      retries.readDue(this.#shard.tip, now);
-      if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
-        this.#alarm.set(place, retries.nextAt);
-      }
-      draft.addRetry(place);
-      draft.addParked(place);
-      if (!draft.hasRoom) return;
-      place.fill(this.#shard.durable);
-    }
-    draft.addSpans(places);
-  }
-
-  /** False when nothing can be written now: the group is looked at again later. */
-  #park(group: Group, { parked }: Draft): boolean {
-    try {
-      park(this.#shard, group, parked);
-      return true;
-    } catch {
-      this.#pumpLater(group);
-      return false;
-    }
-  }
-
-  #pumpLater(group: Group): void {
-    this.#clock.after(WRITE_AGAIN_MS, () => this.requestPump(group));
+    this.#pump.request(group);
   }
 
   /** Holds the group to its limits, which changed or were read. */
@@ -472,23 +379,31 @@ export class Dispatcher {
   }
 
   /** A delivery without a member, to settle its events: only events in progress can be settled. */
-  unclaimed(group: Group, content: ConstructorParameters<typeof Delivery>[1]): Delivery {
+  unclaimed(group: Group, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group, member: undefined }, content, this.#hooks);
     delivery.sent();
     return delivery;
   }
 
-  #handOut(delivery: Delivery, member: Member): void {
+  /** A delivery that takes up the member's credits. The member learns of it in send(). */
+  assign(member: Member, content: DeliveryContent): Delivery {
+    const delivery = new Delivery({ group: member.group, member }, content, this.#hooks);
     const { events } = delivery;
     delivery.sentAt = this.#clock.monotonic();
     this.open.add(delivery);
     this.#inFlightEvents += events.length;
     member.deliveries.add(delivery);
     member.hold(events.length);
+    return delivery;
+  }
+
+  send(delivery: Delivery, member: Member): void {
+    const { events } = delivery;
     if (events.length === 0) {
       this.#listener.done(delivery);
       return;
     }
+    member.lowestPriority = Math.min(member.lowestPriority, delivery.priority);
     for (const { span } of delivery.spans) {
       if (!span.wasOut) this.#listener.fired(span.due, span.count);
     }
@@ -564,8 +479,4 @@ export class Dispatcher {
     const ms = doubt.begin(group.topic.settings.ackTimeoutMs, () => this.#startNext(member));
     this.#timeouts.setAfter(doubt, ms);
   }
-}
-
-function isPaused(group: Group): boolean {
-  return group.isPaused || group.topic.isPaused || group.topic.isLeaving;
 }

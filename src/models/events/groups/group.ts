@@ -97,6 +97,8 @@ export interface MemberOptions {
   readonly handlers: number | undefined;
   /** It comes back when its connection breaks, and its handlers continue meanwhile. */
   readonly isReturning: boolean;
+  /** Its handlers take the most urgent delivery first; see deliveries/overtaking.ts. */
+  readonly takesByPriority?: boolean;
   /** It is there while it waits for events, and leaves with them. */
   readonly isBrief?: boolean;
 }
@@ -108,6 +110,7 @@ export class Member {
   readonly subscriber: Subscriber;
   readonly handlers: number | undefined;
   readonly isReturning: boolean;
+  readonly takesByPriority: boolean;
   readonly isBrief: boolean;
   readonly pace: Pace;
   /** In the order in which they were delivered. */
@@ -125,6 +128,11 @@ export class Member {
   heardAt = Number.NEGATIVE_INFINITY;
   /** When it last acknowledged something, shard time. */
   acknowledgedAt: number | undefined;
+  /** Of the delivery that it acknowledged last: when a handler got it, and its priority. */
+  doneStartedAt = Number.NEGATIVE_INFINITY;
+  donePriority = 0;
+  /** None of its deliveries has a lower priority. May be too low: overtaking.ts corrects it. */
+  lowestPriority = Number.POSITIVE_INFINITY;
   /** Since when it may be allowed more although it is silent; see Balancer. */
   allowedAt: number | undefined;
   /** It acknowledged something, or rejected or extended it. */
@@ -152,6 +160,7 @@ export class Member {
     this.subscriber = options.subscriber;
     this.handlers = options.handlers;
     this.isReturning = options.isReturning;
+    this.takesByPriority = options.takesByPriority === true;
     this.isBrief = options.isBrief === true;
     this.turns = this.isBrief ? options.group.briefTurns : new Map();
     this.#limit = options.credits;
@@ -237,6 +246,10 @@ export class Member {
   want(events: number): void {
     this.#wanted = events;
     this.queueUp();
+  }
+
+  get isBlocked(): boolean {
+    return this.#isBlocked;
   }
 
   /** Its socket is full, or accepts data again. */
@@ -370,6 +383,8 @@ export class Delivery implements Sleeper {
   /** Undefined when no member has it: see recall.ts and leases.ts. */
   member: Member | undefined;
   readonly attempt: number;
+  /** Of its first event. */
+  readonly priority: number;
   /** What of a partition is void is taken out of these three when the group is moved there. */
   events: readonly EventSource[];
   spans: readonly TakenSpan[];
@@ -407,6 +422,7 @@ export class Delivery implements Sleeper {
     this.group = to.group;
     this.member = to.member;
     this.attempt = content.attempt;
+    this.priority = (content.spans[0] ?? content.retries[0])?.at.partition.priority ?? 0;
     this.events = content.events;
     this.spans = content.spans;
     this.retries = content.retries;

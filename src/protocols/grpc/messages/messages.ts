@@ -61,6 +61,7 @@ export interface SubscribeRequest {
   readonly occupied_handlers: number;
   readonly resume_id?: string;
   readonly leaves: boolean;
+  readonly by_priority: boolean;
 }
 
 export interface AckResponse {

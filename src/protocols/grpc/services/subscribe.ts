@@ -28,6 +28,9 @@ import type { SubscribeRequest } from "../messages/messages.ts";
 /** Header with a warning for the operators of the client; UTF-8. */
 export const warningMetadata = "cronos-warning-bin";
 
+/** Header that confirms `by_priority`. Earlier servers rely on the order of arrival. */
+export const byPriorityMetadata = "cronos-by-priority";
+
 /** Bytes that wait for one client's socket before the engine must pause. */
 const bufferedBytesMax = 2 * 1024 * 1024;
 
@@ -63,7 +66,13 @@ export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOpt
     ...whenSet("occupied", request.occupied_handlers),
     ...whenSet("resumeId", request.resume_id),
     ...(request.returns ? { heldIds: request.held_delivery_ids } : {}),
+    ...(takesByPriority(request) ? { takesByPriority: true } : {}),
   };
+}
+
+/** The resume ids of a private subscription depend on the order of its deliveries. */
+function takesByPriority(request: SubscribeRequest): boolean {
+  return request.by_priority && request.consumer_group !== "";
 }
 
 function startPosition(startOffset: number): StartPosition {
@@ -88,6 +97,7 @@ class CallSubscriber implements EncodedSubscriber {
   #full = false;
   #asked = false;
   #wantsRevocations = false;
+  #takesByPriority = false;
   /** Our own client accepts messages of any size. */
   #takesAll = false;
   /** The client continues a private subscription where this one ends. */
@@ -135,6 +145,7 @@ class CallSubscriber implements EncodedSubscriber {
   ): Promise<void> {
     this.#asked = true;
     this.#wantsRevocations = request.handlers > 0;
+    this.#takesByPriority = takesByPriority(request);
     this.#isResumable = request.consumer_group === "" && request.resume_id !== undefined;
     this.#takesAll = request.returns || this.#isResumable;
     if (this.#live.draining) {
@@ -161,6 +172,7 @@ class CallSubscriber implements EncodedSubscriber {
     const metadata = new Metadata();
     const { warning } = subscription;
     if (warning !== undefined) metadata.set(warningMetadata, Buffer.from(warning, "utf8"));
+    if (this.#takesByPriority) metadata.set(byPriorityMetadata, "1");
     this.#call.sendMetadata(metadata);
     if (this.#isResumable) {
       this.#call.write(encodeResumeId(subscription.resumeId() ?? ""));
