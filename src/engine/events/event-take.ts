@@ -111,6 +111,10 @@ export class EventTake implements EncodedTake, Subscriber {
     this.#deliveries = this.#deliveries.filter((each) => each !== delivery);
   }
 
+  dropped(): void {
+    this.#lookSoon();
+  }
+
   ended(reason: string): void {
     this.#end(new CronosError("CLOSED", `Take ended: ${reason}`));
   }
@@ -148,6 +152,8 @@ export class EventTake implements EncodedTake, Subscriber {
   }
 
   #look(member: Member): void {
+    // They have used up some of the group's rate. deliver() or dropped() follows.
+    if (member.heldBackEvents > 0) return;
     const { length } = this.#deliveries;
     const isGrowing = length > this.#seen;
     this.#seen = length;

@@ -66,6 +66,10 @@ export class GroupAdmin {
       return found;
     });
     this.#model.dispatcher.limit(group);
+    if (group.limiter?.storesStarts === true) {
+      // The starts under a shorter rate were only in memory.
+      await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));
+    }
     return groupInfo(group);
   }
 

@@ -31,7 +31,8 @@ import { InWork } from "./deliveries/in-work.ts";
 import { Firing } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { Groups } from "./groups/groups.ts";
-import { isSingle, Leases, putLease, RETURN_MS } from "./deliveries/leases.ts";
+import { isSingle, putLease } from "./deliveries/lease-row.ts";
+import { Leases, RETURN_MS } from "./deliveries/leases.ts";
 import { LongReads } from "./topics/long-reads.ts";
 import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
@@ -532,5 +533,5 @@ export class EventsModel implements DerivedState {
 
 /** One of several events is known only to this process. */
 export function outlivesMove(delivery: Delivery): boolean {
-  return isSingle(delivery) && !delivery.isSettling;
+  return isSingle(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
 }

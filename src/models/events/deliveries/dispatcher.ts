@@ -21,6 +21,7 @@ import type { OpenDeliveries } from "./open-deliveries.ts";
 import { wronglyStarted } from "./overtaking.ts";
 import { isPaused, Pump } from "./pump.ts";
 import { readSent } from "./recall.ts";
+import { refundStart } from "./start-records.ts";
 
 /** Reports of the dispatcher. */
 export interface DispatchListener {
@@ -63,7 +64,7 @@ export class Dispatcher {
     this.#timeouts = options.timeouts;
     this.#listener = options.listener;
     this.open = options.open;
-    this.cancelledWork = new CancelledWork(options.clock, options.timeouts);
+    this.cancelledWork = new CancelledWork(options);
     this.#pump = new Pump(options, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.nameOf(delivery),
@@ -102,6 +103,9 @@ export class Dispatcher {
     if (member.handlers === undefined || occupied === member.occupied) return;
     member.occupied = occupied;
     this.buffer(member);
+    if (!member.group.isLimited) return;
+    member.queueUp();
+    this.requestPump(member.group);
   }
 
   /** What was assumed to be in work, but has no handler, waits in the member's buffer. */
@@ -182,6 +186,7 @@ export class Dispatcher {
     if (!delivery.isOut) return;
     delivery.isOut = false;
     this.open.remove(delivery);
+    if (delivery.heldBackEvents > 0) refundStart(delivery);
     for (const key of delivery.keys ?? []) delivery.group.limiter?.end(key);
     this.#timeouts.cancel(delivery);
     this.#listener.dropped(delivery);
@@ -457,6 +462,11 @@ export class Dispatcher {
    */
   #timedOut(delivery: Delivery): void {
     const { member } = delivery;
+    if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
+      // Only an event that a handler had can fail.
+      this.#listener.stopped(delivery);
+      return this.giveBack(delivery);
+    }
     if (member !== undefined) this.#letWatch(member);
     if (member?.isWatching === true) return;
     if (member !== undefined && member.heardAt <= (delivery.startedAt ?? 0)) {

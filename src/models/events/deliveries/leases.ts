@@ -7,18 +7,18 @@
  * operation that settles the event. After a start the leased events belong to no connected consumer
  * until theirs is back and names them, or RETURN_MS have passed.
  *
- *   0   6   sequence in the fired log; the largest number there is: a retry (little-endian)
+ * In a group with a concurrency limit the lease is written before the event is sent: see
+ * start-records.ts. lease-row.ts has the format.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
+import { isSingle, putLease, readLease } from "./lease-row.ts";
 import { takeWaiting } from "./recall.ts";
-import { leaseKey, leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
+import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
 /** How long a consumer whose connection broke has to come back. */
@@ -73,13 +73,24 @@ export class Leases {
     const stale: Key[] = [];
     for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
       const { partition, offset } = readLeaseKey(key);
-      const sequence = Buffer.from(value.buffer, value.byteOffset, 6).readUIntLE(0, 6);
+      const lease = readLease(value);
+      if (lease.kind === "cancelled") {
+        const content = { attempt: 1, events: [], spans: [], retries: [], keys: [lease.key] };
+        const delivery = this.#dispatcher.unclaimed(group, content);
+        delivery.knownId = lease.id;
+        delivery.leaseKey = key;
+        // Its consumer does not name it when it is back, but extends it as before.
+        this.#dispatcher.cancelledWork.keep(delivery, RETURN_MS + delivery.ackTimeoutMs);
+        continue;
+      }
+      const { sequence } = lease;
       const at = group.partitions.get(partition);
       const taken = at && takeWaiting({ tip: view, durable: view }, at, { sequence, offset });
       if (taken === undefined) stale.push(key);
       else {
         const delivery = this.#dispatcher.unclaimed(group, taken);
         delivery.leaseKey = key;
+        delivery.isUnconfirmed = lease.kind === "sent";
         this.#dispatcher.lease(delivery);
         this.#dispatcher.extend(delivery, RETURN_MS);
       }
@@ -107,21 +118,4 @@ export class Leases {
       // A shard that takes no writes now: the events would come again after a restart, no more.
     }
   }
-}
-
-export function isSingle({ events, spans, retries }: Delivery): boolean {
-  return events.length === 1 && spans.length + retries.length === 1;
-}
-
-export function putLease(tx: Transaction, delivery: Delivery): void {
-  const [event] = delivery.events;
-  const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
-  if (event === undefined || at === undefined) return;
-  const value = Buffer.alloc(6);
-  value.writeUIntLE(delivery.spans[0]?.span.sequence ?? NO_SEQUENCE, 0, 6);
-  const key = leaseKey(leasesPrefix(at.topicId, at.groupId, at.partition.number), event.offset);
-  tx.put(key, value);
-  tx.onApplied(() => {
-    delivery.leaseKey = key;
-  });
 }

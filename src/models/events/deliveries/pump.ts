@@ -14,6 +14,8 @@ import { park } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { Balancer } from "./balancer.ts";
 import { allowsOvertaking, overtakenOf, urgentRooms } from "./overtaking.ts";
+import { holdBack, storeStarts } from "./start-records.ts";
+import type { HeldDeliveries } from "./start-records.ts";
 
 /** Pause before a group is looked at again that could not be written to, or handed events. */
 const WRITE_AGAIN_MS = 1000;
@@ -21,9 +23,8 @@ const WRITE_AGAIN_MS = 1000;
 const DELIVERIES_PER_RUN = 64;
 
 /** See Dispatcher. */
-export interface Deliveries {
+export interface Deliveries extends HeldDeliveries {
   assign(member: Member, content: DeliveryContent): Delivery;
-  send(delivery: Delivery, member: Member): void;
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
 }
@@ -68,7 +69,7 @@ export class Pump {
   }
 
   #run(group: Group): void {
-    if (isPaused(group)) return;
+    if (isPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
     if (!this.#shard.isCurrent) return this.#later(group);
     const now = this.#clock.now();
     const mayOvertake = allowsOvertaking(group);
@@ -76,6 +77,14 @@ export class Pump {
     this.#serveAvailable(group, now);
     // Members with credits come first: they have less to do.
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
+    if (group.heldBack.length > 0) void this.#storeStarts(group);
+  }
+
+  async #storeStarts(group: Group): Promise<void> {
+    if (await storeStarts(this.#shard, group, this.#deliveries)) return this.request(group);
+    // The deliveries that went back to the queue request the next run at once.
+    group.isWriteFailing = true;
+    return this.#later(group);
   }
 
   #serveAvailable(group: Group, now: number): void {
@@ -133,7 +142,8 @@ export class Pump {
   }
 
   #handOut(member: Member, draft: Draft): void {
-    this.#deliveries.send(this.#deliveries.assign(member, draft), member);
+    const delivery = this.#deliveries.assign(member, draft);
+    if (!holdBack(delivery, member)) this.#deliveries.send(delivery, member);
   }
 
   /**
@@ -189,7 +199,11 @@ export class Pump {
   }
 
   #later(group: Group): void {
-    this.#clock.after(WRITE_AGAIN_MS, () => this.request(group));
+    if (this.#closed) return;
+    this.#clock.after(WRITE_AGAIN_MS, () => {
+      group.isWriteFailing = false;
+      this.request(group);
+    });
   }
 }
 

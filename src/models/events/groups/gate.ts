@@ -2,12 +2,20 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import type { Limits } from "./group-limits.ts";
+import type { Limits, RateLimit } from "./group-limits.ts";
 import { RateWindow } from "./rate-window.ts";
 import type { Times } from "./rate-window.ts";
 
-/** A shorter time passes while a database starts, so it need not be remembered over a restart. */
-const KEPT_FROM_MS = 10_000;
+/**
+ * Starts within a rate's period up to this are not stored, which would cost a sync before each
+ * delivery. The group waits for one period after a restart instead.
+ */
+const UNSTORED_MS_MAX = 1000;
+
+/** Whether the starts that count for this rate are stored. */
+export function isStoredRate(rate: RateLimit | undefined): boolean {
+  return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
+}
 
 export class Gate implements Sleeper {
   inWork = 0;
@@ -49,6 +57,12 @@ export class Gate implements Sleeper {
     this.#isChanged = true;
   }
 
+  /** The event that was counted last has not started after all. */
+  refund(): void {
+    this.#window?.refund();
+    this.#isChanged = true;
+  }
+
   end(): void {
     this.inWork--;
     this.#onOpen();
@@ -63,10 +77,10 @@ export class Gate implements Sleeper {
     this.#onOpen();
   }
 
-  /** Writes down what began lately, if a restart would not take as long anyway. */
+  /** Stores the recent starts, if its rate needs that. */
   store(tx: Transaction, row: Key, time: Times): void {
     const window = this.#window;
-    if (!this.#isChanged || window === undefined || window.limit.perMs < KEPT_FROM_MS) return;
+    if (!this.#isChanged || window === undefined || !isStoredRate(window.limit)) return;
     tx.put(row, window.encode(time));
     this.#isChanged = false;
     tx.onUndone(() => {

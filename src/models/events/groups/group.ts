@@ -121,6 +121,10 @@ export class Member {
   inWork = 0;
   /** Handlers that still work on revoked events. */
   occupied = 0;
+  /** Of them, those with cancelled events. Known before the member reports them. */
+  cancelledWork = 0;
+  /** Events that it is sent when their starts are stored; see deliveries/start-records.ts. */
+  heldBackEvents = 0;
   /** It let a delivery time out and has said nothing since: others go first. */
   isStuck = false;
   readonly doubt = new Doubt();
@@ -207,9 +211,9 @@ export class Member {
   get #limitNow(): number {
     const { handlers, group } = this;
     if (this.#limit !== undefined) return this.#limit;
-    // Events in its buffer would count as in work.
-    const isEach = group.isLimited && handlers !== undefined;
-    return isEach ? handlers : this.pace.window;
+    if (!group.isLimited || handlers === undefined) return this.pace.window;
+    // Events in its buffer would count as in work, and start later than the rate has counted them.
+    return handlers - Math.max(this.occupied, this.cancelledWork);
   }
 
   /** It requested no number: how many it may hold follows from its pace. */
@@ -244,7 +248,17 @@ export class Member {
 
   /** It takes so many events from now on. */
   want(events: number): void {
-    this.#wanted = events;
+    this.#wanted = events - this.heldBackEvents;
+    this.queueUp();
+  }
+
+  /** The delivery is no longer held back. If it is not sent, others are wanted in its place. */
+  releaseHeldBack(delivery: Delivery, { isSent }: { readonly isSent: boolean }): void {
+    const events = delivery.heldBackEvents;
+    delivery.heldBackEvents = 0;
+    this.heldBackEvents -= events;
+    if (isSent) return;
+    this.#wanted += events;
     this.queueUp();
   }
 
@@ -320,6 +334,10 @@ export class Group {
   limiter: Limiter | undefined;
   /** A pump of this group is scheduled. */
   pumpScheduled = false;
+  /** Deliveries that wait until their starts are stored. */
+  readonly heldBack: Delivery[] = [];
+  /** Starts could not be stored: nothing is delivered until the next try. */
+  isWriteFailing = false;
   /** When it is looked at next; see Balancer. */
   look: Timer | undefined;
 
@@ -393,6 +411,10 @@ export class Delivery implements Sleeper {
   keys: readonly (string | undefined)[] | undefined;
   /** Neither settled nor returned to the queue. */
   isOut = true;
+  /** Its events while it is held back, then 0; see deliveries/start-records.ts. */
+  heldBackEvents = 0;
+  /** After a restart: it has a lease, but may never have reached its consumer. */
+  isUnconfirmed = false;
   /** Its handler requested more time. */
   isExtended = false;
   /** Its outcome is being stored. */

@@ -223,6 +223,12 @@ export class Groups {
     this.#put(tx, group);
   }
 
+  /** Stores the starts that count for the group's rates, unless the group was removed. */
+  storeRates(tx: Transaction, group: Group): void {
+    if (tx.get(groupKey(group.topic.id, group.name)) === undefined) return;
+    group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
+  }
+
   /** All dead letters of the group are in the index by time now. */
   markIndexed(tx: Transaction, group: Group): void {
     group.isIndexed = true;

@@ -9,7 +9,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { Gate } from "./gate.ts";
+import { Gate, isStoredRate } from "./gate.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { Times } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
@@ -39,8 +39,10 @@ export class Limiter {
   #tag: Buffer | undefined;
   readonly #gates = new Map<string, Gate>();
   #gatesMax = KEYS_AT_FIRST;
-  /** Keys of events that began since store(). */
-  readonly #begun = new Set<string>();
+  /** Keys whose rows store() has to write, or to remove if their gates are gone. */
+  readonly #unstored = new Set<string>();
+  /** After a restart: until then, starts that were not stored may count. Monotonic ms. */
+  #closedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
     this.#limits = limits;
@@ -53,10 +55,18 @@ export class Limiter {
     return this.#limits;
   }
 
+  /** Starts must be stored before handlers get their events. */
+  get storesStarts(): boolean {
+    return isStoredRate(this.#limits.rate) || isStoredRate(this.#limits.perKey?.rate);
+  }
+
   /** Keeps what has been used of the rates, so that declaring limits grants nothing new. */
   change(limits: GroupLimits): void {
     const { now } = this.#hooks.time();
     if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#gates.clear();
+    if (isStoredRate(limits.perKey?.rate) && !isStoredRate(this.#limits.perKey?.rate)) {
+      for (const key of this.#gates.keys()) this.#unstored.add(key);
+    }
     this.#limits = limits;
     this.#tag = tagBytes(limits);
     this.#whole.change(limits, now);
@@ -73,7 +83,9 @@ export class Limiter {
    * Events that may be delivered to the group now. When there are none, onOpen() will be called.
    */
   room(): number {
-    return this.#roomOf(this.#whole);
+    if (this.#hooks.time().now >= this.#closedUntil) return this.#roomOf(this.#whole);
+    this.#hooks.wakeAt(this.#whole, this.#closedUntil);
+    return 0;
   }
 
   /** Whether an event with this key may begin now; if not, the key is ready when one may. */
@@ -90,7 +102,16 @@ export class Limiter {
     this.#whole.begin(now);
     if (key === undefined) return;
     this.#gate(key).begin(now);
-    if (this.limits.perKey?.rate !== undefined) this.#begun.add(key);
+    this.#changed(key);
+  }
+
+  /** One of the events that began last has reached no consumer. */
+  refund(key: string | undefined): void {
+    this.#whole.refund();
+    if (key === undefined) return;
+    this.#gate(key).refund();
+    this.#changed(key);
+    this.lookAgain(key);
   }
 
   /** What is in work is counted anew, with adopt(). */
@@ -130,14 +151,22 @@ export class Limiter {
   store(tx: Transaction, prefix: Key): void {
     const time = this.#hooks.time();
     this.#whole.store(tx, prefix, time);
-    for (const key of this.#begun) this.#gates.get(key)?.store(tx, prefix + keyText(key), time);
-    this.#begun.clear();
+    for (const key of this.#unstored) {
+      const [gate, row] = [this.#gates.get(key), prefix + keyText(key)];
+      if (gate === undefined) tx.delete(row);
+      else gate.store(tx, row, time);
+    }
+    if (this.#unstored.size > 0) tx.onApplied(() => this.#unstored.clear());
   }
 
   /** Receives what store() wrote; returns the rows that matter no more. */
   restore(view: ReadView, prefix: Key): Key[] {
     const time = this.#hooks.time();
     const stale: Key[] = [];
+    for (const rate of [this.#limits.rate, this.#limits.perKey?.rate]) {
+      if (rate === undefined || isStoredRate(rate)) continue;
+      this.#closedUntil = Math.max(this.#closedUntil, time.now + rate.perMs);
+    }
     for (const [row, value] of view.range(prefix, prefixEnd(prefix))) {
       const isWhole = row.length === prefix.length;
       const gate = isWhole ? this.#whole : this.#gate(readKeyText(row, prefix.length).text);
@@ -164,9 +193,17 @@ export class Limiter {
     return gate;
   }
 
+  #changed(key: string): void {
+    if (isStoredRate(this.#limits.perKey?.rate)) this.#unstored.add(key);
+  }
+
   #sweep(): void {
     const { now } = this.#hooks.time();
-    for (const [key, gate] of this.#gates) if (gate.isIdle(now)) this.#gates.delete(key);
+    for (const [key, gate] of this.#gates) {
+      if (!gate.isIdle(now)) continue;
+      this.#gates.delete(key);
+      this.#changed(key);
+    }
     this.#gatesMax = Math.max(KEYS_AT_FIRST, 2 * this.#gates.size);
   }
 }

@@ -84,6 +84,14 @@ export class RateWindow {
     else this.#entries.push({ end: now + this.#entryMs, count: 1 });
   }
 
+  /** Undoes the last begin(). */
+  refund(): void {
+    const last = this.#entries.at(-1);
+    if (last === undefined) return;
+    this.#count--;
+    if (--last.count === 0) this.#entries.pop();
+  }
+
   encode(time: Times): Buffer {
     const bytes = Buffer.alloc(ENTRY_BYTES * this.#entries.length);
     for (const [i, { end, count }] of this.#entries.entries()) {

@@ -1,0 +1,61 @@
+/**
+ * The row of a lease; see leases.ts. Its key has the group, the partition and the offset.
+ *
+ *   0   6   sequence in the fired log; the largest number there is: a retry (little-endian)
+ *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
+ *   7   …   if cancelled: JSON { id, key? }, the id of the delivery and its key under the limits
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import { NO_SEQUENCE } from "../groups/delivery-id.ts";
+import type { Delivery } from "../groups/group.ts";
+import { jsonValue, leaseKey, leasesPrefix, readJson } from "../topics/rows.ts";
+
+const SEQUENCE_BYTES = 6;
+const SENT = 1;
+const CANCELLED = 2;
+
+interface CancelledLease {
+  readonly id: string;
+  readonly key?: string | undefined;
+}
+
+export type Lease =
+  | { readonly kind: "in work" | "sent"; readonly sequence: number }
+  | ({ readonly kind: "cancelled" } & CancelledLease);
+
+export function isSingle({ events, spans, retries }: Delivery): boolean {
+  return events.length === 1 && spans.length + retries.length === 1;
+}
+
+export function putLease(
+  tx: Transaction,
+  delivery: Delivery,
+  kind: Lease["kind"] = "in work",
+): void {
+  const [event] = delivery.events;
+  const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
+  if (event === undefined || at === undefined) return;
+  const sequence = Buffer.alloc(SEQUENCE_BYTES);
+  sequence.writeUIntLE(delivery.spans[0]?.span.sequence ?? NO_SEQUENCE, 0, SEQUENCE_BYTES);
+  const key = leaseKey(leasesPrefix(at.topicId, at.groupId, at.partition.number), event.offset);
+  tx.put(key, Buffer.concat([sequence, ...detailsOf(delivery, kind)]));
+  tx.onApplied(() => {
+    delivery.leaseKey = key;
+  });
+}
+
+export function readLease(value: Uint8Array): Lease {
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+  if (bytes[SEQUENCE_BYTES] === CANCELLED) {
+    return { kind: "cancelled", ...readJson<CancelledLease>(bytes.subarray(SEQUENCE_BYTES + 1)) };
+  }
+  const kind = bytes[SEQUENCE_BYTES] === SENT ? "sent" : "in work";
+  return { kind, sequence: bytes.readUIntLE(0, SEQUENCE_BYTES) };
+}
+
+function detailsOf(delivery: Delivery, kind: Lease["kind"]): readonly Uint8Array[] {
+  if (kind === "in work") return [];
+  if (kind === "sent") return [Uint8Array.of(SENT)];
+  const cancelled: CancelledLease = { id: delivery.deliveryId, key: delivery.keys?.[0] };
+  return [Uint8Array.of(CANCELLED), jsonValue(cancelled)];
+}
