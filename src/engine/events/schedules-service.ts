@@ -2,11 +2,13 @@
  * Recurring schedules of an open database: the schedule part of EventsApi.
  * models/events/schedules/schedule-runner.ts runs them.
  */
+import { isDeepStrictEqual } from "node:util";
 import { previewInstants } from "../../models/events/schedules/cron.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { listSchedules } from "../../models/events/schedules/schedules.ts";
+import { listSchedules, readSchedule } from "../../models/events/schedules/schedules.ts";
 import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EventsApi, RunReceipt, Schedule, ScheduleInput } from "./events-api.ts";
@@ -39,9 +41,15 @@ export class SchedulesService {
     return this.#shard.execute((tx) => {
       catalog.findWhole(topic);
       const { id, namespaceId } = catalog.ensure(tx, topic);
+      const key = scheduleKey(id, String(input.name));
+      const before = readSchedule(tx, key);
+      const schedule = schedules.put(tx, id, input);
       // Its runs will not be refused, so a namespace that is over its quota gets no more of them.
-      this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0 });
-      return schedules.put(tx, id, input);
+      // A program that only declares its schedules again must still be able to start.
+      if (!isDeepStrictEqual(before, readSchedule(tx, key))) {
+        this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0 });
+      }
+      return schedule;
     });
   }
 

@@ -53,6 +53,8 @@ test("a quota of storage refuses what adds to any model, and nothing that frees"
   ];
   const before = used();
   for (const add of adding) await assert.rejects(add(), refused, String(add));
+  // Declaring a schedule again adds nothing.
+  await team.events.schedule(schedule);
   assert.deepEqual([used(), await engine.keys.exists("free")], [before, 0]);
   await engine.keys.set("elsewhere", kb);
 

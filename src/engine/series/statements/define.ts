@@ -206,10 +206,13 @@ function createBinding(
 ): void {
   const database = catalog.needDatabase(statement.database);
   catalog.needPolicy(database, statement.into.policy);
-  if (bindings.get(database.id, statement.name) !== undefined) {
+  const known = bindings.get(database.id, statement.name);
+  const content = { text: printStatement(statement), user };
+  if (known !== undefined && known.text !== content.text) {
     throw seriesError("ALREADY_EXISTS", "binding already exists");
   }
-  const content = { text: printStatement(statement), user };
+  // As with continuous queries, it belongs to the user who created it last.
+  if (known !== undefined && known.user === user) return;
   bindings.put(tx, { databaseId: database.id, name: statement.name, content });
 }
 
