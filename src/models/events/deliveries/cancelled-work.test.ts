@@ -54,3 +54,14 @@ test("the slot of a remote handler is free when it answers, or its lease runs ou
   await db.quiet();
   assert.equal(received.length, 3);
 });
+
+test("the event behind a cancelled one can be acknowledged after a restart", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.events.createGroup("g", "t");
+  await db.publishRange(0, 2);
+  await db.events.cancel({ topic: "t", ids: ["e0"] });
+  const { received } = await db.subscribe();
+  await db.kill();
+  await db.events.settleEncoded(must(received[0]).deliveryId, { ok: true });
+  assert.deepEqual((await db.subscribe()).ids, []);
+});

@@ -31,7 +31,9 @@ export class CancelledWork {
   add(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    if (needsLease(delivery)) this.#write((tx) => putLease(tx, delivery, "cancelled"));
+    // After a restart it has a lease and no member, until its consumer is back.
+    const isRemote = needsLease(delivery) || delivery.leaseKey !== undefined;
+    if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic());
   }
 

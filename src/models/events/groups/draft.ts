@@ -129,7 +129,11 @@ export class Draft implements DeliveryContent {
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);
-      if (this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES) {
+      const isTooLarge = this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES;
+      // With the spans of cancelled events it would be a batch, which has no lease and whose id
+      // does not outlive the process.
+      const followsCancelled = this.#countMax === 1 && this.spans.length > 0;
+      if (isTooLarge || followsCancelled) {
         this.#isFull = true;
         at.shorten(span, k);
         return k > 0;
