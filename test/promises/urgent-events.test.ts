@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { LoopbackNetwork } from "../support/loopback-network.ts";
+import { until } from "../support/until.ts";
 import { RemoteAcks } from "../../src/client/remote-acks.ts";
 import { RemoteSubscription } from "../../src/client/remote-subscription.ts";
 import type { EventDelivery, SubscribeOptions } from "../../src/engine/events/events-api.ts";
@@ -49,7 +50,7 @@ async function prefetching(t: TestContext) {
       }
     };
     const isBusy = async (): Promise<void> => {
-      for (let turn = 0; turn < 200 && running.length < concurrency; turn++) await db.quiet();
+      await until(() => running.length >= concurrency);
       await db.quiet();
       assert.equal(running.length, concurrency);
     };

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Gate, isStoredRate } from "./gate.ts";
+
+test("end() frees a slot of a Gate, and only refund() frees a start", () => {
+  const gate = new Gate({ concurrency: 1, rate: { events: 1, perMs: 60_000 } }, () => {});
+  gate.begin(0);
+  assert.equal(gate.opensAt(0), Number.POSITIVE_INFINITY);
+  gate.end();
+  assert.deepEqual([gate.room(0), gate.opensAt(0)], [0, 60_600]);
+  gate.refund();
+  assert.deepEqual([gate.room(0), gate.isIdle(0)], [1, true]);
+});
+
+test("isStoredRate() is true for periods of more than a second", () => {
+  const rates = [undefined, { events: 1, perMs: 1000 }, { events: 1, perMs: 1001 }];
+  assert.deepEqual(rates.map(isStoredRate), [false, false, true]);
+});
