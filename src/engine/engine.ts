@@ -462,6 +462,14 @@ export class Engine implements Database, StatsSource {
     return this.#model.changes.isKnown(topicRef(namespaceId, topic), Buffer.from(id));
   }
 
+  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
+  isOpenDelivery(deliveryId: string): boolean {
+    const delivery = this.#model.dispatcher.open.find(deliveryId);
+    if (delivery?.isOut !== true || delivery.isSettling) return false;
+    const { topic } = delivery.group;
+    return topic.isWhole && !topic.isDivided;
+  }
+
   /** A database of time series. It need not be there yet. */
   series(database: string): SeriesApi {
     this.#transactor.checkOutside();

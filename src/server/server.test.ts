@@ -51,6 +51,10 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  isOpenDelivery(): never {
+    throw new Error("Not used");
+  }
+
   eventsIn(): never {
     throw new Error("Not used");
   }

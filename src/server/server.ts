@@ -96,6 +96,8 @@ export interface ServerEngine extends StatsSource {
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
+  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
+  isOpenDelivery(deliveryId: string): boolean;
   /** Takes over those that can change while it is open. */
   changeSettings(settings: EngineSettings): void;
   /** Why nothing can be written now, or nothing but what frees space, if so. */

@@ -201,6 +201,8 @@ export interface RespEngine {
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
+  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
+  isOpenDelivery(deliveryId: string): boolean;
   /** Set while this is one of several shards. */
   readonly shards?: { readonly topics: Pick<SpreadTopics, "claim" | "isAway"> } | undefined;
   /** Buckets of documents, through a session. */

@@ -89,8 +89,13 @@ test("EVENT.NACK: DELAY and ms are the last two words, all others are the error"
   for (const [words, outcome] of cases) {
     const { delivery } = await pushOf(client);
     await other.check(["EVENT.NACK", delivery, ...words], ":1\r\n");
+    // Only a repeated answer goes through settleEncoded(), where its delay can be seen.
+    await other.check(["EVENT.NACK", delivery, ...words], ":0\r\n");
     assert.deepEqual(settled.pop(), { ok: false, ...outcome });
   }
+  const { items } = await database.engine.events.listDeadLetters({ topic: "t" });
+  const errors = cases.map(([, outcome]) => Reflect.get(outcome, "error"));
+  assert.deepEqual(items.map(({ lastError }) => lastError), errors);
   const notInteger = "-ERR value is not an integer or out of range\r\n";
   await other.check("EVENT.NACK d DELAY soon", notInteger);
   other.ask("EVENT.NACK d DELAY -1");

@@ -172,10 +172,21 @@ interface Answer {
 function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | Promise<void> {
   const { session } = client;
   const isInside = session.isAtomic || session.transaction !== undefined;
-  return isInside ? settleInside(client, wanted, reply) : settleNow(client, wanted, reply);
+  if (isInside) return settleInside(client, wanted, reply);
+  const ids = new Set(wanted.ids);
+  const isAtHand = wanted.ids.every((id) => client.server.engine.isOpenDelivery(id));
+  if (!isAtHand) return settleAndWait(client, wanted, reply);
+  // A write of the session does not block the connection: the reply waits for the disk, while the
+  // next commands of a pipeline run and join the same record.
+  session.write((tx) => {
+    const events = client.server.engine.eventsIn(tx, globalNamespace.id);
+    for (const id of ids) settleIn(events, id, wanted.outcome);
+  });
+  return reply.integer(ids.size);
 }
 
-async function settleNow(
+/** For late answers, unknown ids, and deliveries of other shards. */
+async function settleAndWait(
   { server }: RespClient,
   { ids, outcome }: Answer,
   reply: ReplyWriter,

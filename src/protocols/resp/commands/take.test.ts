@@ -6,6 +6,7 @@ import type { RespConnection } from "../../../../test/support/resp-connection.ts
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
+import { CronosError } from "../../../base/errors.ts";
 
 const nothing = "*-1\r\n";
 /** Lines of the event in a reply, which has a payload of one line and no tags. */
@@ -169,4 +170,54 @@ test("a server that ends tells those who wait that nothing came", async () => {
   await client.expectEnd();
   await closed;
   await database.close();
+});
+
+/** Takes so many new events, and returns the ids of their deliveries. */
+async function deliveries(served: Awaited<ReturnType<typeof serve>>, count: number) {
+  await served.publish(...Array.from({ length: count }, (_, k) => `e${k}`));
+  const client = await served.database.connect();
+  const ids: string[] = [];
+  while (ids.length < count) {
+    for (const { delivery } of await takes(client, `COUNT ${count} BLOCK 0`)) ids.push(delivery);
+  }
+  return { client, ids };
+}
+
+for (const [command, rest, state] of [
+  ["EVENT.ACK", "", "acknowledged"],
+  ["EVENT.NACK", " busy DELAY 60000", "retrying"],
+  ["EVENT.POSTPONE", " 60000", "retrying"],
+] as const) {
+  test(`100 pipelined ${command} share one sync, and are answered after it`, async (t) => {
+    const served = await serve(t);
+    const { client, ids } = await deliveries(served, 100);
+    const { log } = served.database;
+    let syncs = 0;
+    log.onSync(() => syncs++);
+    log.hold();
+    client.ask(...ids.map((id) => `${command} ${id}${rest}`));
+    await until(() => log.waiting > 0);
+    await quiet();
+    assert.equal(client.received, "");
+    log.release();
+    await client.expect(":1\r\n".repeat(100));
+    assert.equal(syncs, 1);
+    assert.equal(await served.engine.events.eventState("t", "e99"), state);
+  });
+}
+
+test("pipelined answers count each delivery once, in the order of the commands", async (t) => {
+  const { client, ids } = await deliveries(await serve(t), 3);
+  const [a, b, c] = ids;
+  client.ask(`EVENT.ACK ${a} ${a}`, `EVENT.ACK ${a}`, `EVENT.ACK ${b} unknown`, `EVENT.ACK ${c}`);
+  client.ask(`EVENT.NACK ${c}`, "EVENT.STATE t e2");
+  await client.expect(":1\r\n:0\r\n:1\r\n:1\r\n:0\r\n$12\r\nacknowledged\r\n");
+});
+
+test("pipelined EVENT.ACK are errors if their record is lost", async (t) => {
+  const served = await serve(t);
+  const { client, ids } = await deliveries(served, 2);
+  served.database.log.failNext(new CronosError("IO", "Disk is broken"));
+  client.ask(...ids.map((id) => `EVENT.ACK ${id}`));
+  for (const line of await client.lines(2)) assert.match(line, /^-.*Disk is broken/);
 });
