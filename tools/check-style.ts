@@ -25,7 +25,7 @@ const skippedNames = new Set([".git", "node_modules", "dist"]);
 const skippedPaths = new Set([".tmp", "data", "LICENSE"]);
 
 /** Files checked for banned words only, besides all TypeScript. */
-const textSuffixes = [".css", ".html", ".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
+const textSuffixes = [".py", ".css", ".html", ".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
 
 const fileNames = /^_?[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:fuzz|bench))?(?:\.test)?\.tsx?$/;
 const vagueNames = /^(?:utils?|helpers?|common|misc)\.tsx?$/;
