@@ -14,7 +14,7 @@ import protobuf from "protobufjs";
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import type { IFileDescriptorSet } from "protobufjs/ext/descriptor/index.js";
 import { isProgram, projectRoot } from "./source-tree.ts";
-import { messagesSource } from "./message-types.ts";
+import { messagesSource, seriesTypesSource } from "./message-types.ts";
 import { strictFileDescriptor } from "./strict-descriptor.ts";
 
 const columnsMax = 96;
@@ -39,6 +39,7 @@ export function generatedSources(): Readonly<Record<string, string>> {
     "src/protocols/grpc/messages/definitions.ts": definitionsSource(JSON.stringify(root.toJSON())),
     "src/protocols/grpc/messages/file-descriptors.ts": descriptorsSource(fileDescriptors(root)),
     "src/protocols/grpc/messages/messages.ts": messagesSource(root.lookup("cronos_db")),
+    "src/protocols/grpc/messages/series-types.ts": seriesTypesSource(root.lookup("cronos_db")),
   };
 }
 

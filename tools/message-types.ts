@@ -11,6 +11,15 @@ const head = `/**
  */
 `;
 
+const seriesHead = `/**
+ * The messages of time series; see messages.ts. Written by tools/generate-proto.ts.
+ */
+import type { DataValueMessage } from "./messages.ts";
+`;
+
+/** No other message refers to these, so they have a file of their own. */
+const ofSeries = /^(?:(?:Write|Query|Stream)Series|SeriesRow|StatementEnd)/;
+
 /** Messages of the rpcs that are called most: both ends read and write their bytes. */
 const bytesOnly: ReadonlySet<string> = new Set([
   "PublishRequest",
@@ -32,13 +41,25 @@ const scalars: Readonly<Record<string, string>> = {
 
 /** The source of messages.ts. */
 export function messagesSource(scope: protobuf.ReflectionObject | null): string {
+  return [head, ...typeSources(scope, (name) => !ofSeries.test(name))].join("\n");
+}
+
+/** The source of series-types.ts. */
+export function seriesTypesSource(scope: protobuf.ReflectionObject | null): string {
+  return [seriesHead, ...typeSources(scope, (name) => ofSeries.test(name))].join("\n");
+}
+
+function typeSources(
+  scope: protobuf.ReflectionObject | null,
+  isWanted: (name: string) => boolean,
+): string[] {
   if (!(scope instanceof protobuf.Namespace)) throw new Error("The proto file has no package");
-  const types = scope.nestedArray.flatMap((each) => {
+  return scope.nestedArray.flatMap((each) => {
+    if (!isWanted(each.name)) return [];
     if (each instanceof protobuf.Enum) return [enumSource(each)];
     if (!(each instanceof protobuf.Type) || bytesOnly.has(each.name)) return [];
     return [messageSource(each)];
   });
-  return [head, ...types].join("\n");
 }
 
 /** What a message is called: requests and answers as they are, others end in Message. */

@@ -18,7 +18,7 @@ import type {
   QuerySeriesPartMessage,
   StreamSeriesPartMessage,
   WriteSeriesResponse,
-} from "../protocols/grpc/messages/messages.ts";
+} from "../protocols/grpc/messages/series-types.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 
 export function remoteSeries(calls: RemoteCalls): SeriesSource {

@@ -8,7 +8,7 @@ import type {
   QuerySeriesPartMessage,
   QuerySeriesRequest,
   StreamSeriesPartMessage,
-} from "./messages.ts";
+} from "./series-types.ts";
 
 /** As it is after the wire. */
 function sent<Message>(name: string, message: object): Message {

@@ -15,13 +15,13 @@ import type {
 import type { ColumnType } from "../../../influxql/column-type.ts";
 import { decodeData, encodeData } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
+import type { DataValueMessage } from "./messages.ts";
 import type {
-  DataValueMessage,
   QuerySeriesPartMessage,
   QuerySeriesRequest,
   SeriesRowsMessage,
   StreamSeriesPartMessage,
-} from "./messages.ts";
+} from "./series-types.ts";
 import { isErrorCode } from "./grpc-status.ts";
 
 export function queryMessage({ text, params, database, policy }: SourceQuery): QuerySeriesRequest {

@@ -24,7 +24,7 @@ import type {
   StreamSeriesRequest,
   WriteSeriesRequest,
   WriteSeriesResponse,
-} from "../messages/messages.ts";
+} from "../messages/series-types.ts";
 import { serveParts } from "./serve-parts.ts";
 import { unary } from "./unary.ts";
 
