@@ -148,8 +148,8 @@ export interface Operations {
     at: number; payload?: string | undefined; payloadBase64?: string | undefined;
     meta: Readonly<Record<string, string>>; priority?: number | undefined; createdAt: number;
     partition: number; offset: number; group: string; attempts: number; lastError: string;
-    deadAt: number; payloadBytes: number })[]; next?: string | undefined; scanned: number;
-    complete: boolean } };
+    stack?: string | undefined; deadAt: number; payloadBytes: number })[];
+    next?: string | undefined; scanned: number; complete: boolean } };
   listDeadLetterErrors: { given: { topic?: string | undefined; group?: string | undefined };
     answer: { errors: readonly S.DeadLetterError[]; complete: boolean } };
   listWebhooks: { given: Record<string, never>; answer: { webhooks: readonly S.Webhook[] } };

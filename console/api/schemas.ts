@@ -17,17 +17,17 @@ export interface EventLife { topic: string; id: string; at: number; payload?: st
     state: "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead" | "cancelled"
     | "removed"; dueAt?: number | undefined; groups: readonly ({ group: string;
     state: "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
-    failures?: number | undefined; lastError?: string | undefined; nextAt?: number | undefined;
-    deadAt?: number | undefined; member?: string | undefined; startedAt?: number | undefined })[];
-    history: readonly Note[] }
+    failures?: number | undefined; lastError?: string | undefined; stack?: string | undefined;
+    nextAt?: number | undefined; deadAt?: number | undefined; member?: string | undefined;
+    startedAt?: number | undefined })[]; history: readonly Note[] }
 
 export interface EventHistory { topic: string; id: string; state: "pending" | "ready" | "retrying"
     | "running" | "acknowledged" | "dead" | "cancelled" | "removed"; dueAt?: number | undefined;
     groups: readonly ({ group: string;
     state: "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
-    failures?: number | undefined; lastError?: string | undefined; nextAt?: number | undefined;
-    deadAt?: number | undefined; member?: string | undefined; startedAt?: number | undefined })[];
-    history: readonly Note[] }
+    failures?: number | undefined; lastError?: string | undefined; stack?: string | undefined;
+    nextAt?: number | undefined; deadAt?: number | undefined; member?: string | undefined;
+    startedAt?: number | undefined })[]; history: readonly Note[] }
 
 export interface EventSelector { ids?: readonly string[] | undefined; prefix?: string | undefined;
     meta?: Readonly<Record<string, string>> | undefined }

@@ -7,6 +7,9 @@ import { beginOf } from "./begin-of.ts";
 
 const CAUSES_MAX = 4;
 const PART_CHARACTERS_MAX = 4096;
+/** Of each stack in thrownStack(), so that a long message leaves room for frames and causes. */
+const MESSAGE_CHARACTERS_MAX = 500;
+const FRAMES_CHARACTERS_MAX = 2500;
 
 /** "TypeError: fetch failed, caused by Error: connect ECONNREFUSED 127.0.0.1:80". */
 export function thrownText(thrown: unknown): string {
@@ -15,11 +18,31 @@ export function thrownText(thrown: unknown): string {
 
 /** The same with the stack of each error, for a log. */
 export function thrownTrace(thrown: unknown): string {
-  const traces = withCauses(thrown).map((each) => {
-    const stack = orUndefined(() => (isError(each) ? each.stack : undefined));
-    return typeof stack === "string" ? stack : summaryOf(each);
-  });
+  const traces = withCauses(thrown).map((each) => stackOf(each) ?? summaryOf(each));
   return traces.join("\nCaused by ");
+}
+
+/** The same with shortened stacks, to be stored. Undefined if what was thrown has no stack. */
+export function thrownStack(thrown: unknown): string | undefined {
+  if (stackOf(thrown) === undefined) return undefined;
+  const traces = withCauses(thrown).map((each) => shortened(stackOf(each) ?? summaryOf(each)));
+  return traces.join("\nCaused by ").toWellFormed();
+}
+
+function stackOf(value: unknown): string | undefined {
+  const stack = orUndefined(() => (isError(value) ? value.stack : undefined));
+  return typeof stack === "string" ? stack : undefined;
+}
+
+function shortened(stack: string): string {
+  const framesAt = stack.indexOf("\n    at ");
+  if (framesAt < 0) return cut(stack, FRAMES_CHARACTERS_MAX);
+  const message = cut(stack.slice(0, framesAt), MESSAGE_CHARACTERS_MAX);
+  return message + cut(stack.slice(framesAt), FRAMES_CHARACTERS_MAX);
+}
+
+function cut(text: string, charactersMax: number): string {
+  return text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
 }
 
 function withCauses(thrown: unknown): unknown[] {

@@ -1,7 +1,7 @@
 /**
  * A Delivery of one event, read by hand: it is the message a consumer gets most of.
  *
- *   1 event · 2 delivery_id · 3 attempt · 4 ack_timeout_ms · 7 resume_id
+ *   1 event · 2 delivery_id · 3 attempt · 4 ack_timeout_ms · 7 resume_id · 8 last_attempt
  *   or 2 delivery_id · 6 revoked; or 7 resume_id
  */
 import { ProtobufReader } from "../base/protobuf.ts";
@@ -14,6 +14,7 @@ const attemptTag = 3 << 3;
 const ackTimeoutTag = 4 << 3;
 const revokedTag = (6 << 3) | 2;
 const resumeIdTag = (7 << 3) | 2;
+const lastAttemptTag = 8 << 3;
 const createdTag = 6 << 3;
 const offsetTag = 7 << 3;
 const partitionTag = 8 << 3;
@@ -23,6 +24,7 @@ export interface SingleDelivery {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
+  readonly isLastAttempt?: true;
   /** Of a private subscription: where another one continues behind this event; or "". */
   readonly resumeId: string;
 }
@@ -50,6 +52,7 @@ export function decodeSingleDelivery(
   let deliveryId = "";
   let attempt = 0;
   let ackTimeoutMs = 0;
+  let isLastAttempt = false;
   let revoked = "";
   let resumeId = "";
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -57,12 +60,14 @@ export function decodeSingleDelivery(
     else if (tag === deliveryIdTag) deliveryId = reader.text();
     else if (tag === attemptTag) attempt = reader.varint();
     else if (tag === ackTimeoutTag) ackTimeoutMs = reader.varint();
+    else if (tag === lastAttemptTag) isLastAttempt = reader.bool();
     else if (tag === revokedTag) revoked = reader.text();
     else if (tag === resumeIdTag) resumeId = reader.text();
     else reader.skip(tag);
   }
   if (event !== undefined) {
-    return { event: decodeDelivered(event), deliveryId, attempt, ackTimeoutMs, resumeId };
+    const delivery = { event: decodeDelivered(event), deliveryId, attempt, ackTimeoutMs, resumeId };
+    return isLastAttempt ? { ...delivery, isLastAttempt } : delivery;
   }
   if (revoked !== "") return { event, deliveryId, revoked };
   return deliveryId === "" && resumeId !== "" ? { event, deliveryId, resumeId } : undefined;

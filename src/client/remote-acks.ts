@@ -23,6 +23,7 @@ export type AckMessage =
   | {
       readonly isAck: false;
       readonly error: string;
+      readonly stack?: string;
       readonly delayMs?: number;
       readonly isPostponed?: boolean;
     }
@@ -97,11 +98,12 @@ export class RemoteAcks {
 function fieldsOf(message: AckMessage): readonly Buffer[] {
   if ("extendMs" in message) return [varintField(8, message.extendMs)];
   if (message.isAck) return [requestSuccess];
-  const { error, delayMs, isPostponed } = message;
+  const { error, stack, delayMs, isPostponed } = message;
   return [
     bytesField(4, error),
     ...(delayMs === undefined ? [] : [varintField(6, delayMs)]),
     ...(isPostponed === true ? [varintField(7, 1)] : []),
+    ...(stack === undefined ? [] : [bytesField(9, stack)]),
   ];
 }
 

@@ -9,6 +9,7 @@ import { checkNackOptions } from "../engine/arguments/event-arguments.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
 import type { TakenEvent } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";
+import { STACK_BYTES_MAX } from "../models/events/groups/retry.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { SingleDelivery } from "./decode-delivery.ts";
 import type { AckMessage, RemoteAcks } from "./remote-acks.ts";
@@ -51,6 +52,7 @@ export class RemoteEvent implements TakenEvent {
   readonly ackTimeoutMs: number;
   readonly #parts: Parts;
   readonly #receivedAt: number;
+  readonly #isLastAttempt: boolean;
   #isAnswered = false;
   /** The private group that gave it has ended: nobody waits for an answer. */
   #isOnItsOwn = false;
@@ -76,12 +78,17 @@ export class RemoteEvent implements TakenEvent {
     this.attempt = delivery.attempt;
     this.ackTimeoutMs = delivery.ackTimeoutMs;
     this.resumeId = delivery.resumeId;
+    this.#isLastAttempt = delivery.isLastAttempt === true;
     this.#parts = parts;
     this.#receivedAt = parts.receivedAt;
   }
 
   get isAnswered(): boolean {
     return this.#isAnswered;
+  }
+
+  get isLastAttempt(): boolean {
+    return this.#isLastAttempt;
   }
 
   get signal(): AbortSignal {
@@ -127,7 +134,10 @@ export class RemoteEvent implements TakenEvent {
     checkNackOptions(options);
     const { delayMs } = options;
     if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
-    await this.#answer({ isAck: false, error, ...(delayMs === undefined ? {} : { delayMs }) });
+    // The server stores no more than this, and a long stack must not make the request too large.
+    const stack = options.stack?.slice(0, STACK_BYTES_MAX);
+    const delay = delayMs === undefined ? {} : { delayMs };
+    await this.#answer({ isAck: false, error, ...(stack ? { stack } : {}), ...delay });
   }
 
   async postpone(delayMs: number): Promise<void> {

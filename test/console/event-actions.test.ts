@@ -51,6 +51,21 @@ describe("the console and events", { skip }, () => {
     assert.equal(String(await visitor.download()), "hello");
   });
 
+  test("the page of a dead letter shows its stack, as text", async () => {
+    const { visitor, db } = own;
+    await db.events.configureTopic("stacks", { maxAttempts: 1 });
+    await publish("stacks", 1, 1);
+    const stack = "at <b>sendMail</b> (mail.js:7:3)";
+    const wanted = { topic: "stacks", group: "g", from: "earliest" } as const;
+    for await (const event of db.events.subscribe(wanted)) {
+      await event.nack("No connection", { stack });
+      break;
+    }
+    await visitor.open("event?topic=stacks&id=e0");
+    await visitor.sees(stack);
+    await db.events.deleteTopic("stacks");
+  });
+
   test("by keyboard alone: find a topic, select events, move and cancel them", async () => {
     const { visitor } = own;
     const { keyboard } = visitor.page;

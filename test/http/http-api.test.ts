@@ -204,10 +204,11 @@ test("deliveries come on time; nacked ones again, then as dead letters", async (
   await api.do("POST", path(first.deliveryId, "nack"), { error: "no money" });
   const second = await subscriber.next(api.db);
   assert.deepEqual([second.id, second.attempt], ["a", 2]);
-  await api.do("POST", path(second.deliveryId, "nack"), { error: "still no money" });
+  await api.do("POST", path(second.deliveryId, "nack"), { error: "still no money", stack: "at" });
   const letters = await api.do("GET", "/api/v1/topics/orders/dead-letters?group=g");
   const { lastError, attempts, payload } = letters.items[0];
   assert.deepEqual([lastError, attempts, payload], ["still no money", 2, "payload of a"]);
+  assert.equal(letters.items[0].stack, "at");
   const redriven = await api.do("POST", "/api/v1/topics/orders/dead-letters/redrive", {});
   assert.equal(redriven.redriven, 1);
   const third = await subscriber.next(api.db);

@@ -142,7 +142,7 @@ function LastError({ life: { topic, groups } }: { readonly life: Life }) {
   const failed = groups.find(({ lastError }) => lastError !== undefined);
   const errors = useAnswer("listDeadLetterErrors", { topic }, Infinity).value?.errors ?? [];
   if (failed?.lastError === undefined) return null;
-  const { group, lastError } = failed;
+  const { group, lastError, stack } = failed;
   const same = errors.find(
     (each) => each.group === group && hasParts(lastError, each.pattern.split("*")),
   );
@@ -154,6 +154,7 @@ function LastError({ life: { topic, groups } }: { readonly life: Life }) {
   return (
     <Section title="Last error" aside={aside}>
       <Code kind="error">{lastError}</Code>
+      {stack !== undefined && <Code>{stack}</Code>}
     </Section>
   );
 }

@@ -39,7 +39,7 @@ const delivery: Shape = {
 };
 /** Each is answered for. */
 const eventList: Shape = { expected: "a list of events", accepts: Array.isArray };
-const nackOptions = fields<NackOptions>({ delayMs: optional(number) });
+const nackOptions = fields<NackOptions>({ delayMs: optional(number), stack: optional(text) });
 
 const eventCount: Shape = {
   expected: "an integer, 1 or more",

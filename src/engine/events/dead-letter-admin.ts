@@ -110,13 +110,15 @@ function show(letter: StoredDeadLetter, group: string): DeadLetter {
     group,
     attempts: failed.failures,
     lastError: failed.error,
+    ...(failed.stack === undefined ? {} : { stack: failed.stack }),
     deadAt: failed.deadAt,
   };
 }
 
 /** Upper bound of the bytes that the dead letter takes in a response. */
 export function letterBytes(letter: DeadLetter): number {
-  const texts = Buffer.byteLength(letter.group) + Buffer.byteLength(letter.lastError);
+  const { group, lastError, stack = "" } = letter;
+  const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
   return answerBytes(letter) + texts + LETTER_BYTES;
 }
 

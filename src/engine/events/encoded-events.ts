@@ -30,6 +30,8 @@ export interface EncodedDelivery {
   /** The same for all events of the delivery. */
   readonly attempt: number;
   readonly ackTimeoutMs: number;
+  /** If it fails, its events become dead letters. */
+  readonly isLastAttempt?: boolean | undefined;
   readonly events: readonly EncodedEvent[];
 }
 
@@ -127,6 +129,8 @@ export type EncodedOutcome =
   | {
       readonly ok: false;
       readonly error: string;
+      /** Stored with a dead letter. */
+      readonly stack?: string | undefined;
       /** Wait before the next attempt, instead of the topic's backoff. */
       readonly delayMs?: number;
       /** No failure: it comes again after delayMs as the same attempt. */

@@ -156,6 +156,8 @@ export interface SubscribeOptions {
 export interface NackOptions {
   /** Wait before the next attempt, instead of the topic's backoff. */
   readonly delayMs?: number;
+  /** Where it failed, such as `error.stack`. A dead letter stores the first 8 KiB. */
+  readonly stack?: string | undefined;
 }
 
 /**
@@ -343,6 +345,8 @@ export interface DeadLetter extends StoredEvent {
   readonly group: string;
   readonly attempts: number;
   readonly lastError: string;
+  /** Of the last error and its causes, if the consumer sent one. */
+  readonly stack?: string;
   readonly deadAt: number;
 }
 

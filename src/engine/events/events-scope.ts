@@ -49,9 +49,9 @@ export function eventsScope(
     reschedule: (selector, at) => rescheduleEvents(selector, at).changed,
     rescheduleEvents,
     ack: (delivery) => settle(delivery, { ok: true }),
-    nack: (delivery, error = "", { delayMs } = {}) => {
+    nack: (delivery, error = "", { delayMs, stack } = {}) => {
       if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
-      settle(delivery, { ok: false, error, ...(delayMs === undefined ? {} : { delayMs }) });
+      settle(delivery, { ok: false, error, stack, ...(delayMs === undefined ? {} : { delayMs }) });
     },
     postpone: (delivery, delayMs) => {
       checkDelay("Postpone delayMs", delayMs);

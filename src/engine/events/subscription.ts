@@ -266,6 +266,10 @@ class LocalEvent implements TakenEvent {
     return this.#isAnswered || this.#delivery.isStored;
   }
 
+  get isLastAttempt(): boolean {
+    return this.#delivery.isLastAttempt;
+  }
+
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
@@ -290,9 +294,9 @@ class LocalEvent implements TakenEvent {
 
   async nack(error = "", options: NackOptions = {}): Promise<void> {
     checkNackOptions(options);
-    const { delayMs } = options;
+    const { delayMs, stack } = options;
     if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
-    await this.#settle({ ok: false, error, ...(delayMs === undefined ? {} : { delayMs }) });
+    await this.#settle({ ok: false, error, stack, ...(delayMs === undefined ? {} : { delayMs }) });
   }
 
   async postpone(delayMs: number): Promise<void> {

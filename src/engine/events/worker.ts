@@ -6,7 +6,7 @@
  *      └──(the subscription ended)──▶ subscribing again, unless trying again would not help
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
-import { thrownText, thrownTrace } from "../../base/thrown-text.ts";
+import { thrownStack, thrownText, thrownTrace } from "../../base/thrown-text.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
 import { checkShape, fields, number, optional } from "../arguments/shape.ts";
@@ -51,9 +51,8 @@ export class Worker implements EventWorker {
   #wakeUp: () => void = () => {};
   /** Ends the wait for handlers that ignore their signals. */
   #giveUp: () => void = () => {};
-  #warnedAt = Number.NEGATIVE_INFINITY;
-  /** Warnings since then. */
-  #unsaid = 0;
+  /** Dead letters have a limit of their own: warnings about earlier attempts must not hide them. */
+  readonly #warnings = { failure: noWarnings(), deadLetter: noWarnings() };
 
   constructor(options: WorkOptions, handler: WorkHandler, parts: WorkerParts) {
     this.#options = options;
@@ -163,15 +162,39 @@ export class Worker implements EventWorker {
         if (!this.#isClosing) event = source.takeAfter(current);
         this.#answer(current, () => current.ack());
       } catch (error) {
-        // It was cancelled, moved, or returned by close(): that is no failure of its handler.
-        const isTakenAway = isCronosError(current.signal.reason, "CLOSED");
-        this.#answer(current, () => current.nack(thrownText(error)));
-        if (!isTakenAway) this.#report({ event: current, error });
+        this.#fail(current, error);
       } finally {
         this.#running.delete(current);
         release();
       }
     }
+  }
+
+  /** Rejects the event whose handler has thrown, and reports the failure. */
+  #fail(event: TakenEvent, error: unknown): void {
+    // It was cancelled, moved, or returned by close(): that is no failure of its handler.
+    const isTakenAway = isCronosError(event.signal.reason, "CLOSED");
+    const nack = (): Promise<void> => event.nack(thrownText(error), { stack: thrownStack(error) });
+    const isLogged = !isTakenAway && this.#options.onFailure === undefined;
+    if (isLogged && event.isLastAttempt && !event.isAnswered) {
+      this.#answer(event, () => this.#logDeadLetter({ event, error }, nack()));
+      return;
+    }
+    this.#answer(event, nack);
+    if (!isTakenAway) this.#report({ event, error });
+  }
+
+  /** The event is a dead letter only once its rejection is stored. */
+  async #logDeadLetter(failure: WorkFailure, stored: Promise<void>): Promise<void> {
+    try {
+      await stored;
+    } catch (error) {
+      this.#report(failure);
+      throw error;
+    }
+    const { topic, id, attempt } = failure.event;
+    const what = `Event ${topic}/${id} became a dead letter after attempt ${attempt}`;
+    this.#warn(`${what}: ${thrownTrace(failure.error)}`, this.#warnings.deadLetter);
   }
 
   #callInSpan(event: TakenEvent): Promise<unknown> {
@@ -235,15 +258,15 @@ export class Worker implements EventWorker {
   }
 
   /** Warns once a second at most: what fails may fail thousands of times. */
-  #warn(message: string): void {
+  #warn(message: string, kind = this.#warnings.failure): void {
     const now = this.#parts.clock.monotonic();
-    if (now - this.#warnedAt < WARN_INTERVAL_MS) {
-      this.#unsaid++;
+    if (now - kind.warnedAt < WARN_INTERVAL_MS) {
+      kind.unsaid++;
       return;
     }
-    const more = this.#unsaid === 0 ? "" : ` (and ${this.#unsaid} warnings before)`;
-    this.#warnedAt = now;
-    this.#unsaid = 0;
+    const more = kind.unsaid === 0 ? "" : ` (and ${kind.unsaid} warnings before)`;
+    kind.warnedAt = now;
+    kind.unsaid = 0;
     this.#parts.warn(message + more);
   }
 
@@ -258,6 +281,11 @@ export class Worker implements EventWorker {
     }
     this.#giveUp();
   }
+}
+
+/** When the last warning of a kind was logged, and how many were left out since. */
+function noWarnings(): { warnedAt: number; unsaid: number } {
+  return { warnedAt: Number.NEGATIVE_INFINITY, unsaid: 0 };
 }
 
 function checkOptions({ concurrency = 1, timeoutMs }: WorkOptions, handler: WorkHandler): number {

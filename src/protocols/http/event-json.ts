@@ -118,6 +118,7 @@ export const deadLetterFields = {
   group: string(),
   attempts: integer(),
   lastError: string(),
+  stack: optional(string({ description: "Of the last error, if the consumer sent one" })),
   deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
 };
 
@@ -263,8 +264,9 @@ export function storedEventJson(event: StoredEvent): ValueOf<typeof StoredEventB
 }
 
 export function deadLetterJson(letter: DeadLetter): ValueOf<typeof DeadLetterBody> {
-  const { group, attempts, lastError, deadAt } = letter;
-  return { ...storedEventJson(letter), group, attempts, lastError, deadAt };
+  const { group, attempts, lastError, stack, deadAt } = letter;
+  const json = { ...storedEventJson(letter), group, attempts, lastError, deadAt };
+  return stack === undefined ? json : { ...json, stack };
 }
 
 export function scheduleJson(schedule: Schedule): ValueOf<typeof StoredScheduleBody> {

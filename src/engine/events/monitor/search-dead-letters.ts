@@ -45,7 +45,8 @@ export async function searchDeadLetters(
   const places: DeadCursor[] = [];
   const take = (found: FoundLetter): boolean => {
     const { failed, group, partition, offset } = found;
-    if (!page.add(deadLetterOf(found), Buffer.byteLength(failed.error))) return false;
+    const textBytes = Buffer.byteLength(failed.error) + Buffer.byteLength(failed.stack ?? "");
+    if (!page.add(deadLetterOf(found), textBytes)) return false;
     return places.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
   const budget = new Budget(parts);
@@ -78,9 +79,10 @@ export function mostFrequent(errors: readonly DeadError[]): DeadError[] {
 }
 
 export function deadLetterOf({ group, partition, offset, failed }: FoundLetter): DeadLetter {
-  const { event: bytes, createdAt, failures, error, deadAt } = failed;
+  const { event: bytes, createdAt, failures, error, stack, deadAt } = failed;
   const event = decodeEvent({ bytes, partition, offset, createdAt });
-  return { ...event, group: group.name, attempts: failures, lastError: error, deadAt };
+  const letter = { ...event, group: group.name, attempts: failures, lastError: error, deadAt };
+  return stack === undefined ? letter : { ...letter, stack };
 }
 
 export function isCursor(value: unknown): value is DeadCursor {

@@ -247,8 +247,9 @@ export function bytesOf({ events }: EncodedDelivery): number {
   return events.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
-function plain({ deliveryId, attempt, ackTimeoutMs, events }: EncodedDelivery): EncodedDelivery {
-  return { deliveryId, attempt, ackTimeoutMs, events: events.map(plainEvent) };
+function plain(delivery: EncodedDelivery): EncodedDelivery {
+  const { deliveryId, attempt, ackTimeoutMs, isLastAttempt, events } = delivery;
+  return { deliveryId, attempt, ackTimeoutMs, isLastAttempt, events: events.map(plainEvent) };
 }
 
 function plainEvent({ bytes, partition, offset, createdAt }: EncodedEvent): EncodedEvent {

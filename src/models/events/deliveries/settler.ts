@@ -16,7 +16,7 @@ import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "../groups/retry-queue.ts";
-import { encodeFailed, retryDelayMs } from "../groups/retry.ts";
+import { encodeFailed, retryDelayMs, STACK_BYTES_MAX } from "../groups/retry.ts";
 import { ratesPrefix } from "../topics/rows.ts";
 import type { GroupSpan } from "../groups/span-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
@@ -39,6 +39,8 @@ export type Outcome =
 export interface Failed {
   readonly ok: false;
   readonly error: string;
+  /** Stored only with a dead letter: retries may be many, and are written again and again. */
+  readonly stack?: string | undefined;
   /** Wait before the next attempt; absent: the topic's backoff. */
   readonly delayMs?: number;
   /** It was no failure: the event comes again as the same attempt. Needs delayMs. */
@@ -291,7 +293,7 @@ export class Settler {
     const { error, delayMs, isPostponed = false } = outcome;
     const failures = failure.failures + (isPostponed ? 0 : 1);
     if (failures >= maxAttempts && !isPostponed) {
-      const dead = { ...failure, failures, error, deadAt: tx.now };
+      const dead = { ...failure, failures, error, stack: outcome.stack, deadAt: tx.now };
       const { offset } = failure;
       putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
       this.#note(tx, attempt, { kind: "dead", error });
@@ -327,7 +329,8 @@ function batchEnd(pending: readonly Pending[], from: number): number {
   while (end < pending.length && bytes < OPERATION_BYTES) {
     const { delivery, outcome } = pending[end++] as Pending;
     if (outcome.ok) continue;
-    for (const event of delivery.events) bytes += event.size ?? event.bytes.length;
+    const stackBytes = outcome.stack === undefined ? 0 : STACK_BYTES_MAX;
+    for (const event of delivery.events) bytes += (event.size ?? event.bytes.length) + stackBytes;
   }
   return end;
 }

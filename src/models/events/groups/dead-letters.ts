@@ -127,7 +127,7 @@ export function changeDeadLetter(
   const at = group.partitions.get(partition);
   if (change.kind === "purged" || at === undefined) return;
   const key = at.retries.keyAt(change.at, offset);
-  tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", deadAt: 0 }));
+  tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", stack: undefined, deadAt: 0 }));
   tx.onApplied(() => {
     at.retries.added(key);
     at.wake();

@@ -471,6 +471,11 @@ export class Delivery implements Sleeper {
     return this.group.topic.settings.ackTimeoutMs;
   }
 
+  /** If it fails, its events become dead letters. */
+  get isLastAttempt(): boolean {
+    return this.attempt >= this.group.topic.settings.maxAttempts;
+  }
+
   /** Whether its member is still there. */
   get isWithMember(): boolean {
     const { member, group } = this;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ERROR_BYTES_MAX, decodeFailed, encodeFailed, retryDelayMs } from "./retry.ts";
+import { ERROR_BYTES_MAX, STACK_BYTES_MAX } from "./retry.ts";
+import { decodeFailed, encodeFailed, retryDelayMs } from "./retry.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const failed = fc.record({
@@ -34,6 +35,28 @@ test("encodeFailed() cuts a long error between two characters", () => {
       assert.deepEqual(decoded.event, event);
     }
   }
+});
+
+test("a stack is stored beside any error and event, and is cut if it is long", () => {
+  fc.assert(
+    fc.property(failed, fc.string({ minLength: 1 }), (each, stack) => {
+      const row = { ...each, error: `${each.error}\0`, stack };
+      assert.deepEqual(decodeFailed(encodeFailed(row)), row);
+    }),
+  );
+  const row = { due: 1, createdAt: 1, deadAt: 1, failures: 1, error: "e", event: Buffer.of(0, 1) };
+  const stored = (stack: string) => decodeFailed(encodeFailed({ ...row, stack }));
+  assert.deepEqual(stored("a\0b"), { ...row, stack: "a\uFFFDb" });
+  assert.equal(stored("€".repeat(1e5)).stack, "€".repeat(Math.floor(STACK_BYTES_MAX / 3)));
+  assert.deepEqual(stored(""), row);
+});
+
+test("rows without a stack keep the bytes of version 1, and version 2 keeps its layout", () => {
+  const row = { due: 1, createdAt: 2, deadAt: 3, failures: 4, error: "e", event: Buffer.of(9) };
+  const fields = "01000000000002000000000003000000000004000000";
+  const first = Buffer.from(`01${fields}010000006509`, "hex");
+  assert.deepEqual([decodeFailed(first), encodeFailed(row)], [row, first]);
+  assert.equal(encodeFailed({ ...row, stack: "s" }).toString("hex"), `02${fields}0300000065007309`);
 });
 
 test("retryDelayMs() doubles up to an hour", () => {

@@ -2,16 +2,20 @@
  * Events of a group that are tried again later, and those that are given up. Both rows hold the
  * event itself, so that neither keeps retention from removing the block.
  *
- *   0   1   version, 1
+ *   0   1   version: 1, or 2 for a dead letter with a stack
  *   1   6   due time
  *   7   6   created at
  *   13  6   retry: unused, 0; dead letter: when it died, shard time
  *   19  4   failed deliveries
- *   23  4   length e of the last error
- *   27  e   last error, UTF-8
+ *   23  4   length e of the text
+ *   27  e   text, UTF-8: the last error; in version 2 then a zero byte and the stack, which
+ *           contains no zero byte
  *   …       the event: an Event message as it was published
  *
  * All little-endian. A retry's key holds when it may be delivered again.
+ *
+ * The stack is part of the text for the sake of a cluster that is being upgraded: earlier releases
+ * ignore the version, so they show a longer error, but still find the event.
  */
 export interface FailedEvent {
   readonly due: number;
@@ -19,11 +23,14 @@ export interface FailedEvent {
   readonly deadAt: number;
   readonly failures: number;
   readonly error: string;
+  readonly stack?: string | undefined;
   readonly event: Uint8Array;
 }
 
 /** Longest stored error, in bytes; longer ones are cut. */
 export const ERROR_BYTES_MAX = 4096;
+/** The same for a stack. */
+export const STACK_BYTES_MAX = 8192;
 const ERROR_AT = 27;
 
 /** Longest wait before a retry. */
@@ -31,27 +38,35 @@ const BACKOFF_MS_MAX = 3_600_000;
 
 export function encodeFailed(failed: FailedEvent): Buffer {
   const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_BYTES_MAX);
-  const bytes = Buffer.allocUnsafe(ERROR_AT + error.length + failed.event.length);
-  bytes[0] = 1;
+  const text = failed.stack ? withStack(error, failed.stack) : error;
+  const bytes = Buffer.allocUnsafe(ERROR_AT + text.length + failed.event.length);
+  bytes[0] = failed.stack ? 2 : 1;
   bytes.writeUIntLE(failed.due, 1, 6);
   bytes.writeUIntLE(failed.createdAt, 7, 6);
   bytes.writeUIntLE(failed.deadAt, 13, 6);
   bytes.writeUInt32LE(failed.failures, 19);
-  bytes.writeUInt32LE(error.length, 23);
-  bytes.set(error, ERROR_AT);
-  bytes.set(failed.event, ERROR_AT + error.length);
+  bytes.writeUInt32LE(text.length, 23);
+  bytes.set(text, ERROR_AT);
+  bytes.set(failed.event, ERROR_AT + text.length);
   return bytes;
+}
+
+function withStack(error: Buffer, stack: string): Buffer {
+  const start = stack.slice(0, STACK_BYTES_MAX + 1).replaceAll("\0", "\uFFFD");
+  return Buffer.concat([error, Buffer.of(0), cutText(Buffer.from(start), STACK_BYTES_MAX)]);
 }
 
 export function decodeFailed(value: Uint8Array): FailedEvent {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const eventAt = ERROR_AT + bytes.readUInt32LE(23);
+  const errorEnd = bytes[0] === 2 ? bytes.lastIndexOf(0, eventAt - 1) : eventAt;
   return {
     due: bytes.readUIntLE(1, 6),
     createdAt: bytes.readUIntLE(7, 6),
     deadAt: bytes.readUIntLE(13, 6),
     failures: bytes.readUInt32LE(19),
-    error: bytes.toString("utf8", ERROR_AT, eventAt),
+    error: bytes.toString("utf8", ERROR_AT, errorEnd),
+    ...(errorEnd < eventAt ? { stack: bytes.toString("utf8", errorEnd + 1, eventAt) } : {}),
     event: bytes.subarray(eventAt),
   };
 }

@@ -20,6 +20,7 @@ const known: ReadonlySet<string> = new Set([
   "signal",
   "group",
   "lastError",
+  "stack",
   "deadAt",
 ]);
 

@@ -19,6 +19,8 @@ export interface GroupState {
   /** Attempts that failed; absent once it is acknowledged. */
   readonly failures?: number | undefined;
   readonly lastError?: string | undefined;
+  /** Of a dead letter. */
+  readonly stack?: string | undefined;
   /** When it may be delivered again. */
   readonly nextAt?: number | undefined;
   readonly deadAt?: number | undefined;
@@ -70,6 +72,7 @@ export function whereabouts(
         state: states.in(at, fired),
         failures: failed?.failures,
         lastError: failed?.error || undefined,
+        stack: failed?.stack,
         nextAt:
           retry === undefined || holder !== undefined ? undefined : readRetryKey(retry).retryAt,
         deadAt: failed?.deadAt || undefined,

@@ -102,6 +102,7 @@ export function deadLetterMessage(letter: DeadLetter): DeadLetterMessage {
     attempts: letter.attempts,
     last_error: letter.lastError,
     dead_ts: letter.deadAt,
+    stack: letter.stack ?? "",
   };
 }
 
@@ -111,6 +112,7 @@ export function deadLetter(message: DeadLetterMessage): DeadLetter {
     group: message.consumer_group,
     attempts: message.attempts,
     lastError: message.last_error,
+    ...(message.stack === "" ? {} : { stack: message.stack }),
     deadAt: message.dead_ts,
   };
 }

@@ -42,6 +42,7 @@ test("encodeDelivery gives what protobuf reads as the events and the server's fi
     deliveryId: fc.string({ maxLength: 200, unit: "grapheme" }),
     attempt: fc.nat({ max: 1000 }),
     ackTimeoutMs: fc.nat(),
+    isLastAttempt: fc.boolean(),
   });
   fc.assert(
     fc.property(head, fc.array(given, { minLength: 1, maxLength: 5 }), (delivery, events) => {
@@ -55,6 +56,7 @@ test("encodeDelivery gives what protobuf reads as the events and the server's fi
       assert.equal(read.delivery_id, delivery.deliveryId);
       assert.equal(read.attempt, delivery.attempt);
       assert.equal(read.ack_timeout_ms, delivery.ackTimeoutMs);
+      assert.equal(Reflect.get(read, "last_attempt"), delivery.isLastAttempt);
       assert.equal(read.event === undefined || read.event === null, events.length > 1);
       const received = events.length > 1 ? read.batch : [read.event];
       assert.equal(received.length, events.length);

@@ -2,6 +2,7 @@
  * Delivery and ReplayEvent messages, built from stored events without decoding them:
  *
  *   Delivery     2 delivery_id · 3 attempt · 4 ack_timeout_ms · then 1 event, or 5 batch per event
+ *                8 last_attempt comes before the events, and only if it is true
  *                revoked:    2 delivery_id · 6 revoked
  *                at the end, or alone: 7 resume_id
  *   ReplayEvent  1 event · 2 replay_offset
@@ -25,6 +26,7 @@ const deliveryIdTag = (2 << 3) | wireBytes;
 const attemptTag = (3 << 3) | wireVarint;
 const ackTimeoutTag = (4 << 3) | wireVarint;
 const batchTag = (5 << 3) | wireBytes;
+const lastAttemptTag = (8 << 3) | wireVarint;
 const createdTag = (6 << 3) | wireVarint;
 const offsetTag = (7 << 3) | wireVarint;
 const partitionTag = (8 << 3) | wireVarint;
@@ -50,6 +52,10 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
   at = writeVarint(out, at + 1, attempt);
   out[at] = ackTimeoutTag;
   at = writeVarint(out, at + 1, ackTimeoutMs);
+  if (delivery.isLastAttempt === true) {
+    out[at++] = lastAttemptTag;
+    out[at++] = 1;
+  }
   const tag = events.length === 1 ? eventTag : batchTag;
   for (let i = 0; i < events.length; i++) {
     const event = events[i] as EncodedEvent;
@@ -70,6 +76,7 @@ export function deliverySize(delivery: EncodedDelivery): number {
   const idBytes = Buffer.byteLength(deliveryId);
   let size = 1 + varintSize(idBytes) + idBytes;
   size += 1 + varintSize(attempt) + 1 + varintSize(ackTimeoutMs);
+  if (delivery.isLastAttempt === true) size += 2;
   for (let i = 0; i < events.length; i++) {
     const eventSize = deliveredSize(events[i] as EncodedEvent);
     size += 1 + varintSize(eventSize) + eventSize;

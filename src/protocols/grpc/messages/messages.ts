@@ -153,6 +153,7 @@ export interface DeadLetterMessage {
   readonly attempts: number;
   readonly last_error: string;
   readonly dead_ts: number;
+  readonly stack: string;
 }
 
 export interface ListDeadLettersRequest {

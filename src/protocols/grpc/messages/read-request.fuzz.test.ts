@@ -54,17 +54,19 @@ test("readAckRequest reads what protobuf writes", () => {
     deliveryId: fc.string(),
     success: fc.boolean(),
     error: fc.string(),
+    stack: fc.string(),
     delayMs: ms,
     isPostponed: fc.boolean(),
     extendMs: ms,
   });
   fc.assert(
     fc.property(record, fc.maxSafeInteger(), (parts, next) => {
-      const { deliveryId, success, error, delayMs, isPostponed, extendMs } = parts;
+      const { deliveryId, success, error, stack, delayMs, isPostponed, extendMs } = parts;
       const request = {
         delivery_id: deliveryId,
         success,
         error,
+        stack,
         next_offset: next,
         delay_ms: delayMs,
         postpone: isPostponed,

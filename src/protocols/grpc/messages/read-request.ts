@@ -14,6 +14,7 @@ const ackErrorTag = (4 << 3) | 2;
 const ackDelayTag = 6 << 3;
 const ackPostponeTag = 7 << 3;
 const ackExtendTag = 8 << 3;
+const ackStackTag = (9 << 3) | 2;
 
 const noBytes = new Uint8Array(0);
 
@@ -59,6 +60,7 @@ export interface AckRequestParts {
   readonly deliveryId: string;
   readonly success: boolean;
   readonly error: string;
+  readonly stack: string;
   readonly delayMs: number | undefined;
   readonly isPostponed: boolean;
   readonly extendMs: number | undefined;
@@ -70,6 +72,7 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
   let deliveryId = "";
   let success = false;
   let error = "";
+  let stack = "";
   let delayMs: number | undefined;
   let isPostponed = false;
   let extendMs: number | undefined;
@@ -77,10 +80,11 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
     if (tag === ackDeliveryIdTag) deliveryId = reader.text();
     else if (tag === ackSuccessTag) success = reader.bool();
     else if (tag === ackErrorTag) error = reader.text();
+    else if (tag === ackStackTag) stack = reader.text();
     else if (tag === ackDelayTag) delayMs = reader.varint();
     else if (tag === ackPostponeTag) isPostponed = reader.bool();
     else if (tag === ackExtendTag) extendMs = reader.varint();
     else reader.skip(tag);
   }
-  return { deliveryId, success, error, delayMs, isPostponed, extendMs };
+  return { deliveryId, success, error, stack, delayMs, isPostponed, extendMs };
 }

@@ -49,12 +49,14 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
   }
 }
 
-function outcomeOf({ success, error, delayMs, isPostponed }: AckRequestParts): EncodedOutcome {
+function outcomeOf(parts: AckRequestParts): EncodedOutcome {
+  const { success, error, stack, delayMs, isPostponed } = parts;
   if (success) return { ok: true };
+  const failed = { ok: false, error, ...(stack === "" ? {} : { stack }) } as const;
   if (delayMs !== undefined) {
     checkDelay("delay_ms", delayMs);
-    return { ok: false, error, delayMs, isPostponed };
+    return { ...failed, delayMs, isPostponed };
   }
-  if (!isPostponed) return { ok: false, error };
+  if (!isPostponed) return failed;
   throw new CronosError("INVALID_ARGUMENT", "postpone needs delay_ms");
 }

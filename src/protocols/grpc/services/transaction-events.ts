@@ -37,7 +37,7 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
  *   events.cancel       topic, { prefix }, meta, id …
  *   events.reschedule   topic, { prefix, at }, meta, id …
  *   events.ack          delivery
- *   events.nack         delivery, error, { delayMs }
+ *   events.nack         delivery, error, { delayMs, stack }
  *   events.postpone     delivery, delay in ms
  */
 export async function changeEvents(
@@ -85,7 +85,8 @@ function settling({ operation, args }: EventsChange): (events: EventsScope) => v
     case "events.ack":
       return (events) => events.ack(delivery);
     case "events.nack": {
-      const [error, options] = [args.optionalText(1), args.options(2, { delayMs: "number" })];
+      const error = args.optionalText(1);
+      const options = args.options(2, { delayMs: "number", stack: "text" });
       return (events) => events.nack(delivery, error, options);
     }
     case "events.postpone": {

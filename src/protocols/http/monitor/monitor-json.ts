@@ -100,6 +100,7 @@ const GroupState = object({
   state,
   failures: count("Failed attempts"),
   lastError: optional(string()),
+  stack: optional(string({ description: "Of the last error of a dead letter" })),
   nextAt: attemptFields.nextAt,
   deadAt: at("When it became a dead letter"),
   member: optional(string({ description: "The subscription that has it" })),

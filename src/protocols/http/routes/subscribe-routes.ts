@@ -125,13 +125,15 @@ const giveBack = route({
   params: deliveryParams,
   body: object({
     error: optional(nackError),
+    stack: optional(string({ description: "Where it failed; a dead letter keeps 8 KiB of it" })),
     delayMs: optional(waitMs("Wait before the next attempt, instead of the topic's backoff")),
   }),
   isBodyOptional: true,
   responses: { 200: json("Rejected", Settled) },
-  async handle({ params: { deliveryId: id }, body: { error = "", delayMs } }, { encoded }) {
+  async handle({ params, body: { error = "", stack, delayMs } }, { encoded }) {
     const delay = delayMs === undefined ? {} : { delayMs };
-    return ok({ committedOffset: await encoded.settleEncoded(id, { ok: false, error, ...delay }) });
+    const outcome = { ok: false, error, ...(stack ? { stack } : {}), ...delay } as const;
+    return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
   },
 });
 
