@@ -21,6 +21,7 @@ export function modelListener({ metrics, warn }: ListenerParts, fireLag: FireLag
       metrics.count("eventsPublished", runs);
     },
     scheduleFailed: (error) => warn(`Schedule could not run: ${toCronosError(error).message}`),
+    scheduleHindered: warn,
     removed: (events) => metrics.count("eventsRemoved", events),
     fireLag: (lagMs, count) => {
       fireLag.add(lagMs, count);

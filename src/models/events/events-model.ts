@@ -42,6 +42,7 @@ import { findForgotten, publishInPlace } from "./publish/replacement.ts";
 import type { Replacement, ReplacementParts, ReplacingEvents } from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
 import type { ExtraOccurrence } from "./schedules/schedules.ts";
+import { OverlapCheck } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason } from "./groups/unanswered.ts";
@@ -203,15 +204,20 @@ export class EventsModel implements DerivedState {
   }
 
   #openSchedules({ shard, clock, listener }: EventsModelOptions): ScheduleRunner {
+    const overlap = new OverlapCheck({
+      clock,
+      topicOf: (id) => this.catalog.byId(id),
+      groupsOf: (topic) => this.groups.of(topic).values(),
+      placesOf: (topic, id) => this.changes.placesOf(topic, id),
+      open: this.dispatcher.open,
+      warn: (message) => listener.scheduleHindered(message),
+    });
     return new ScheduleRunner({
       alarm: this.#alarm,
       clock,
       execute: (operation) => shard.execute(operation),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
-      isUnfinished: (tx, topicId, id) => {
-        const topic = this.catalog.byId(topicId);
-        return topic !== undefined && this.changes.isUnfinished(tx, topic, id);
-      },
+      isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       onPublished: (runs) => listener.scheduleRuns(runs),
       onError: (error) => listener.scheduleFailed(error),
     });

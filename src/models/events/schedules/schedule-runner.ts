@@ -55,8 +55,8 @@ export interface ScheduleRunnerOptions {
     events: readonly OccurrenceEvent[],
     topicId: number,
   ) => OccurrencesOutcome;
-  /** Whether a consumer still works on the event with this id, or could. */
-  readonly isUnfinished: (tx: Transaction, topicId: number, id: string) => boolean;
+  /** Whether the schedule of this key must wait for its run with this id; see overlap-check.ts. */
+  readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
   /** So many occurrences were published durably. */
   readonly onPublished: (runs: number) => void;
   /**
@@ -279,7 +279,7 @@ export class ScheduleRunner {
       now: Math.min(entry.wokenAt, clock.now()),
       publishedAt: clock.now(),
       publish: (events) => publish(tx, events, topicId),
-      isUnfinished: (id) => isUnfinished(tx, topicId, id),
+      isUnfinished: (id) => isUnfinished(tx, entry.key, id),
     });
     if (taken === undefined) return 0;
     tx.onApplied(() => {

@@ -13,6 +13,8 @@ export interface EventsListener {
   scheduleRuns(runs: number): void;
   /** A schedule could not publish; it is tried again. */
   scheduleFailed(error: unknown): void;
+  /** A schedule skips runs for a group that does not work, or no longer waits for that group. */
+  scheduleHindered(message: string): void;
   /** Removed by retention. */
   removed(events: number): void;
   /** `count` events were delivered for the first time, so many ms after they were due. */
