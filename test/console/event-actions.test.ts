@@ -49,6 +49,8 @@ describe("the console and events", { skip }, () => {
     const event = await db.events.get("mail", "a/b ü");
     assert.deepEqual([String(event?.payload), event?.meta], ["hello", { to: "ann" }]);
     assert.equal(String(await visitor.download()), "hello");
+    await visitor.open("");
+    await visitor.sees("1 due event waits on mail, which has no group.");
   });
 
   test("the page of a dead letter shows its stack, as text", async () => {

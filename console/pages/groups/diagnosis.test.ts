@@ -87,3 +87,26 @@ test("the overview names what is late, fails or is full, and nothing that is ove
     "Disk is full",
   );
 });
+
+test("the overview names a topic without a group, and the group that stops a schedule", () => {
+  const due = { waiting: 500, oldestDueAt: now - 5 };
+  const all = concerns({
+    now,
+    topics: [
+      { topic: "unserved", groups: 0, ...due },
+      { topic: "t", groups: 2, ...due },
+      { topic: "not due", groups: 0, waiting: 0 },
+    ],
+    groups: [
+      { topic: "t", group: "old", paused: false, ...due },
+      { topic: "t", group: "busy", paused: false, memberCount: 1, ...due },
+    ],
+    errors: [],
+    schedules: [{ topic: "t", name: "s", lastRun: { at: now, outcome: "skipped" } }],
+  });
+  const remedy = "Start one, or forget the group if it is no longer used.";
+  assert.deepEqual(all.map(({ text, params }) => [text, params]), [
+    ["500 due events wait on unserved, which has no group. Start a worker.", { topic: "unserved" }],
+    [`s on t skips runs: group old has no worker. ${remedy}`, { topic: "t", group: "old" }],
+  ]);
+});

@@ -1,5 +1,5 @@
 /** What needs attention, from a few rules. The worst comes first. */
-import type { DeadLetterError, Group, StoredSchedule, Webhook } from "../../api/schemas.ts";
+import type { DeadLetterError, Group, StoredSchedule, Topic, Webhook } from "../../api/schemas.ts";
 import { count, duration, plural, size, sum } from "../../text/figures.ts";
 import { moment } from "../../text/times.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
@@ -15,12 +15,15 @@ export interface Signs {
   readonly backupFailure?: string | undefined;
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
   readonly webhooks?: readonly Pick<Webhook, "topic" | "group" | "status">[] | undefined;
+  readonly topics?: readonly Pick<Topic, "topic" | "groups" | "waiting" | "oldestDueAt">[];
   readonly groups: readonly Pick<
     Group,
-    "topic" | "group" | "oldestDueAt" | "waiting" | "paused" | "memberCount"
+    "topic" | "group" | "oldestDueAt" | "waiting" | "out" | "paused" | "memberCount"
   >[];
   readonly errors: readonly Omit<DeadLetterError, "example">[];
-  readonly schedules: readonly Pick<StoredSchedule, "topic" | "name" | "lastRun">[];
+  readonly schedules: readonly (Pick<StoredSchedule, "topic" | "name" | "lastRun"> & {
+    readonly paused?: boolean;
+  })[];
 }
 
 export interface Concern {
@@ -31,6 +34,7 @@ export interface Concern {
     | "Damage"
     | "Node"
     | "Webhook"
+    | "No group"
     | "Late"
     | "Paused"
     | "Failing"
@@ -64,13 +68,24 @@ export function concerns(signs: Signs): Concern[] {
     const text = `${group} on ${topic} is ${status}.`;
     ofServer.push({ kind: "Webhook", text, page: "group", params: { topic, group } });
   }
-  return [...ofServer, ...late(signs), ...failing(signs), ...lateSchedules(signs)];
+  const ofEvents = [unserved, late, failing, lateSchedules].flatMap((rule) => rule(signs));
+  return [...ofServer, ...ofEvents];
 }
 
 export function headline(all: readonly Concern[]): string {
   if (all[0]?.kind === "Not ready") return all[0].text;
   if (all.length < 2) return all.length === 0 ? "All is on time" : "One thing needs attention";
   return `${["Two", "Three", "Four", "Five"][all.length - 2] ?? all.length} things need attention`;
+}
+
+/** Topics whose due events nobody takes. No group is behind there, since there is none. */
+function unserved({ topics = [] }: Signs): Concern[] {
+  return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
+    if (groups !== 0 || oldestDueAt === undefined) return [];
+    const events = plural(waiting, "due event waits", "due events wait");
+    const text = `${events} on ${topic}, which has no group. Start a worker.`;
+    return [{ kind: "No group", text, page: "topic", params: { topic } }];
+  });
 }
 
 function late({ groups, now }: Signs): Concern[] {
@@ -114,8 +129,14 @@ const troubles: Readonly<Record<string, string>> = {
   skipped: "is not done with an earlier run, and has skipped",
 };
 
-function lateSchedules({ schedules, now }: Signs): Concern[] {
-  return schedules.flatMap(({ topic, name, lastRun }) => {
+function lateSchedules({ schedules, groups, now }: Signs): Concern[] {
+  const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
+    return waiting > 0 && (paused || memberCount + out === 0);
+  });
+  return schedules.flatMap(({ topic, name, paused, lastRun }): Concern[] => {
+    const isSkipping = paused !== true && lastRun?.outcome === "skipped";
+    const blocking = isSkipping ? stopped.filter((each) => each.topic === topic) : [];
+    if (blocking.length > 0) return blocking.map((group) => blockedSchedule(name, group));
     const what = troubles[lastRun?.outcome ?? ""];
     if (lastRun === undefined || what === undefined || now - lastRun.at > 24 * HOUR_MS) return [];
     const text = `${name} on ${topic} ${what} its run of ${moment(lastRun.at, now)}.`;
@@ -123,4 +144,12 @@ function lateSchedules({ schedules, now }: Signs): Concern[] {
       { kind: "Schedule", text, page: "schedules", params: { search: name, of: topic, name } },
     ];
   });
+}
+
+function blockedSchedule(name: string, { topic, group, paused }: Signs["groups"][number]): Concern {
+  const why = paused
+    ? "is paused. Resume it."
+    : "has no worker. Start one, or forget the group if it is no longer used.";
+  const text = `${name} on ${topic} skips runs: group ${group} ${why}`;
+  return { kind: "Schedule", text, page: "group", params: { topic, group } };
 }

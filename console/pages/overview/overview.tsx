@@ -2,11 +2,13 @@
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
+import type { Topic } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
 import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
 import { go, link } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { useAnswer, usePoll } from "../../state/poll.ts";
+import type { Poll } from "../../state/poll.ts";
 import { session } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
 import { PublishButton } from "../events/publish.tsx";
@@ -21,7 +23,7 @@ const [LINES_FIRST, LINES_MAX] = [5, 200];
 
 export function Overview() {
   const topics = useAnswer("listTopics", {});
-  const all = useConcerns();
+  const all = useConcerns(topics);
   const [timeline, rates] = [useTopicsTimeline(), useRates({}).value];
   const isEmpty = topics.value?.topics.length === 0;
   const title =
@@ -53,7 +55,7 @@ export function Overview() {
 }
 
 /** Undefined until enough is known to say that all is well. */
-function useConcerns(): Concern[] | undefined {
+function useConcerns(topics: Poll<{ readonly topics: readonly Topic[] }>): Concern[] | undefined {
   const groups = useAnswer("listGroups", {}, 4000);
   const errors = useAnswer("listDeadLetterErrors", {}, 4000);
   const schedules = useAnswer("listSchedules", { limit: 200 }, 30_000).value?.schedules ?? [];
@@ -61,11 +63,12 @@ function useConcerns(): Concern[] | undefined {
   const nodes = useAnswer("getCluster", {}, 10_000).value?.nodes;
   const webhooks = useAnswer("listWebhooks", {}, 30_000).value?.webhooks;
   const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
-  if (!readiness?.reason && [groups, errors].some(({ load, value }) => load && value === undefined))
-    return undefined;
+  const isLoading = [topics, groups, errors].some(({ load, value }) => load && value === undefined);
+  if (!readiness?.reason && isLoading) return undefined;
   const known = { groups: groups.value?.groups ?? [], errors: errors.value?.errors ?? [] };
   return concerns({
     ...known,
+    topics: topics.value?.topics ?? [],
     now: now(),
     notReady: readiness?.reason,
     disk,

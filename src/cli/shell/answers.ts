@@ -39,6 +39,7 @@ export interface ScheduleAnswer {
   readonly paused: boolean;
   readonly nextAt?: number;
   readonly runs: number;
+  readonly lastRun?: { readonly outcome: string };
 }
 
 export interface EventAnswer {

@@ -37,3 +37,36 @@ test("damaged rows need attention", () => {
     "2 reads met damaged rows: see the server's log",
   ]);
 });
+
+test("a topic with due events and no group needs attention at once", () => {
+  const topic = { paused: false, pending: 1, waiting: 500, oldestDueAt: 1000 };
+  const topics = [
+    { ...topic, topic: "unserved", groups: 0 },
+    { ...topic, topic: "served", groups: 1 },
+    { topic: "not due", paused: false, pending: 1, waiting: 0, groups: 0 },
+  ];
+  assert.deepEqual(attentionOf({ readiness: { ready: true }, topics }, 6000), [
+    "Topic unserved has no group, and 500 due events waiting, the oldest for 5s. Start a worker",
+  ]);
+});
+
+test("a schedule that skips runs names the groups that it waits for, and the remedy", () => {
+  const schedule = { topic: "t", cron: "", timeZone: "", runs: 1, paused: false };
+  const schedules = ["skipped", "ran"].map((outcome) => {
+    return { ...schedule, name: outcome, lastRun: { outcome } };
+  });
+  const group = { topic: "t", paused: false, waiting: 1 };
+  const groups = [
+    { ...group, group: "old" },
+    { ...group, group: "held", paused: true, memberCount: 1 },
+    { ...group, group: "busy", memberCount: 1 },
+    { ...group, group: "polling", out: 1 },
+    { ...group, group: "done", waiting: 0 },
+    { ...group, group: "other", topic: "u" },
+  ];
+  assert.deepEqual(attentionOf({ readiness: { ready: true }, schedules, groups }, 0), [
+    "Schedule skipped of t skips runs: group old has no workers. " +
+      "Start one, or delete the group if it is no longer used",
+    "Schedule skipped of t skips runs: group held is paused. Resume it",
+  ]);
+});

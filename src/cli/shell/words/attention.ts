@@ -28,7 +28,7 @@ export interface Findings {
 /** A sentence for each thing, the gravest kind first. */
 export function attentionOf(findings: Findings, now: number): string[] {
   const { groups = [], schedules = [], limits = [], errors = [] } = findings;
-  const lines = ofServer(findings);
+  const lines = [...ofServer(findings), ...blockedSchedules(findings), ...unserved(findings, now)];
   const ageOf = ({ oldestDueAt = now }: GroupAnswer): number => now - oldestDueAt;
   const late = groups.filter((group) => ageOf(group) > LATE_MS);
   for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
@@ -70,4 +70,31 @@ function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): s
     if (status !== "running") lines.push(`The webhook of ${group} of ${topic} is ${status}`);
   }
   return lines;
+}
+
+/** Schedules that skip runs because a group does not take the previous one. */
+function blockedSchedules({ schedules = [], groups = [] }: Findings): string[] {
+  const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
+    return waiting > 0 && (paused || memberCount + out === 0);
+  });
+  return schedules.flatMap(({ name, topic, paused, lastRun }) => {
+    if (paused || lastRun?.outcome !== "skipped") return [];
+    const own = stopped.filter((each) => each.topic === topic);
+    return own.map(({ group, paused: isPaused }) => {
+      const why = isPaused
+        ? "is paused. Resume it"
+        : "has no workers. Start one, or delete the group if it is no longer used";
+      return `Schedule ${name} of ${topic} skips runs: group ${group} ${why}`;
+    });
+  });
+}
+
+/** Topics whose due events nobody takes. No group is behind there, since there is none. */
+function unserved({ topics = [] }: Findings, now: number): string[] {
+  return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
+    if (groups !== 0 || oldestDueAt === undefined) return [];
+    const oldest = `the oldest for ${spanText(Math.max(0, now - oldestDueAt))}`;
+    const events = `${counted(waiting, "due event")} waiting, ${oldest}`;
+    return [`Topic ${topic} has no group, and ${events}. Start a worker`];
+  });
 }
