@@ -96,8 +96,6 @@ export type {
   PublishReceipt,
   RateLimit,
   ReplayOptions,
-  RetentionOptions,
-  RetentionResult,
   RunReceipt,
   Schedule,
   ScheduleInput,
@@ -113,6 +111,7 @@ export type {
   WorkHandler,
   WorkOptions,
 } from "./engine/events/events-api.ts";
+export type { RetentionOptions, RetentionResult } from "./engine/events/retention-api.ts";
 export type {
   HashEntry,
   HashScope,

@@ -221,7 +221,8 @@ const rows: Rows = {
     },
     (answer: RetentionResponse) => {
       throwFailure(answer);
-      return { eventsRemoved: answer.events_removed, bytesFreed: answer.bytes_freed };
+      const { events_removed: eventsRemoved, events_held_back: eventsHeldBack } = answer;
+      return { eventsRemoved, bytesFreed: answer.bytes_freed, eventsHeldBack };
     },
   ),
 };

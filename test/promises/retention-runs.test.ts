@@ -84,7 +84,7 @@ test("runRetention() removes by what it is asked, and tells how much", async (t)
   const all = await bytes(db);
   const run = (options: Parameters<typeof db.events.runRetention>[0]) =>
     db.events.runRetention(options);
-  assert.deepEqual(await run({}), { eventsRemoved: 0, bytesFreed: 0 });
+  assert.deepEqual(await run({}), { eventsRemoved: 0, bytesFreed: 0, eventsHeldBack: 0 });
   const old = await run({ topic: "t", maxAgeMs: 8 * minute });
   assert.equal(old.eventsRemoved, 3);
   assert.equal(old.bytesFreed, all - (await bytes(db)));

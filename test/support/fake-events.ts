@@ -16,6 +16,7 @@ import type {
   ChangedEvents,
   DeadLetter,
 } from "../../src/engine/events/events-api.ts";
+import type { RetentionResult } from "../../src/engine/events/retention-api.ts";
 import type { EventState } from "../../src/engine/events/events-api.ts";
 import type { EventInput, EventSelector, EventsApi } from "../../src/engine/events/events-api.ts";
 import type {
@@ -27,7 +28,6 @@ import type {
 import type { PublishReceipt, RunReceipt } from "../../src/engine/events/events-api.ts";
 import type {
   ReplayOptions,
-  RetentionResult,
   Schedule,
 } from "../../src/engine/events/events-api.ts";
 import type {
@@ -340,6 +340,6 @@ export class FakeEvents
   }
 
   async runRetention(): Promise<RetentionResult> {
-    return { eventsRemoved: 1, bytesFreed: 2 };
+    return { eventsRemoved: 1, bytesFreed: 2, eventsHeldBack: 3 };
   }
 }

@@ -14,7 +14,6 @@ import type {
   PublishOptions,
   RateLimit,
   ReplayOptions,
-  RetentionOptions,
   Schedule,
   ScheduleInput,
   SubscribeOptions,
@@ -22,6 +21,7 @@ import type {
   TopicSettings,
   WorkOptions,
 } from "../events/events-api.ts";
+import type { RetentionOptions } from "../events/retention-api.ts";
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
 import type { Rows } from "./check-calls.ts";
 import { anything, checkShape, fields, flag, func, listOf, number, onOff } from "./shape.ts";

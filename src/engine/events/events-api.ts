@@ -6,6 +6,7 @@
  * reports a change resolves only when the change is durable (as fsync-mode promises it).
  * Errors are CronosError: INVALID_ARGUMENT names the field, the value and what was expected.
  */
+import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
 /** An event to publish. */
@@ -459,23 +460,6 @@ export interface SchedulerStatus {
   /** Lateness of first deliveries since the start. */
   readonly delayMsAverage: number;
   readonly delayMsMax: number;
-}
-
-/** Options of runRetention(). */
-export interface RetentionOptions {
-  readonly topic?: string;
-  readonly partition?: number;
-  /** Override the topic's settings for this run. */
-  readonly maxAgeMs?: number;
-  readonly maxBytes?: number;
-  /** Nothing at or above this offset. */
-  readonly minOffset?: number;
-}
-
-/** The result of runRetention(). */
-export interface RetentionResult {
-  readonly eventsRemoved: number;
-  readonly bytesFreed: number;
 }
 
 /**

@@ -44,8 +44,6 @@ import type {
   PublishOptions,
   PublishReceipt,
   ReplayOptions,
-  RetentionOptions,
-  RetentionResult,
   RunReceipt,
   SchedulerStatus,
   SeekPosition,
@@ -58,6 +56,7 @@ import type {
   WorkHandler,
   WorkOptions,
 } from "./events-api.ts";
+import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { unanswered } from "../../models/events/groups/unanswered.ts";

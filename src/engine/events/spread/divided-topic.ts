@@ -149,7 +149,8 @@ export class DividedTopic {
 
   async runRetention(...args: ArgumentsOf<"runRetention">) {
     const results = await this.#all("runRetention", args, args[0]?.partition);
-    return addedUp({ eventsRemoved: 0, bytesFreed: 0 }, results, ["eventsRemoved", "bytesFreed"]);
+    const none = { eventsRemoved: 0, bytesFreed: 0, eventsHeldBack: 0 };
+    return addedUp(none, results, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
 
   /** It fails only when all have ended. */

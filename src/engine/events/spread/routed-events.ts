@@ -161,7 +161,7 @@ export class RoutedEvents extends DirectEvents {
   override async runRetention(...[options = {}]: ArgumentsOf<"runRetention">) {
     if (options.topic !== undefined) return this.#at(options.topic, "runRetention", [options]);
     const [own, others] = await this.#everywhere("runRetention", [options]);
-    return addedUp(own, others, ["eventsRemoved", "bytesFreed"]);
+    return addedUp(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
 
   override async countsOfTopics(): Promise<EventCounts> {

@@ -43,6 +43,7 @@ test("run() removes what fired, tells how much, and keeps what waits", async (t)
   assert.deepEqual(await runner.run({ topic: "t", maxAgeMs: 1 }), {
     eventsRemoved: 0,
     bytesFreed: 0,
+    eventsHeldBack: 0,
   });
 });
 

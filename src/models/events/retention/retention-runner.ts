@@ -11,6 +11,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import type { OldIds } from "./old-ids.ts";
+import { heldBack, settledByAll } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
 import { removeFired, removeIds } from "./retention.ts";
@@ -34,6 +35,8 @@ export interface RetentionRun {
 export interface RetentionTotals {
   readonly eventsRemoved: number;
   readonly bytesFreed: number;
+  /** See heldBack(). */
+  readonly eventsHeldBack: number;
 }
 
 /** Totals, and when there may be more to remove, if nothing else happens. */
@@ -114,7 +117,13 @@ export class RetentionRunner implements Sleeper {
   /** Runs after those that are under way; resolves with what it removed. */
   async run(options: RetentionRun): Promise<RetentionTotals> {
     const { eventsRemoved, bytesFreed } = await this.#enqueue(options);
-    return { eventsRemoved, bytesFreed };
+    let eventsHeldBack = 0;
+    for (const topic of this.#topicsOf(options)) {
+      for (const partition of partitionsOf(topic, options.partition)) {
+        eventsHeldBack += heldBack(this.#shard.tip, partition);
+      }
+    }
+    return { eventsRemoved, bytesFreed, eventsHeldBack };
   }
 
   #setAlarm(at: number): void {
@@ -147,7 +156,8 @@ export class RetentionRunner implements Sleeper {
     partition: Partition,
     run: { readonly options: RetentionRun; readonly result: Result },
   ): Promise<void> {
-    const rule = this.#rule(topic, run.options);
+    // Following a consumer event by event would rewrite the same block again and again.
+    const rule = { ...this.#rule(topic, run.options), sequenceMax: settledByAll(partition) };
     for (let hasMore = true; hasMore && this.#isThere(topic); ) {
       const removed = await this.#shard.execute((tx) => removeFired(tx, partition, rule));
       hasMore = removed.events > 0;

@@ -69,7 +69,7 @@ test("removeFired() goes by the time of firing, by bytes, and by offset", () => 
   remove(fixture, { firedBefore: -1 });
   assert.deepEqual(fixture.stored(), [4, 5, 6, 7]);
   remove(fixture, { offsetMax: 7 });
-  assert.deepEqual(fixture.stored(), [6, 7]);
+  assert.deepEqual(fixture.stored(), [7]);
 });
 
 test("removeFired() keeps ids until the dedup time is over, then removeIds() takes them", () => {

@@ -15,12 +15,13 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { Block, blockSize, writeBlock } from "../topics/block.ts";
 import { FieldReader } from "../messages/field-reader.ts";
 import type { FiredRowCut } from "../topics/fired.ts";
-import { cutFiredRow, firedRowSpans, firedRowTime } from "../topics/fired.ts";
+import { cutFiredRow, firedRowSpans, firedRowTime, firstSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 
 /** Most events that one operation removes, if they are of several spans. */
 const OPERATION_EVENTS = 4096;
@@ -40,6 +41,8 @@ export interface RetentionRule {
   readonly bytesMax: number;
   /** No event of this or a larger offset. */
   readonly offsetMax: number;
+  /** Nor of this or a larger sequence. */
+  readonly sequenceMax?: number;
 }
 
 export interface Removed {
@@ -58,9 +61,14 @@ export function settledByAll(partition: Partition): number {
   return settled === Number.POSITIVE_INFINITY ? 0 : settled;
 }
 
+/** Fired events that must stay: the first that a group has not settled, and all after it. */
+export function heldBack(view: ReadView, partition: Partition): number {
+  return partition.nextSequence - Math.max(settledByAll(partition), firstSequence(view, partition));
+}
+
 /** Removes the oldest events that the rule allows, as many as one operation may. */
 export function removeFired(tx: Transaction, partition: Partition, rule: RetentionRule): Removed {
-  const settled = settledByAll(partition);
+  const settled = Math.min(settledByAll(partition), rule.sequenceMax ?? Number.POSITIVE_INFINITY);
   const bytesBefore = partition.bytes;
   const removal = new Removal(tx, { partition, now: rule.now });
   const cuts: FiredRowCut[] = [];
@@ -69,19 +77,28 @@ export function removeFired(tx: Transaction, partition: Partition, rule: Retenti
     const isOld = firedRowTime(row) <= rule.firedBefore;
     const spans = firedRowSpans(row);
     let removed = 0;
+    let skip = 0;
     for (const span of spans) {
-      if (span.sequence + span.count > settled || span.offset + span.count > rule.offsetMax) break;
+      // A batch is one span, and its finished events must not wait for its last one.
+      const count = Math.min(span.count, settled - span.sequence, rule.offsetMax - span.offset);
+      if (count <= 0) break;
       if (!isOld && bytesBefore - removal.bytes <= rule.bytesMax) {
         youngAt = firedRowTime(row);
         break;
       }
-      if (!removal.add(span)) break;
+      if (!removal.add({ ...span, count })) break;
+      if (count < span.count) {
+        skip = count;
+        break;
+      }
       removed++;
     }
-    if (removed > 0) cuts.push({ row, keep: spans.length - removed });
+    if (removed + skip > 0) cuts.push({ row, keep: spans.length - removed, skip });
     if (removed < spans.length) break;
   }
   if (removal.events === 0) return { events: 0, bytes: 0, youngAt };
+  // On a full disk the checkpoint may be larger than what a few small events free.
+  tx.useReserve();
   tx.onUndone(() => {
     partition.bytes = bytesBefore;
   });

@@ -77,6 +77,15 @@ test("cutFiredRow() keeps the last spans with their sequences and times", () => 
   assert.equal(firstSequence(store, partition), 5);
 });
 
+test("cutFiredRow() cuts inside a span", () => {
+  const { append, partition, row, store } = newLog();
+  append();
+  store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 2, skip: 2 }));
+  const rest = { sequence: 2, due: 50, offset: 12, count: 1 };
+  assert.deepEqual(firedRowSpans(row(0)), [rest, runsFired[1]]);
+  assert.deepEqual([firstSequence(store, partition), firedRowEnd(row(0))], [2, 5]);
+});
+
 test("readFired() cuts spans at both ends of the range", () => {
   const { append, partition, store } = newLog();
   append();

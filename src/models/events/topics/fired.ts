@@ -10,6 +10,7 @@
  *
  * All little-endian. The key holds the sequence of the row's first event; sequences are dense.
  */
+import { assert } from "../../../base/assert.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -55,7 +56,7 @@ export function appendFired(
   return fired;
 }
 
-/** Removes the row, or all but its last `keep` spans. */
+/** Removes the row, or all but its last `keep` spans, and the first `skip` events of these. */
 export function cutFiredRow(tx: Transaction, partition: Partition, cut: FiredRowCut): void {
   const [key, value] = cut.row;
   tx.delete(key);
@@ -63,15 +64,20 @@ export function cutFiredRow(tx: Transaction, partition: Partition, cut: FiredRow
   const [first] = rest;
   if (first === undefined) return;
   const size = SPANS_AT + SPAN_BYTES * rest.length;
-  const into = tx.reserve(partition.firedPrefix + keyU48(first.sequence), size);
+  const { skip = 0 } = cut;
+  assert(skip < first.count, "A span must keep an event");
+  const into = tx.reserve(partition.firedPrefix + keyU48(first.sequence + skip), size);
   into.set(value.subarray(0, SPANS_AT));
-  into.writeUInt32LE(firedRowEnd(cut.row) - first.sequence, 12);
+  into.writeUInt32LE(firedRowEnd(cut.row) - first.sequence - skip, 12);
   into.set(value.subarray(value.length - SPAN_BYTES * rest.length), SPANS_AT);
+  into.writeUIntLE(first.offset + skip, SPANS_AT + 6, 6);
+  into.writeUInt32LE(first.count - skip, SPANS_AT + 12);
 }
 
 export interface FiredRowCut {
   readonly row: Row;
   readonly keep: number;
+  readonly skip?: number;
 }
 
 /** The sequence after a fired row's last event. */

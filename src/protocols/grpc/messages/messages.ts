@@ -371,6 +371,7 @@ export interface RetentionResponse {
   readonly bytes_freed: number;
   readonly events_removed: number;
   readonly error_code: string;
+  readonly events_held_back: number;
 }
 
 export interface ConfigureTopicRequest {

@@ -112,6 +112,7 @@ test("Compact and RunRetention answer what went", async (t) => {
     segments_deleted: 0,
     bytes_freed: 2,
     events_removed: 1,
+    events_held_back: 3,
   });
 });
 

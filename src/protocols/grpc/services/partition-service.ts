@@ -18,6 +18,7 @@ import type {
   ListPartitionsRequest,
   PartitionInfoMessage,
   RetentionRequest,
+  RetentionResponse,
   SchedulerStatusMessage,
   WALStatusMessage,
 } from "../messages/messages.ts";
@@ -130,7 +131,7 @@ async function schedulerStatus(
 async function runRetention(
   events: EventsApi,
   request: RetentionRequest,
-): Promise<{ bytes_freed: number; events_removed: number; segments_deleted: number }> {
+): Promise<Omit<RetentionResponse, "success" | "error" | "error_code">> {
   const maxAgeMs = request.max_age_ms === 0 ? request.max_age_hours * hourMs : request.max_age_ms;
   const result = await events.runRetention({
     ...(request.partition_id === -1 ? {} : { partition: request.partition_id }),
@@ -143,5 +144,6 @@ async function runRetention(
     segments_deleted: 0,
     bytes_freed: result.bytesFreed,
     events_removed: result.eventsRemoved,
+    events_held_back: result.eventsHeldBack,
   };
 }

@@ -1,7 +1,7 @@
 /** For operators: health, metrics, figures, retention. */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
-import type { RetentionOptions } from "../../../engine/events/events-api.ts";
+import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
 import type { EngineStats } from "../../../engine/metrics.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
@@ -263,7 +263,18 @@ const retention = route({
   ),
   isBodyOptional: true,
   responses: {
-    200: json("What was removed", object({ eventsRemoved: integer(), bytesFreed: integer() })),
+    200: json(
+      "What was removed, and what could not be",
+      object({
+        eventsRemoved: integer(),
+        bytesFreed: integer(),
+        eventsHeldBack: integer({
+          description:
+            "Due events that cannot be removed yet: a group has not finished them or an earlier " +
+            "event of their partition, or their topic has no group",
+        }),
+      }),
+    ),
   },
   async handle({ body }, { events }) {
     const options: RetentionOptions = body;

@@ -1,0 +1,23 @@
+/** The options and the result of EventsApi.runRetention(). */
+
+/** Options of runRetention(). */
+export interface RetentionOptions {
+  readonly topic?: string;
+  readonly partition?: number;
+  /** Override the topic's settings for this run. */
+  readonly maxAgeMs?: number;
+  readonly maxBytes?: number;
+  /** Nothing at or above this offset. */
+  readonly minOffset?: number;
+}
+
+/** The result of runRetention(). */
+export interface RetentionResult {
+  readonly eventsRemoved: number;
+  readonly bytesFreed: number;
+  /**
+   * Due events that cannot be removed yet, whatever their age: a group has not finished them or an
+   * earlier event of their partition, or their topic has no group.
+   */
+  readonly eventsHeldBack: number;
+}
