@@ -70,6 +70,9 @@ const eventsRows = new Map([
   [12, "ids of events"],
   [13, "order of events"],
   [24, "past runs of a schedule"],
+  [25, "ids of events"],
+  [26, "ids of events"],
+  [27, "ids of events"],
 ]);
 
 function eventsRowName(

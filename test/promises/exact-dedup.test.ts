@@ -6,6 +6,8 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
 
 const hour = 3_600_000;
+/** How much longer an id is known with a dedup time of an hour. */
+const grace = hour / 100;
 
 test("an id is a duplicate in the same batch, the next one, and at the same time", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 4 } });
@@ -52,13 +54,14 @@ test("ids are of their topic, and compared byte by byte", async (t) => {
 
 test("an id may be used again when the topic's dedup time is over, not before", async (t) => {
   const db = await EngineFixture.start(t, { topic: { dedupTtlMs: hour } });
+  (await db.subscribe()).isAcking = true;
   await db.publish("a");
-  await db.advance(hour - 1);
+  await db.advance(hour + grace - 1);
   assert.equal((await db.publish("a")).duplicate, true);
   await db.advance(1);
   assert.equal((await db.publish("a")).duplicate, false);
   // The second one is what counts from now on.
-  await db.advance(hour - 1);
+  await db.advance(hour + grace - 1);
   assert.equal((await db.publish("a")).duplicate, true);
   await db.kill();
   assert.equal((await db.publish("a")).duplicate, true);
@@ -78,7 +81,10 @@ test("an id is not used again as long as its event is pending", async (t) => {
   await db.events.reschedule({ topic: "t", ids: ["a"] }, db.now + 20 * hour);
   await db.advance(19 * hour);
   assert.equal((await db.publish("a")).duplicate, true);
+  (await db.subscribe()).isAcking = true;
   await db.advance(hour);
+  assert.equal((await db.publish("a")).duplicate, true);
+  await db.advance(hour + grace);
   assert.equal((await db.publish("a")).duplicate, false);
   await db.publish("b", db.now + 10 * hour);
   await db.advance(2 * hour);
@@ -228,13 +234,16 @@ test("dedup is exact over any course of publishes, failures, kills and time", as
     fc.asyncProperty(fc.array(step, { maxLength: 40, size: "max" }), async (steps) => {
       const topic = { partitions: 3, dedupTtlMs: ttl, retentionMs: 1 };
       const db = await EngineFixture.start(t, { topic });
-      const inbox = await db.subscribe();
-      inbox.isAcking = true;
+      const consume = async (): Promise<void> => {
+        const inbox = await db.subscribe();
+        inbox.isAcking = true;
+      };
+      await consume();
       const known = new Map<string, number>();
       let lost = 0;
       for (const each of steps) {
         if (each.kind === "advance") await db.advance(each.ms);
-        else if (each.kind === "kill") await db.kill();
+        else if (each.kind === "kill") await db.kill().then(consume);
         else if (each.kind === "flush") await db.engine.admin.compact();
         else if (each.isLost) {
           db.failAppend();
@@ -243,10 +252,11 @@ test("dedup is exact over any course of publishes, failures, kills and time", as
           await assert.rejects(db.events.publishBatch(events));
           await db.advance(300);
         } else {
-          const fresh = new Set(each.ids.filter((id) => (known.get(id) ?? -ttl) + ttl <= db.now));
+          const fresh = new Set(each.ids.filter((id) => (known.get(id) ?? 0) <= db.now));
           const batch = await db.events.publishBatch(each.ids.map((id) => db.event(id)));
           assert.equal(batch.published, fresh.size, `${each.ids} of which new: ${[...fresh]}`);
-          for (const id of fresh) known.set(id, db.now);
+          for (const id of fresh) known.set(id, db.now + ttl + ttl / 100);
+          await db.quiet();
         }
       }
       await db.stop();

@@ -58,7 +58,7 @@ test("an event nobody subscribed to yet stays", async (t) => {
   assert.equal((await db.subscribe()).ids.length, 5);
 });
 
-test("what waits for a retry and dead letters outlive the event's block", async (t) => {
+test("what waits for a retry and dead letters outlive the event in its block", async (t) => {
   const topic = { retentionMs: 1, dedupTtlMs: 0, maxAttempts: 2, retryBackoffMs: 5 * minute };
   const db = await EngineFixture.start(t, { topic });
   const inbox = await db.subscribe();
@@ -66,7 +66,7 @@ test("what waits for a retry and dead letters outlive the event's block", async 
   await db.quiet();
   await inbox.nackAll("first");
   await db.advance(4 * minute);
-  assert.equal(await bytes(db), 0);
+  assert.equal(await bytes(db), 24, "a block with the id alone");
   await db.advance(minute);
   assert.equal(inbox.received[0]?.payload.toString(), Buffer.from("payload of a").toString());
   await inbox.nackAll("second");
@@ -75,6 +75,9 @@ test("what waits for a retry and dead letters outlive the event's block", async 
     items.map(({ id, lastError, attempts }) => [id, lastError, attempts]),
     [["a", "second", 2]],
   );
+  await db.events.purgeDeadLetters({ topic: "t" });
+  await db.advance(61 * minute);
+  assert.equal(await bytes(db), 0);
 });
 
 test("ids of removed events are known until the dedup time is over", async (t) => {

@@ -80,6 +80,7 @@ export class PartitionFixture {
       cancel: nothing,
       leaveOut: nothing,
       rowsIn: () => [],
+      hasRowsIn: () => false,
       eventOfRow: () => undefined,
     });
   }

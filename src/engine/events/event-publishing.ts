@@ -55,7 +55,7 @@ interface Source {
 /** Where a list is published, and the events outside of the dedup index that it replaces. */
 interface Target {
   readonly namespaceId: number;
-  readonly forgotten: readonly Place[];
+  readonly unindexed: readonly Place[];
 }
 
 export class EventPublishing {
@@ -166,7 +166,7 @@ export class EventPublishing {
       this.#metrics.count("eventsRejected");
       throw list.refusal(0, event);
     }
-    let target: Target = { namespaceId, forgotten: [] };
+    let target: Target = { namespaceId, unindexed: [] };
     if (options.replace === true) target = await this.#replacing(source, namespaceId);
     const published = this.#run((tx) => publishList(tx, this.#model, { options, ...target }));
     const receipt = receiptOf(list, published.outcome, published.replaced);
@@ -184,7 +184,7 @@ export class EventPublishing {
     const namespaceId = source.namespaceId();
     const wanted = options ?? { allowDuplicate: list.allowDuplicate, replace: list.replace };
     checkPublishOptions(wanted);
-    let target: Target = { namespaceId, forgotten: [] };
+    let target: Target = { namespaceId, unindexed: [] };
     if (wanted.replace === true) target = await this.#replacing(source, namespaceId);
     const { outcome, replaced } = this.#run((tx) => {
       return publishList(tx, this.#model, { options: wanted, ...target });
@@ -204,9 +204,9 @@ export class EventPublishing {
   /** Finds what the list replaces outside of the dedup index, then fills it again. */
   async #replacing(source: Source, namespaceId: number): Promise<Target> {
     const { list } = this.#model;
-    const forgotten = await this.#model.findForgotten(list, namespaceId);
+    const unindexed = await this.#model.findUnindexed(list, namespaceId);
     source.fill(list);
-    return { namespaceId: source.namespaceId(), forgotten };
+    return { namespaceId: source.namespaceId(), unindexed };
   }
 
   #run(operation: (tx: Transaction) => Published): Published {
@@ -231,19 +231,19 @@ export function publishIn(
   model: EventsModel,
   how: { readonly options: PublishOptions; readonly namespaceId: number },
 ): PublishReceipt {
-  const { outcome, replaced } = publishList(tx, model, { ...how, forgotten: [] });
+  const { outcome, replaced } = publishList(tx, model, { ...how, unindexed: [] });
   return receiptOf(model.list, outcome, replaced);
 }
 
 function publishList(
   tx: Transaction,
   model: EventsModel,
-  { options, namespaceId, forgotten }: Target & { readonly options: TracedOptions },
+  { options, namespaceId, unindexed }: Target & { readonly options: TracedOptions },
 ): Published {
   const { list } = model;
   const trace = options.trace ?? activeTrace();
   if (trace !== undefined) addTrace(list, trace);
-  if (options.replace === true) return model.publishInPlace(tx, { list, namespaceId, forgotten });
+  if (options.replace === true) return model.publishInPlace(tx, { list, namespaceId, unindexed });
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }
 

@@ -73,8 +73,12 @@ export class EventQueries {
     if (place === undefined) return undefined;
     const { partition, offset } = place;
     const block = findBlock(this.#shard.durable, partition, offset);
-    if (block === undefined || block.isGone(offset - block.firstOffset)) return undefined;
-    const bytes = block.event(offset - block.firstOffset);
+    if (block === undefined) return undefined;
+    const position = offset - block.firstOffset;
+    let bytes: Uint8Array | undefined = block.isGone(position) ? undefined : block.event(position);
+    // Retention removes an event from its block while it is parked or waits for a retry.
+    for (const group of partition.positions) bytes ??= group.eventOfRow(this.#shard.tip, offset);
+    if (bytes === undefined) return undefined;
     const { createdAt } = block;
     return decodeEvent({ bytes, partition: partition.number, offset, createdAt });
   }

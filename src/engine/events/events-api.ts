@@ -375,9 +375,7 @@ export interface TopicSettings {
   readonly retentionMs: number;
   /** Oldest fired and acknowledged events are removed above this size; 0 = no bound. */
   readonly retentionBytes: number;
-  /**
-   * How long an id is remembered. Ids of pending events are always remembered, unless this is 0.
-   */
+  /** An id is known while its event is unfinished, and for so long after that; 0 = never. */
   readonly dedupTtlMs: number;
   /** Deliveries of an event to a group before it is a dead letter. */
   readonly maxAttempts: number;
@@ -514,8 +512,8 @@ export interface EventsApi {
   /** Events not yet due, in order of due time. */
   listPending(query: PendingQuery): Promise<Page<StoredEvent>>;
   /**
-   * The stored event with this id, fired or not; the newest if there are several. Found for the
-   * topic's dedupTtlMs from its publish on, and as long as it is pending.
+   * The stored event with this id, fired or not; the newest if there are several. Found while
+   * it is unfinished, and for the topic's dedupTtlMs after that unless retention removes it.
    */
   get(topic: string, id: string): Promise<StoredEvent | undefined>;
 

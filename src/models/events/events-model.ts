@@ -38,7 +38,7 @@ import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
 import type { PublishHow, PublishOutcome } from "./publish/publish.ts";
 import { Publisher } from "./publish/publish.ts";
-import { findForgotten, publishInPlace } from "./publish/replacement.ts";
+import { findUnindexed, publishInPlace } from "./publish/replacement.ts";
 import type { Replacement, ReplacementParts, ReplacingEvents } from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
 import type { ExtraOccurrence } from "./schedules/schedules.ts";
@@ -49,6 +49,7 @@ import { cancelledReason } from "./groups/unanswered.ts";
 import { deliveryKeyKey, ratesPrefix } from "./topics/rows.ts";
 import type { Outcome } from "./deliveries/settler.ts";
 import { Settler } from "./deliveries/settler.ts";
+import { restoreLostIds } from "./retention/lost-ids.ts";
 import { OldIds } from "./retention/old-ids.ts";
 import type { Partition } from "./topics/partition.ts";
 import { loadPartition } from "./topics/partition-checkpoint.ts";
@@ -275,6 +276,7 @@ export class EventsModel implements DerivedState {
     settleDiedInWork({ ...this, settler: this.#settler }, left, this.#shard.tip);
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
+    restoreLostIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
     this.#index(this.allGroups());
   }
@@ -334,8 +336,8 @@ export class EventsModel implements DerivedState {
   }
 
   /** Events whose places those of `list` would take, and that only a search finds. */
-  findForgotten(list: EventList, namespaceId: number): Promise<Place[]> {
-    return findForgotten(this.#replacement, list, namespaceId);
+  findUnindexed(list: EventList, namespaceId: number): Promise<Place[]> {
+    return findUnindexed(this.#replacement, list, namespaceId);
   }
 
   get #replacement(): ReplacementParts {

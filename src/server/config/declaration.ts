@@ -370,7 +370,7 @@ export const declaration = {
   "dedup-ttl": {
     form: "duration",
     default: formatDuration(engine.dedupTtlMs),
-    help: "How long the id of a published event is remembered",
+    help: "How long the id of a finished event is remembered",
     check: duration(0, 10 * year),
     reload: "yes",
   },

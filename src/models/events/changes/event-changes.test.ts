@@ -1,29 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { DedupIndex } from "../dedup/dedup.ts";
 import { endOfOlder } from "../dedup/find-event.ts";
-import { EventChanges } from "./event-changes.ts";
 
 const topic = "t";
 const cancel = { kind: "cancel" } as const;
-
-/** The pending events as they are when the dedup index has forgotten every id. */
-function withoutIds({ shard, clock, model }: EventsShard): EventChanges {
-  return new EventChanges({
-    shard,
-    reads: model.reads,
-    catalog: model.catalog,
-    dedup: new DedupIndex(() => () => {}),
-    wallNow: () => clock.now(),
-    onScheduled: () => {},
-    onFired: () => {},
-    history: model.history,
-    open: [],
-    revoke: () => {},
-    publish: () => [],
-  });
-}
 
 async function publish(db: EventsShard, prefix: string, count: number): Promise<void> {
   const at = db.clock.now() + 1_000_000;
@@ -32,13 +13,14 @@ async function publish(db: EventsShard, prefix: string, count: number): Promise<
   );
 }
 
-test("EventChanges finds ids that the dedup index may have forgotten", async () => {
+test("EventChanges finds pending events whose first entries the dedup index dropped", async () => {
   const db = await EventsShard.open({ dedupTtlMs: 1000 });
+  const { changes, dedup, reads, retention } = db.model;
   await publish(db, "old", 20);
+  await dedup.writeAdded(() => reads.pause());
   await db.clock.advance(1500);
-  await publish(db, "new", 20);
-  const changes = withoutIds(db);
-  // Ids younger than the dedup TTL are not searched for: a real index would have them.
+  await retention.run({});
+  assert.equal(dedup.index.hasOlder(db.clock.now() - 1000), false);
   assert.equal(await changes.find(topic, "new1"), undefined);
   assert.equal((await changes.find(topic, "old1"))?.partition.topic.name, topic);
   const ids = ["old1", "old2", "new1", "x"];

@@ -2,7 +2,7 @@
  * Operations on unfinished events: cancel, reschedule, find by id, get the state.
  *
  * A selector may name a million events. Outside transactions the work is then cut into operations
- * of bounded size: each block with its events is one step of one of them, and the event loop gets a
+ * of bounded size: a few hundred events are one step of one of them, and the event loop gets a
  * turn after each. What such an operation finds was there when it was called; what is published
  * while it runs is left alone. An event that fires or changes meanwhile is looked at again when its
  * turn comes, so the count is exact.
@@ -11,15 +11,17 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Block } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
+import { REPLACED_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { searchEvents, searchUnindexed } from "./event-search.ts";
+import { searchEvents, searchRepeated } from "./event-search.ts";
 import type { Search, Wanted } from "./event-search.ts";
 import { ChangeCounts, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
 import { stateAt } from "./fired-states.ts";
-import { findById, hashesOf, isRemembered, newestOf } from "../dedup/find-event.ts";
+import { findById, hashesOf, newestOf } from "../dedup/find-event.ts";
+import { isRemembered } from "../dedup/known-id.ts";
 import type { Place } from "../dedup/find-event.ts";
 import { FiredChanges } from "./fired-changes.ts";
 import type { FiredChangeHooks } from "./fired-changes.ts";
@@ -37,8 +39,16 @@ import type { Topic } from "../topics/topic.ts";
 /** An operation of a bulk change is not made larger once it rewrites so much. */
 const CHANGED_EVENTS = 1024;
 const CHANGED_BYTES = 256 * 1024;
+/** Reading a block, or the state of a fired event, counts as so many more events. */
+const LOOKUP_EVENTS = 3;
+const SLICE_EVENTS = 256;
 
 type Hooks = Omit<PendingChangeHooks & FiredChangeHooks, "onCancelled">;
+
+interface ReplacedEvents {
+  readonly id: string;
+  readonly places: readonly Place[];
+}
 
 export interface EventChangesOptions extends Hooks {
   readonly shard: Shard;
@@ -68,7 +78,7 @@ export class EventChanges {
     const wanted = this.#wanted(selector);
     if (wanted instanceof ChangeCounts) return wanted;
     const step = new ChangeStep(tx, change, this.#hooks);
-    const views = { tip: tx, view: tx, now: tx.now };
+    const views = { tip: tx, view: tx };
     for (const found of searchEvents(views, this.#dedup, wanted)) {
       if (found !== undefined) step.add(found);
     }
@@ -83,7 +93,7 @@ export class EventChanges {
     if (wanted instanceof ChangeCounts) return wanted;
     const counts = await this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
-        const views = { tip: this.#shard.tip, view, now: this.#shard.now };
+        const views = { tip: this.#shard.tip, view };
         const search = searchEvents(views, this.#dedup, wanted);
         return this.#changeFound(wanted.topic, search, { change, pause });
       }),
@@ -110,6 +120,22 @@ export class EventChanges {
     return findById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 
+  /**
+   * The events at these places, which have this id, are replaced. Drops the entries of finished
+   * ones beyond REPLACED_MAX: the new event keeps the id known.
+   */
+  dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
+    if (places.length <= REPLACED_MAX) return;
+    const [hash1, hash2] = hashesOf(topic, Buffer.from(id, "utf8"));
+    const surplus = places.slice(0, -REPLACED_MAX);
+    const done = surplus.filter((place) => stateAt(tx, this.#hooks.open, place) === "acknowledged");
+    tx.onDurable(() => {
+      for (const { partition, offset } of done) {
+        this.#dedup.remove(hash1, hash2, partition.number, offset);
+      }
+    });
+  }
+
   /** Whether an event with this id would be a duplicate. */
   isKnown(ref: TopicRef, id: Buffer): boolean {
     const topic = this.#catalog.find(ref);
@@ -121,7 +147,7 @@ export class EventChanges {
       const partition = topic.partitionAt(number);
       const stored = partition && findStored(tip, partition, offset);
       if (partition === undefined || stored === undefined) return false;
-      if (!isRemembered(tip, { partition, offset }, { stored, now })) return false;
+      if (!isRemembered(tip, { partition, offset, stored }, now)) return false;
       return id.compare(stored.bytes, stored.idStart, stored.idEnd) === 0;
     });
   }
@@ -133,20 +159,16 @@ export class EventChanges {
     });
   }
 
-  /** Unfinished events with these ids to which the dedup index does not lead. */
-  async findOld(topic: Topic, ids: Iterable<string>): Promise<Place[]> {
-    const unknown = new Set<string>();
-    const often = new Set<string>();
-    const { tip, now } = this.#shard;
-    for (const id of ids) {
-      const { places, hasMore } = findById({ tip, view: tip }, this.#dedup, { topic, id });
-      if (hasMore) often.add(id);
-      else if (places.length === 0) unknown.add(id);
-    }
-    if (unknown.size + often.size === 0) return [];
+  /** Unfinished events with those of the ids that the dedup index has too often: see Found. */
+  async findRepeated(topic: Topic, ids: Iterable<string>): Promise<Place[]> {
+    const { tip } = this.#shard;
+    const often = [...ids].filter((id) => {
+      return findById({ tip, view: tip }, this.#dedup, { topic, id }).hasMore;
+    });
+    if (often.length === 0) return [];
     return this.#reads.run(async (view, pause) => {
       const places: Place[] = [];
-      for (const found of searchUnindexed({ tip, view, now }, topic, { unknown, often })) {
+      for (const found of searchRepeated(view, topic, new Set(often))) {
         if (found === undefined) await pause();
         else for (const offset of found.offsets) places.push({ ...found, offset });
       }
@@ -165,22 +187,21 @@ export class EventChanges {
   async find(ref: TopicRef, id: string): Promise<Place | undefined> {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return undefined;
-    const { tip, durable, now } = this.#shard;
-    const views = { tip, view: durable };
-    const { places, hasMore } = findById(views, this.#dedup, { topic, id });
+    const { tip, durable } = this.#shard;
+    const { places, hasMore } = findById({ tip, view: durable }, this.#dedup, { topic, id });
     const isOpen = (place: Place): boolean => isUnfinished(stateAt(tip, this.#hooks.open, place));
-    const open = places.length > 1 ? newestOf(durable, places.filter(isOpen)) : undefined;
     const known = newestOf(durable, places);
-    if (open !== undefined || (known !== undefined && !hasMore)) return open ?? known;
-    const ids = new Set([id]);
-    const none = new Set<string>();
-    const wanted = hasMore ? { unknown: none, often: ids } : { unknown: ids, often: none };
+    if (known !== undefined && places.length === 1 && !hasMore) return known;
+    const open = places.filter(isOpen);
+    // Of a retry or a parked event, retention may have left only the id in the block.
+    const newestOpen = newestOf(durable, open) ?? open[0];
+    if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
-      for (const found of searchUnindexed({ tip, view, now }, topic, wanted)) {
+      for (const found of searchRepeated(view, topic, new Set([id]))) {
         if (found === undefined) await pause();
         for (const offset of found?.offsets ?? []) {
           const place = { partition: (found as Matches).partition, offset };
-          if (!hasMore || isOpen(place)) return place;
+          if (isOpen(place)) return place;
         }
       }
       return known;
@@ -208,7 +229,7 @@ export class EventChanges {
     for (const found of search) {
       if (found === undefined) await how.pause();
       else {
-        batch.push(found);
+        batch.push(...inSlices(found));
         events += found.offsets.length;
       }
       if (events < CHANGED_EVENTS) continue;
@@ -236,9 +257,7 @@ export class EventChanges {
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;
-        while (next < batch.length && step.bytes < CHANGED_BYTES) {
-          step.add(batch[next++] as Matches);
-        }
+        while (next < batch.length && !step.isFull) step.add(batch[next++] as Matches);
         const result = step.store();
         at = next;
         return result;
@@ -259,12 +278,20 @@ export class EventChanges {
   }
 }
 
+/** One block may have thousands of events. */
+function* inSlices({ partition, offsets }: Matches): Generator<Matches> {
+  for (let at = 0; at < offsets.length; at += SLICE_EVENTS) {
+    yield { partition, offsets: offsets.slice(at, at + SLICE_EVENTS) };
+  }
+}
+
 /** The changes of one operation: of events that are pending, and of those that fired. */
 class ChangeStep {
   readonly #pending: PendingChanges;
   readonly #fired: FiredChanges;
   readonly #change: PendingChange;
   readonly #counts = new ChangeCounts();
+  #events = 0;
 
   constructor(
     tx: Transaction,
@@ -276,15 +303,18 @@ class ChangeStep {
     this.#change = change;
   }
 
-  /** Bytes of the blocks that will be rewritten. */
-  get bytes(): number {
-    return this.#pending.bytes + this.#fired.bytes;
+  /** Whether an operation of a bulk change should take no more events. */
+  get isFull(): boolean {
+    const bytes = this.#pending.bytes + this.#fired.bytes;
+    return this.#events >= CHANGED_EVENTS || bytes >= CHANGED_BYTES;
   }
 
   add({ partition, offsets }: Matches): void {
+    this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
       const place = { partition, offset };
       if (this.#pending.add(place) || this.#fired.has(place)) continue;
+      this.#events += LOOKUP_EVENTS;
       this.#counts.add(this.#fired.add(place));
     }
   }

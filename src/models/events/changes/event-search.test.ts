@@ -34,7 +34,7 @@ async function opened(t: TestContext) {
       selection: selectionOf({ topic, ...selector }),
       unknown,
     };
-    const views = { tip: shard.tip, view: shard.durable, now: shard.now };
+    const views = { tip: shard.tip, view: shard.durable };
     const found = new Set<string>();
     for (const step of searchEvents(views, model.dedup.index, wanted)) {
       for (const offset of step?.offsets ?? []) {

@@ -2,12 +2,13 @@
  * Finding the events that a selector means, as far as they can be unfinished: pending, fired and
  * not done by every group, or waiting for a retry (retention may have removed them elsewhere).
  *
+ * Ids are looked up in the dedup index; a prefix or tags need a scan.
  * Searches are generators that pause often (by yielding undefined): the caller gives the event loop
  * a turn at each pause, or continues at once inside a transaction. An event may be found twice.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
-import { endOfOlder, findById } from "../dedup/find-event.ts";
+import { findById } from "../dedup/find-event.ts";
 import { firstSequence, readFired } from "../topics/fired.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -29,8 +30,6 @@ const RETRIES_PER_STEP = 1024;
 export interface SearchViews {
   readonly tip: ReadView;
   readonly view: ReadView;
-  /** Shard time. */
-  readonly now: number;
 }
 
 export type Search = Generator<Matches | undefined, void>;
@@ -49,35 +48,9 @@ export function searchEvents(views: SearchViews, index: DedupIndex, wanted: Want
   return searchIds(views, index, { topic, ids: selection.ids, unknown });
 }
 
-/**
- * Events whose ids may be forgotten already, because they have been unfinished for so long. Takes
- * what it found out of `ids`.
- */
-function* searchOld(views: SearchViews, topic: Topic, ids: Set<string>): Search {
-  if (ids.size === 0) return;
-  const { view, now } = views;
-  const before = now - topic.settings.dedupTtlMs;
-  const met = new Set<string>();
-  const matches = idMatcher(ids, met);
-  for (const partition of topic.partitions) {
-    const endOffset = endOfOlder(view, partition, before);
-    if (endOffset > 0) yield* scanPending(view, partition, { matches, endOffset });
-    yield* scanRetries(view, partition, matches);
-  }
-  for (const id of met) ids.delete(id);
-}
-
-/** Ids of unfinished events to which the dedup index does not lead. */
-export interface UnindexedIds {
-  /** Maybe forgotten. What is found is taken out. */
-  readonly unknown: Set<string>;
-  /** Stored again and again: see Found. */
-  readonly often: ReadonlySet<string>;
-}
-
-export function* searchUnindexed(views: SearchViews, topic: Topic, ids: UnindexedIds): Search {
-  yield* searchOld(views, topic, ids.unknown);
-  if (ids.often.size > 0) yield* searchAll(views.view, topic, idMatcher(ids.often));
+/** The events of ids that were stored so often that the index does not have all: see Found. */
+export function* searchRepeated(view: ReadView, topic: Topic, ids: ReadonlySet<string>): Search {
+  if (ids.size > 0) yield* searchAll(view, topic, idMatcher(ids));
 }
 
 function* searchIds(
@@ -103,22 +76,13 @@ function* searchIds(
     if (++looked % IDS_PER_STEP === 0) yield undefined;
   }
   // In the order of offsets, so that each block is read and written once.
-  for (const [partition, offsets] of found) {
-    for (let offset = offsets.next(0); offset >= 0; ) {
-      const part: number[] = [];
-      for (; offset >= 0 && part.length < IDS_PER_STEP; offset = offsets.next(offset + 1)) {
-        part.push(offset);
-      }
-      yield { partition, offsets: part };
-    }
-  }
-  yield* searchUnindexed(views, topic, { unknown, often });
+  for (const [partition, offsets] of found) yield* inParts(partition, offsets);
+  yield* searchRepeated(views.view, topic, often);
 }
 
 function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): Search {
   for (const partition of topic.partitions) {
-    const endOffset = Number.POSITIVE_INFINITY;
-    yield* scanPending(view, partition, { matches, endOffset });
+    yield* scanPending(view, partition, matches);
     yield* scanFired(view, partition, matches);
     yield* scanRetries(view, partition, matches);
   }
@@ -148,13 +112,24 @@ function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher)
 function* scanRetries(view: ReadView, partition: Partition, matches: EventMatcher): Search {
   let examined = 0;
   for (const group of partition.positions) {
-    const offsets: number[] = [];
+    // In the order of offsets, so that each block is written once.
+    const offsets = new OffsetSet();
     for (const { offset, value } of group.rowsIn(view)) {
       const { event } = decodeFailed(value);
       const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
-      if (matches(bytes, 0, bytes.length)) offsets.push(offset);
+      if (matches(bytes, 0, bytes.length)) offsets.add(offset, 1);
       if (++examined % RETRIES_PER_STEP === 0) yield undefined;
     }
-    if (offsets.length > 0) yield { partition, offsets };
+    yield* inParts(partition, offsets);
+  }
+}
+
+function* inParts(partition: Partition, offsets: OffsetSet): Search {
+  for (let offset = offsets.next(0); offset >= 0; ) {
+    const part: number[] = [];
+    for (; offset >= 0 && part.length < IDS_PER_STEP; offset = offsets.next(offset + 1)) {
+      part.push(offset);
+    }
+    yield { partition, offsets: part };
   }
 }

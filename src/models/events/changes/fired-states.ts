@@ -7,9 +7,9 @@ import { findDueSpan } from "../topics/due-index.ts";
 import type { EventState } from "./event-state.ts";
 import { heaviest } from "./event-state.ts";
 import type { Place } from "../dedup/find-event.ts";
-import { findFiredSpan } from "../topics/fired-place.ts";
+import { findFiredSpan, findFiredSpanNear } from "../topics/fired-place.ts";
 import type { Delivery } from "../groups/group.ts";
-import { findBlock } from "../topics/lookup.ts";
+import { findBlock, findStored } from "../topics/lookup.ts";
 import type { FiredListener, FiredPlace } from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
 
@@ -22,20 +22,23 @@ export interface FiredEvent extends FiredPlace {
 /** The state of the event; `open`: the deliveries in progress. */
 export function stateAt(view: ReadView, open: Iterable<Delivery>, place: Place): EventState {
   const { partition, offset } = place;
+  const due = findStored(view, partition, offset)?.due;
+  // First, because the search in the fired log is long for an overdue event that is not in it.
+  if (due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined) {
+    return "pending";
+  }
   const states = new FiredStates(view, open);
-  const event = states.find(place);
-  const due = event.block?.due(offset - event.block.firstOffset);
-  const isPending =
-    due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined;
-  return isPending ? "pending" : states.of(event);
+  return states.of(states.find(place));
 }
 
-/** Valid within one turn of the event loop. */
+/** Valid within one turn of the event loop; find() only until a block is written. */
 export class FiredStates {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
   /** What has the events that are out, by group and offset; made when it is first needed. */
   #holders: Map<FiredListener, Map<number, Delivery>> | undefined;
+  /** Many events are requested in the order of their offsets. */
+  #last: Omit<FiredEvent, "offset"> | undefined;
 
   /** `open`: the deliveries in progress. */
   constructor(view: ReadView, open: Iterable<Delivery>) {
@@ -45,12 +48,18 @@ export class FiredStates {
 
   /** Reads what is left of the event. */
   find({ partition, offset }: Place): FiredEvent {
-    const block = findBlock(this.#view, partition, offset);
+    const view = this.#view;
+    const last = this.#last?.partition === partition ? this.#last : undefined;
+    const block = isIn(last?.block, offset) ? last?.block : findBlock(view, partition, offset);
     const position = offset - (block?.firstOffset ?? 0);
     if (block === undefined || block.isGone(position)) {
+      this.#last = { partition, block, span: last?.span };
       return { partition, offset, block: undefined, span: undefined };
     }
-    const span = findFiredSpan(this.#view, partition, { due: block.due(position), offset });
+    const span =
+      (last?.span && findFiredSpanNear(view, partition, { near: last.span, offset })) ??
+      findFiredSpan(view, partition, { due: block.due(position), offset });
+    this.#last = { partition, block, span };
     return { partition, offset, block, span };
   }
 
@@ -80,6 +89,10 @@ export class FiredStates {
     this.#holders ??= holdersOf(this.#open);
     return this.#holders.get(group)?.get(offset);
   }
+}
+
+function isIn(block: Block | undefined, offset: number): boolean {
+  return block !== undefined && offset >= block.firstOffset && offset < block.endOffset;
 }
 
 function holdersOf(open: Iterable<Delivery>): Map<FiredListener, Map<number, Delivery>> {

@@ -23,17 +23,17 @@ export interface Matches {
   readonly offsets: readonly number[];
 }
 
-/** Pending events of the partition with offsets below `endOffset` that match; pauses: undefined. */
+/** Pending events of the partition that match; pauses: undefined. */
 export function* scanPending(
   view: ReadView,
   partition: Partition,
-  wanted: { readonly matches: EventMatcher; readonly endOffset: number },
+  matches: EventMatcher,
 ): Generator<Matches | undefined, void> {
   let start: Key | undefined = partition.duesPrefix;
   while (start !== undefined) {
     const offsets = new OffsetSet();
-    start = yield* collect(view, partition, { start, offsets, endOffset: wanted.endOffset });
-    yield* matchBlocks(view, partition, { offsets, matches: wanted.matches });
+    start = yield* collect(view, partition, { start, offsets });
+    yield* matchBlocks(view, partition, { offsets, matches });
   }
 }
 
@@ -41,16 +41,16 @@ export function* scanPending(
 function* collect(
   view: ReadView,
   partition: Partition,
-  into: { readonly start: Key; readonly offsets: OffsetSet; readonly endOffset: number },
+  into: { readonly start: Key; readonly offsets: OffsetSet },
 ): Generator<undefined, Key | undefined> {
-  const { offsets, endOffset } = into;
+  const { offsets } = into;
   let start: Key | undefined = into.start;
   while (start !== undefined) {
     let rows = 0;
     let last: Key | undefined;
     for (const row of view.range(start, partition.duesEnd, { limit: ROWS_PER_STEP })) {
       const { offset, count } = dueSpanOf(row);
-      if (offset < endOffset) offsets.add(offset, count);
+      offsets.add(offset, count);
       rows++;
       last = row[0];
     }

@@ -42,14 +42,11 @@ export function selectionOf(selector: InNamespace<Selector>): Selection {
   return { kind: "matching", matches: metaMatcher(meta ?? {}) };
 }
 
-/** Matches events with one of these ids; puts the ids that it met into `met`. */
-export function idMatcher(ids: ReadonlySet<string>, met = new Set<string>()): EventMatcher {
+/** Matches events with one of these ids. */
+export function idMatcher(ids: ReadonlySet<string>): EventMatcher {
   return (bytes, start, end) => {
     const place = findId(bytes, start, end);
-    const id = bytes.toString("utf8", place.start, place.end);
-    if (!ids.has(id)) return false;
-    met.add(id);
-    return true;
+    return ids.has(bytes.toString("utf8", place.start, place.end));
   };
 }
 

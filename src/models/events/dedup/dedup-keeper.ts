@@ -14,9 +14,12 @@ import { Block } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { mixHash1, mixHash2 } from "./dedup-hash.ts";
 import type { CoverageWriter } from "./dedup.ts";
-import { DedupIndex } from "./dedup.ts";
+import { DedupIndex, REPLACED_MAX } from "./dedup.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { isRemembered } from "./find-event.ts";
+import { hashesOf } from "./find-event.ts";
+import { progressOf } from "./known-id.ts";
+import type { StoredAt } from "./known-id.ts";
+import type { NeededId } from "./needed-ids.ts";
 import { findStored } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -114,6 +117,13 @@ export class DedupKeeper {
     this.#schedule();
   }
 
+  /** Gives the event an entry that outlives expire(before), unless it has one. */
+  renew({ topic, number }: Partition, { offset, event }: NeededId, before: number): void {
+    const { start, end } = findId(event, 0, event.length);
+    const hashes = hashesOf(topic, event.subarray(start, end));
+    this.index.renew(hashes, this.#shard.tip, { partition: number, offset, before });
+  }
+
   /** Forgets ids of events created before `before`, where whole segments are that old. */
   expire(before: number): void {
     this.#shard.run((tx) => this.index.expire(tx, before));
@@ -209,7 +219,10 @@ export class DedupKeeper {
     }
   }
 
-  /** Adds a stored event's id, as a repeated one if an earlier event has it. */
+  /**
+   * Adds a stored event's id. How it was published is not stored: it becomes a repeat if an earlier
+   * event with the id is unfinished, and otherwise it may have replaced that event.
+   */
   #addStored(
     view: ReadView,
     topic: Topic,
@@ -222,20 +235,30 @@ export class DedupKeeper {
     const hash1 = mixHash1(topic.id, hashId1(bytes, id.start, id.end));
     const hash2 = mixHash2(topic.id, hashId2(bytes, id.start, id.end));
     const own = { partition: partition.number, offset: block.firstOffset + position };
-    let isThere = false;
-    const isRepeated = this.index.candidates(hash1, hash2, view, (number, offset) => {
-      isThere = number === own.partition && offset === own.offset;
-      if (isThere) return true;
-      const other = topic.partitionAt(number);
-      const first = other === undefined ? undefined : findStored(view, other, offset);
-      if (other === undefined || first === undefined || first.createdAt > createdAt) return false;
-      const at = { stored: first, now: createdAt };
-      if (!isRemembered(view, { partition: other, offset }, at)) return false;
-      return bytes.compare(first.bytes, first.idStart, first.idEnd, id.start, id.end) === 0;
-    });
+    let first: StoredAt | undefined;
+    let entries = 0;
     this.#filledIds++;
+    const isThere = this.index.candidates(hash1, hash2, view, (number, offset) => {
+      if (number === own.partition && offset === own.offset) return true;
+      entries++;
+      const other = first === undefined ? topic.partitionAt(number) : undefined;
+      const stored = other && findStored(view, other, offset);
+      if (other === undefined || stored === undefined || stored.createdAt > createdAt) return false;
+      if (bytes.compare(stored.bytes, stored.idStart, stored.idEnd, id.start, id.end) === 0) {
+        first = { partition: other, offset, stored };
+      }
+      return false;
+    });
     if (isThere) return;
-    if (isRepeated) this.index.addRepeat([hash1, hash2], view, own);
-    else this.index.add(hash1, hash2, own.partition, own.offset);
+    if (first !== undefined) {
+      const isFull = entries >= REPLACED_MAX;
+      // The groups of a topic that is still arriving are not known.
+      const isOpen = this.#catalog.find(topic.ref) === topic;
+      if (isOpen ? progressOf(view, first) === "unfinished" : isFull) {
+        return this.index.addRepeat([hash1, hash2], view, own);
+      }
+      if (isFull) this.index.remove(hash1, hash2, first.partition.number, first.offset);
+    }
+    this.index.add(hash1, hash2, own.partition, own.offset);
   }
 }

@@ -44,6 +44,11 @@ const SEGMENT_ID_MAX = 0xffffffff;
  * many must look for the others in the events: an id that all events have would fill the index.
  */
 export const REPEATS_MAX = 64;
+/**
+ * Finished events that were replaced keep about so many entries of their id in a table. Every
+ * operation on the id visits them, and an id may be replaced without end.
+ */
+export const REPLACED_MAX = 16;
 
 interface FrozenTable {
   readonly table: DedupTable;
@@ -192,18 +197,20 @@ export class DedupIndex {
 
   /**
    * Removes an entry that can never be right again, if it is in the active table: for ids that
-   * are used over and over, whose dead entries would all be visited by every look-up.
+   * are used over and over, whose dead entries would all be visited by every look-up. Returns
+   * whether it was there.
    */
   // oxlint-disable-next-line max-params -- the same four as add()
-  remove(hash1: number, hash2: number, partition: number, offset: number): void {
+  remove(hash1: number, hash2: number, partition: number, offset: number): boolean {
     const table = this.#active;
     for (const first of [hash1, repeatedHash1(hash1)]) {
       for (let entry = table.find(first, hash2); entry >= 0; entry = table.next(entry)) {
         if (table.partition(entry) !== partition || table.offset(entry) !== offset) continue;
         table.remove(entry);
-        return;
+        return true;
       }
     }
+    return false;
   }
 
   /**

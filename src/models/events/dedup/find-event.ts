@@ -1,16 +1,14 @@
 /**
- * Finding stored events by id, through the dedup index: as long as an id is remembered (the topic's
- * dedup TTL, and as long as it is pending). Others that are not done are found by a scan, see
- * pending-scan.ts.
+ * Finding stored events by id, through the dedup index. It has every event that is unfinished, is a
+ * dead letter, or was finished within the dedup time (needed-ids.ts), and the event's block has its
+ * id for as long (id-blocks.ts).
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { REPEATS_MAX } from "./dedup.ts";
 import type { DedupIndex } from "./dedup.ts";
 import { mixHash1, mixHash2 } from "./dedup-hash.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { findDueSpan } from "../topics/due-index.ts";
 import { findBlock, findStored } from "../topics/lookup.ts";
-import type { StoredPlace } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
 import { Block } from "../topics/block.ts";
@@ -57,23 +55,8 @@ export function findById(
   return { places, hasMore: repeats >= REPEATS_MAX };
 }
 
-/**
- * Whether a stored event makes others with its id duplicates: for the topic's dedup time, and as
- * long as it is pending. With a time of 0 none does. `now` is that of the wall clock.
- */
-export function isRemembered(
-  view: ReadView,
-  { partition, offset }: Place,
-  { stored, now }: { readonly stored: StoredPlace; readonly now: number },
-): boolean {
-  const { dedupTtlMs } = partition.topic.settings;
-  // Shard time may be far ahead of it, and would end what was promised early.
-  if (stored.createdAt + dedupTtlMs > now) return true;
-  return dedupTtlMs > 0 && findDueSpan(view, partition, { due: stored.due, offset }) !== undefined;
-}
-
 /** The hashes of a topic's event id in the index. */
-export function hashesOf(topic: Topic, id: Buffer): readonly [number, number] {
+export function hashesOf(topic: { readonly id: number }, id: Buffer): readonly [number, number] {
   return [
     mixHash1(topic.id, hashId1(id, 0, id.length)),
     mixHash2(topic.id, hashId2(id, 0, id.length)),

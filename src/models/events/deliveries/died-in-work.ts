@@ -67,7 +67,7 @@ function takeMarked(
 /** Whether the next attempt of the event would be the one that the mark is about. */
 function isStill(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
   for (const owner of [at.retries, at.parked]) {
-    const key = owner.find(view, mark.offset);
+    const key = owner.find(mark.offset);
     const row = key === undefined ? undefined : view.get(key);
     if (row === undefined) continue;
     return mark.sequence === NO_SEQUENCE && decodeFailed(row).failures + 1 === mark.attempt;

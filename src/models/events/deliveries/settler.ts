@@ -20,6 +20,7 @@ import { encodeFailed, retryDelayMs, STACK_BYTES_MAX } from "../groups/retry.ts"
 import { ratesPrefix } from "../topics/rows.ts";
 import type { GroupSpan } from "../groups/span-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
+import { noteFinished } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
 import type { AttemptNote } from "../topics/note.ts";
 
@@ -225,6 +226,7 @@ export class Settler {
       const { at, span } = taken;
       if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
       else if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
+      if (outcome.ok) noteFinished(tx, at, span);
       at.markSettled(tx, span);
       touched.add(at);
     }
@@ -234,6 +236,7 @@ export class Settler {
       if (before === undefined) continue;
       tx.delete(retry.key);
       tx.onApplied(() => retry.owner.settled(retry));
+      if (outcome.ok) noteFinished(tx, at, { due: before.due, offset: retry.offset, count: 1 });
       if (outcome.ok) this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
       else this.#fail(tx, { at, delivery, failure: { ...before, offset: retry.offset }, outcome });
     }
@@ -296,6 +299,7 @@ export class Settler {
       const dead = { ...failure, failures, error, stack: outcome.stack, deadAt: tx.now };
       const { offset } = failure;
       putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
+      noteFinished(tx, at, { due: failure.due, offset, count: 1 });
       this.#note(tx, attempt, { kind: "dead", error });
       tx.onApplied(() => {
         group.totals.died++;

@@ -196,7 +196,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     if (state === "out") return "out";
     const { offset } = event;
     for (const owner of [this.retries, this.parked]) {
-      const row = owner.find(view, offset);
+      const row = owner.find(offset);
       if (row === undefined) continue;
       if (owner.isOut(row)) return "out";
       return owner === this.retries || hasFailed(view, row) ? "retrying" : "ready";
@@ -208,7 +208,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
 
   cancel(tx: Transaction, event: FiredPlace): void {
     for (const owner of [this.retries, this.parked]) {
-      const row = owner.find(tx, event.offset);
+      const row = owner.find(event.offset);
       if (row === undefined) continue;
       tx.delete(row);
       tx.onApplied(() => owner.removed(row));
@@ -231,8 +231,20 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     yield* this.parked.rows(view);
   }
 
+  hasRowsIn(view: ReadView, offsets: { readonly offset: number; readonly end: number }): boolean {
+    for (let { offset } = offsets; offset < offsets.end; offset++) {
+      if (this.retries.find(offset) ?? this.parked.find(offset)) return true;
+    }
+    const partition = this.partition.number;
+    const keyOf = (offset: number): Key => {
+      return deadLetterKey(this.topicId, this.groupId, { partition, offset });
+    };
+    const [letter] = view.range(keyOf(offsets.offset), keyOf(offsets.end), { limit: 1 });
+    return letter !== undefined;
+  }
+
   eventOfRow(view: ReadView, offset: number): Uint8Array | undefined {
-    const row = this.retries.find(view, offset) ?? this.parked.find(view, offset);
+    const row = this.retries.find(offset) ?? this.parked.find(offset);
     const value = row === undefined ? undefined : view.get(row);
     return value === undefined ? undefined : decodeFailed(value).event;
   }

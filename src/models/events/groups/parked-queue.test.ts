@@ -39,14 +39,14 @@ test("take() gives the oldest event of a key that is not out", () => {
 test("an event is found by its offset, and forgotten with its row", () => {
   const { store, queue, put } = newQueue();
   const rows = [put("a", 1), put("a", 2), put("b", 3)] as const;
-  assert.equal(queue.find(store, 2), rows[1]);
+  assert.equal(queue.find(2), rows[1]);
   const out = queue.pick(store, 2);
   assert.equal(out?.offset, 2);
   assert.equal(queue.isOut(rows[1]), true);
   assert.equal(queue.pick(store, 2), undefined);
   queue.removed(rows[1]);
   queue.removed(rows[2]);
-  assert.deepEqual([queue.find(store, 2), queue.find(store, 3)], [undefined, undefined]);
+  assert.deepEqual([queue.find(2), queue.find(3)], [undefined, undefined]);
   assert.deepEqual([[...queue.keys], queue.waiting, queue.out], [["a"], 1, 0]);
 });
 

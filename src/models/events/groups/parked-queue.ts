@@ -6,6 +6,7 @@
 import type { Key } from "../../../base/key.ts";
 import { keyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { OffsetMap } from "./offset-map.ts";
 import type { Retry, RetryOwner } from "./retry-queue.ts";
 import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
 
@@ -17,8 +18,8 @@ export class ParkedQueue implements RetryOwner {
   #rows = 0;
   /** Handed out, by the key of the row. */
   readonly #out = new Map<Key, Retry>();
-  /** Key of each row by the event's offset; created on demand. */
-  #places: Map<number, Key> | undefined;
+  /** Key of each row by the event's offset. */
+  readonly #places = new OffsetMap<Key>();
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = parkedPrefix(topicId, groupId, partition);
@@ -48,7 +49,7 @@ export class ParkedQueue implements RetryOwner {
   reset(view: ReadView): void {
     this.#waiting.clear();
     this.#out.clear();
-    this.#places = undefined;
+    this.#places.clear();
     this.#rows = 0;
     for (const [row] of view.range(this.#prefix, this.#end)) this.added(row);
   }
@@ -67,14 +68,7 @@ export class ParkedQueue implements RetryOwner {
     return undefined;
   }
 
-  find(view: ReadView, offset: number): Key | undefined {
-    if (this.#rows === 0) return undefined;
-    if (this.#places === undefined) {
-      this.#places = new Map();
-      for (const [row] of view.range(this.#prefix, this.#end)) {
-        this.#places.set(offsetOf(row), row);
-      }
-    }
+  find(offset: number): Key | undefined {
     return this.#places.get(offset);
   }
 
@@ -83,7 +77,7 @@ export class ParkedQueue implements RetryOwner {
   }
 
   pick(view: ReadView, offset: number): Retry | undefined {
-    const row = this.find(view, offset);
+    const row = this.find(offset);
     if (row === undefined || this.#out.has(row) || view.get(row) === undefined) return undefined;
     return this.#take(row);
   }
@@ -98,7 +92,7 @@ export class ParkedQueue implements RetryOwner {
   /** A row was written. */
   added(row: Key): void {
     this.#rows++;
-    this.#places?.set(offsetOf(row), row);
+    this.#places.set(offsetOf(row), row);
     this.#count(row, 1);
   }
 
@@ -126,7 +120,7 @@ export class ParkedQueue implements RetryOwner {
 
   #gone(row: Key): void {
     this.#rows--;
-    this.#places?.delete(offsetOf(row));
+    this.#places.delete(offsetOf(row));
   }
 
   #count(row: Key, change: number): void {

@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { OffsetMap } from "./offset-map.ts";
 import { decodeFailed } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
@@ -33,7 +34,7 @@ export function readRetry(view: ReadView, { key }: Retry): FailedEvent | undefin
 /** Where such events wait, for one group and partition. */
 export interface RetryOwner {
   /** Key of the row of the event at `offset`; undefined when there is none. */
-  find(view: ReadView, offset: number): Key | undefined;
+  find(offset: number): Key | undefined;
   /** Whether the event of the row is delivered. */
   isOut(row: Key): boolean;
   /** Takes the event at `offset`; undefined when none waits. */
@@ -54,8 +55,8 @@ export class RetryQueue implements RetryOwner {
   #read: Key;
   /** Those that were read and are not settled, by key. */
   readonly #held = new Map<Key, Retry>();
-  /** Key of each row by the event's offset; created on demand. */
-  #keys: Map<number, Key> | undefined;
+  /** The time in the key of each row, by the event's offset. */
+  readonly #times = new OffsetMap<number>();
   #rows = 0;
   #out = 0;
   /** When the next row is due; Infinity when there is none. */
@@ -86,11 +87,11 @@ export class RetryQueue implements RetryOwner {
   reset(view: ReadView): void {
     this.#queue.length = 0;
     this.#held.clear();
-    this.#keys = undefined;
+    this.#times.clear();
     this.#read = this.#prefix;
     this.#out = 0;
     this.#rows = 0;
-    for (const _ of view.range(this.#prefix, this.#end)) this.#rows++;
+    for (const [key] of view.range(this.#prefix, this.#end)) this.added(key);
     this.nextAt = 0;
   }
 
@@ -129,15 +130,9 @@ export class RetryQueue implements RetryOwner {
     return retry;
   }
 
-  find(view: ReadView, offset: number): Key | undefined {
-    if (this.#rows === 0) return undefined;
-    if (this.#keys === undefined) {
-      this.#keys = new Map();
-      for (const [key] of view.range(this.#prefix, this.#end)) {
-        this.#keys.set(readRetryKey(key).offset, key);
-      }
-    }
-    return this.#keys.get(offset);
+  find(offset: number): Key | undefined {
+    const retryAt = this.#times.get(offset);
+    return retryAt === undefined ? undefined : retryKey(this.#prefix, retryAt, offset);
   }
 
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
@@ -154,7 +149,7 @@ export class RetryQueue implements RetryOwner {
 
   /** Due or not. */
   pick(view: ReadView, offset: number): Retry | undefined {
-    const key = this.find(view, offset);
+    const key = this.find(offset);
     if (key === undefined || this.isOut(key)) return undefined;
     if (view.get(key) === undefined) return undefined;
     this.#out++;
@@ -177,7 +172,7 @@ export class RetryQueue implements RetryOwner {
 
   settled(retry: Retry): void {
     this.#held.delete(retry.key);
-    if (this.#keys?.get(retry.offset) === retry.key) this.#keys.delete(retry.offset);
+    if (this.find(retry.offset) === retry.key) this.#times.delete(retry.offset);
     this.#rows--;
     this.#out--;
   }
@@ -185,7 +180,7 @@ export class RetryQueue implements RetryOwner {
   removed(key: Key): void {
     const retry = this.#held.get(key);
     if (retry === undefined) {
-      this.#keys?.delete(readRetryKey(key).offset);
+      this.#times.delete(readRetryKey(key).offset);
       this.#rows--;
       return;
     }
@@ -200,7 +195,7 @@ export class RetryQueue implements RetryOwner {
   /** A row was written; returns whether it is due before the others. */
   added(key: Key): boolean {
     const { retryAt, offset } = readRetryKey(key);
-    this.#keys?.set(offset, key);
+    this.#times.set(offset, retryAt);
     this.#rows++;
     if (retryAt >= this.nextAt) return false;
     this.nextAt = retryAt;

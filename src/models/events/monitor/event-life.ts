@@ -60,8 +60,8 @@ export function whereabouts(
     const at = group.partitions.get(partition.number);
     if (at === undefined) return [];
     if (state === "pending") return [{ group: group.name, state }];
-    const retry = at.retries.find(tip, offset);
-    const key = waitingKey(tip, at, offset) ?? deadKey(tip, at, offset);
+    const retry = at.retries.find(offset);
+    const key = waitingKey(at, offset) ?? deadKey(tip, at, offset);
     const value = key === undefined ? undefined : tip.get(key);
     const failed = value && decodeFailed(value);
     const holder = states.holderOf(at, offset);
@@ -99,7 +99,7 @@ function storedOf(
   }
   for (const group of groups) {
     const at = group.partitions.get(partition.number);
-    const key = at && (waitingKey(tip, at, offset) ?? deadKey(tip, at, offset));
+    const key = at && (waitingKey(at, offset) ?? deadKey(tip, at, offset));
     const value = key === undefined ? undefined : tip.get(key);
     if (value !== undefined) return decodeFailed(value);
   }

@@ -198,7 +198,8 @@ class Judge {
   /** Several groups may have a row of the event: it is found in the first. */
   #stateOfRow(event: Met): EventState | undefined {
     const waiting = this.#firstKey(event, waitingKey);
-    if (event.key !== (waiting ?? this.#firstKey(event, deadKey))) return undefined;
+    const key = waiting ?? this.#firstKey(event, (at, offset) => deadKey(this.#tip, at, offset));
+    if (event.key !== key) return undefined;
     const { partition, offset } = event;
     // A row tells its own group's state: only other groups need the event's place.
     const isAlone = this.#groups.length === 1 && !this.#meetsAll;
@@ -220,11 +221,11 @@ class Judge {
 
   #firstKey(
     { partition, offset }: Met,
-    keyOf: (view: ReadView, at: GroupPartition, offset: number) => Key | undefined,
+    keyOf: (at: GroupPartition, offset: number) => Key | undefined,
   ): Key | undefined {
     for (const group of this.#groups) {
       const at = group.partitions.get(partition.number);
-      const key = at && keyOf(this.#tip, at, offset);
+      const key = at && keyOf(at, offset);
       if (key !== undefined) return key;
     }
     return undefined;

@@ -10,8 +10,8 @@ const SAMPLE_ROWS = 32;
 const SAMPLE_BYTES = 128 * 1024;
 
 /** The key of the row in which the event waits for the group, if it has one. */
-export function waitingKey(view: ReadView, at: GroupPartition, offset: number): Key | undefined {
-  return at.retries.find(view, offset) ?? at.parked.find(view, offset);
+export function waitingKey(at: GroupPartition, offset: number): Key | undefined {
+  return at.retries.find(offset) ?? at.parked.find(offset);
 }
 
 /** The key of its dead letter, if it is one. */

@@ -4,6 +4,7 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import { Catalog } from "../topics/catalog.ts";
 import { DedupIndex } from "../dedup/dedup.ts";
+import { graceMs, noteFinished } from "../dedup/finish-times.ts";
 import { EventList } from "../messages/event-list.ts";
 import { readFired } from "../topics/fired.ts";
 import { Publisher } from "./publish.ts";
@@ -112,9 +113,11 @@ test("publish() of a known id tells where the first one is, unless duplicates ar
 });
 
 test("publish() forgets an id when its time to live is over", () => {
-  const { publish, clock } = newPublisher();
+  const { publish, clock, store, partition } = newPublisher();
   publish([["a", 100]]);
-  clock.wall += settings.dedupTtlMs - 1;
+  const consumer = { partition: partition(), ephemeral: true };
+  store.run((tx) => noteFinished(tx, consumer, { due: 100, offset: 0, count: 1 }));
+  clock.wall += settings.dedupTtlMs + graceMs(partition()) - 1;
   assert.equal(publish([["a", 100]]).duplicates, 1);
   clock.wall += 1;
   assert.deepEqual(publish([["a", 100]]), { offsets: [1], duplicates: 0, published: 1 });

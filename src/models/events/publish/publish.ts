@@ -18,7 +18,8 @@ import { eventError } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { appendFired } from "../topics/fired.ts";
-import { isRemembered } from "../dedup/find-event.ts";
+import { isRemembered, progressOf } from "../dedup/known-id.ts";
+import type { StoredAt } from "../dedup/known-id.ts";
 import { findStored } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
@@ -172,9 +173,8 @@ export class Publisher {
   readonly #spareShares: Share[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
-  /** Where the look-up met an event with the id that is too old to count; -1: nowhere. */
-  #expiredPartition = -1;
-  #expiredOffset = 0;
+  /** An event with the id that the look-up met, and that no longer makes others duplicates. */
+  #expired: StoredAt | undefined;
 
   constructor(catalog: Catalog, dedup: DedupIndex, hooks: PublishHooks) {
     this.#catalog = catalog;
@@ -270,7 +270,7 @@ export class Publisher {
   ): boolean {
     const { i, topic, hash1, hash2 } = event;
     const { outcome } = this;
-    this.#expiredPartition = -1;
+    this.#expired = undefined;
     const isDuplicate = this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
       const partition = topic.partitionAt(number);
       if (partition === undefined) return false;
@@ -279,11 +279,17 @@ export class Publisher {
       outcome.offset[i] = offset;
       return true;
     });
-    // An id that is used again and again would leave more and more entries to visit.
-    if (this.#expiredPartition >= 0) {
-      this.#dedup.remove(hash1, hash2, this.#expiredPartition, this.#expiredOffset);
-    }
+    if (this.#expired !== undefined) this.#retire(tx, [hash1, hash2], this.#expired);
     return isDuplicate;
+  }
+
+  /** An id that is used again and again would leave more and more entries to visit. */
+  #retire(tx: Transaction, hashes: readonly [number, number], expired: StoredAt): void {
+    const [hash1, hash2] = hashes;
+    const place = { partition: expired.partition.number, offset: expired.offset };
+    if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
+    // With a dedup time of 0 it may be unfinished, and operations by id must still find it.
+    if (progressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
   }
 
   #isSame(
@@ -315,13 +321,12 @@ export class Publisher {
     if (stored === undefined) return false;
     const { bytes } = stored;
     if (list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd) !== 0) return false;
-    if (isRemembered(tx, event, { stored, now: this.#wallNow })) {
+    if (isRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
       // Of an event that retention removed, only the id and the due time are left.
       this.outcome.storedAt[i] = scheduleTime(bytes, stored.start, stored.end) || stored.due;
       return true;
     }
-    this.#expiredPartition = partition.number;
-    this.#expiredOffset = offset;
+    this.#expired = { partition, offset, stored };
     return false;
   }
 

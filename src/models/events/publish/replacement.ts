@@ -29,8 +29,8 @@ export interface ReplacingEvents {
   readonly list: EventList;
   /** Where the topics are. */
   readonly namespaceId: number;
-  /** What findForgotten() returned. */
-  readonly forgotten: readonly Place[];
+  /** What findUnindexed() returned. */
+  readonly unindexed: readonly Place[];
 }
 
 /** An event of a list, and where it is in it. */
@@ -40,8 +40,8 @@ interface Listed {
   readonly item: number;
 }
 
-/** Events that the dedup index has forgotten, and whose places those of the list take. */
-export async function findForgotten(
+/** Events that the list replaces, of ids that are stored too often for the dedup index. */
+export async function findUnindexed(
   { catalog, changes }: ReplacementParts,
   list: EventList,
   namespaceId: number,
@@ -56,7 +56,7 @@ export async function findForgotten(
   const places: Place[] = [];
   for (const entry of ids.values()) {
     const topic = catalog.find(entry.topic);
-    if (topic !== undefined) places.push(...(await changes.findOld(topic, entry.ids)));
+    if (topic !== undefined) places.push(...(await changes.findRepeated(topic, entry.ids)));
   }
   return places;
 }
@@ -67,8 +67,8 @@ export function publishInPlace(
   { catalog, changes, publish }: ReplacementParts,
   events: ReplacingEvents,
 ): Replacement {
-  const { list, namespaceId, forgotten } = events;
-  const places = [...forgotten];
+  const { list, namespaceId, unindexed } = events;
+  const places = [...unindexed];
   const last = new Map<string, Listed>();
   const superseded: Listed[] = [];
   for (const event of eventsOf(list, namespaceId)) {
@@ -77,7 +77,10 @@ export function publishInPlace(
     last.set(name, event);
     if (earlier !== undefined) superseded.push(earlier);
     const topic = catalog.find(event.topic);
-    if (topic !== undefined) places.push(...changes.placesOf(topic, event.id));
+    if (topic === undefined) continue;
+    const own = changes.placesOf(topic, event.id);
+    changes.dropReplaced(tx, topic, { id: event.id, places: own });
+    places.push(...own);
   }
   const replaced = changes.cancel(tx, places);
   const outcome = publish(tx, list, { namespaceId, knownIds: "replace" });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quiet } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
+import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { REPEATS_MAX } from "../dedup/dedup.ts";
 
 const hour = 3_600_000;
@@ -26,14 +27,22 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
     });
   };
   const { clock, model, shard } = events;
-  return { clock, model, shard, index, writeRuns, publish };
+  const acknowledge = async (): Promise<void> => {
+    const { inbox, member } = await subscribeInbox(model, { handlers: 100 });
+    for (const { deliveryId } of inbox.deliveries) {
+      await model.consumers.settle(deliveryId, { ok: true });
+    }
+    await model.consumers.leave(member, { kind: "closed" });
+  };
+  return { clock, model, shard, index, writeRuns, publish, acknowledge };
 }
 
 test("OldIds.forget() keeps the ids of events that are pending, however old", async (t) => {
-  const { clock, model, index, writeRuns, publish } = await opened(t);
+  const { clock, model, index, writeRuns, publish, acknowledge } = await opened(t);
   const due = clock.now() + 10 * hour;
   await publish("ab", due);
   await publish("cde", clock.now());
+  await acknowledge();
   await writeRuns();
   assert.deepEqual([index.segments, index.entries], [1, 5]);
   for (let round = 0; round < 3; round++) {
@@ -45,7 +54,9 @@ test("OldIds.forget() keeps the ids of events that are pending, however old", as
   }
   assert.deepEqual(await publish("cd", clock.now()), [true, true]);
   await writeRuns();
-  await clock.advance(due + 2 * hour - clock.now());
+  await clock.advance(due - clock.now());
+  await acknowledge();
+  await clock.advance(2 * hour);
   await model.retention.run({});
   await quiet();
   assert.equal(index.segments, 0);

@@ -1,30 +1,36 @@
 /**
- * Removes ids that are too old, except those of events that are still pending. The dedup index
- * drops whole segments by age, so the ids of old pending events get new entries first:
+ * Removes old ids from the dedup index. The index drops whole segments by age, so the ids that are
+ * still needed (needed-ids.ts) get new entries first:
  *
- *   scan old pending events ── add what only these segments have ── write a segment ── drop them
+ *   find needed ids ── add what only these segments have ── write a segment ── drop them
  *
  * Segments are few and large: an id is added anew a few times within the dedup time, at most. A
  * crash on the way leaves the old segments where they are.
  */
+import { keyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import type { DedupKeeper } from "../dedup/dedup-keeper.ts";
-import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
-import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { endOfOlder } from "../dedup/find-event.ts";
-import type { LongReads, Pause } from "../topics/long-reads.ts";
-import { findBlock } from "../topics/lookup.ts";
-import { scanPending } from "../changes/pending-scan.ts";
-import type { Matches } from "../changes/pending-scan.ts";
-import { findId } from "../messages/stored-event.ts";
+import { neededIds } from "../dedup/needed-ids.ts";
+import type { LongReads } from "../topics/long-reads.ts";
+import { loadPartition } from "../topics/partition-checkpoint.ts";
+import type { Partition } from "../topics/partition.ts";
+import { blockPrefix, prefixEnd } from "../topics/rows.ts";
+import { Topic } from "../topics/topic.ts";
+
+/**
+ * The next search waits so long for each id of the last one. Otherwise a short dedup time would
+ * have a large backlog searched in every run of retention.
+ */
+const WAIT_MS_PER_ID = 1;
 
 export class OldIds {
   readonly #shard: Shard;
   readonly #catalog: Catalog;
   readonly #dedup: DedupKeeper;
   readonly #reads: LongReads;
+  #last = { now: 0, waitMs: 0 };
 
   constructor(options: {
     readonly shard: Shard;
@@ -38,47 +44,40 @@ export class OldIds {
     this.#reads = options.reads;
   }
 
-  /** Forgets ids of events created before `before`, Unix ms, where whole segments are that old. */
-  async forget(before: number): Promise<void> {
+  /** Drops the segments that are older than every topic's dedup time. `now` is the wall clock. */
+  async forget(now: number): Promise<void> {
+    let ttlMs = 0;
+    for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
+    const before = now - ttlMs;
     if (!this.#dedup.index.hasOlder(before)) return;
-    // The scan reads the durable state.
+    if (Math.abs(now - this.#last.now) < this.#last.waitMs) return;
+    // The search reads the durable state.
     await this.#shard.tipDurable();
+    let ids = 0;
     await this.#reads.run(async (view, pause) => {
-      await this.#renew(view, { before, pause });
+      for (const topic of Array.from(this.#catalog.topics())) {
+        for (const partition of partitionsIn(view, topic)) {
+          for (const id of neededIds(view, partition, { before, now })) {
+            if (id === undefined) await pause();
+            else this.#dedup.renew(partition, id, before);
+            ids++;
+          }
+        }
+      }
       await this.#dedup.writeAdded(pause);
     });
     this.#dedup.expire(before);
+    this.#last = { now, waitMs: ids * WAIT_MS_PER_ID };
   }
+}
 
-  async #renew(
-    view: ReadView,
-    { before, pause }: { readonly before: number; readonly pause: Pause },
-  ): Promise<void> {
-    for (const topic of Array.from(this.#catalog.topics())) {
-      for (const partition of topic.partitions) {
-        if (partition.pending === 0) continue;
-        const endOffset = endOfOlder(view, partition, before);
-        for (const found of scanPending(view, partition, { matches: () => true, endOffset })) {
-          if (found === undefined) await pause();
-          else this.#addAgain(view, found, before);
-        }
-      }
-    }
-  }
-
-  /** The events of one block. */
-  #addAgain(view: ReadView, { partition, offsets }: Matches, before: number): void {
-    const block = findBlock(view, partition, offsets[0] as number);
-    if (block === undefined) return;
-    const { bytes, firstOffset } = block;
-    const { topic, number } = partition;
-    for (const offset of offsets) {
-      const start = block.start(offset - firstOffset);
-      const id = findId(bytes, start, start + block.length(offset - firstOffset));
-      const hash1 = mixHash1(topic.id, hashId1(bytes, id.start, id.end));
-      const hash2 = mixHash2(topic.id, hashId2(bytes, id.start, id.end));
-      const place = { partition: number, offset };
-      this.#dedup.index.renew([hash1, hash2], this.#shard.tip, { ...place, before });
-    }
-  }
+/** A topic that is closed for a move has its rows here, and is opened again if the move fails. */
+function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
+  if (topic.away === undefined) return topic.partitions;
+  const blocks = blockPrefix + keyU32(topic.id);
+  const [block] = view.range(blocks, prefixEnd(blocks), { limit: 1 });
+  if (block === undefined) return [];
+  const { partitions } = new Topic(topic.ref, { ...topic.row, away: undefined });
+  for (const partition of partitions) loadPartition(view, partition);
+  return partitions;
 }

@@ -14,7 +14,10 @@ import type { OldIds } from "./old-ids.ts";
 import { heldBack, settledByAll } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeFired, removeIds } from "./retention.ts";
+import { removeFired } from "./retention.ts";
+import { removeIds } from "./id-blocks.ts";
+import { expireFinishTimes } from "../dedup/finish-times.ts";
+import type { ExpiredTimes } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { NoteRows } from "../history/note-rows.ts";
@@ -59,6 +62,8 @@ export class RetentionRunner implements Sleeper {
     Partition,
     { readonly offset: number; readonly dedupTtlMs: number }
   >();
+  /** When finish times were last examined, and some were not expired. */
+  readonly #timesKeptAt = new WeakMap<Partition, number>();
   #running: Promise<unknown> = Promise.resolve();
   /** Something happened since the last run began. */
   #isTouched = false;
@@ -144,10 +149,11 @@ export class RetentionRunner implements Sleeper {
       for (const partition of partitionsOf(topic, options.partition)) {
         await this.#removeFired(topic, partition, { options, result });
         await this.#removeIds(topic, partition, result);
+        await this.#removeFinishTimes(topic, partition, result);
       }
       await this.#removeNotes(topic, result);
     }
-    await this.#forgetIds();
+    await this.#oldIds.forget(this.#clock.now());
     return result;
   }
 
@@ -174,21 +180,42 @@ export class RetentionRunner implements Sleeper {
   /** Looks at each block once, when its ids are old enough; at all of them after a restart. */
   async #removeIds(topic: Topic, partition: Partition, result: Result): Promise<void> {
     const { dedupTtlMs } = topic.settings;
-    const createdBefore = this.#clock.now() - dedupTtlMs;
+    const now = this.#clock.now();
     const seen = this.#seen.get(partition);
     let from = seen?.dedupTtlMs === dedupTtlMs ? seen.offset : 0;
     for (let hasMore = true; hasMore && this.#isThere(topic); ) {
       const start = from;
       const part = await this.#shard.execute((tx) =>
-        removeIds(tx, partition, { from: start, createdBefore }),
+        removeIds(tx, partition, { from: start, now }),
       );
       result.bytesFreed += part.bytes;
       from = part.next;
       hasMore = part.hasMore;
       this.#seen.set(partition, { offset: from, dedupTtlMs });
       if (hasMore) await new Promise<void>((resolve) => this.#clock.soon(resolve));
-      else if (part.youngAt !== undefined) soonest(result, part.youngAt + dedupTtlMs);
+      else soonest(result, part.nextAt);
     }
+  }
+
+  /** Examines the finish times once in a dedup time, so each row about twice. */
+  async #removeFinishTimes(topic: Topic, partition: Partition, result: Result): Promise<void> {
+    const { dedupTtlMs } = topic.settings;
+    const now = this.#clock.now();
+    const keptAt = this.#timesKeptAt.get(partition);
+    if (keptAt !== undefined && keptAt + dedupTtlMs > now) {
+      return soonest(result, keptAt + dedupTtlMs);
+    }
+    let hasKept = false;
+    for (let from: number | undefined = 0; from !== undefined && this.#isThere(topic); ) {
+      const range = { from, until: now - dedupTtlMs };
+      const part: ExpiredTimes = this.#shard.run((tx) => expireFinishTimes(tx, partition, range));
+      hasKept ||= part.hasKept;
+      from = part.next;
+      if (from !== undefined) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    }
+    if (!hasKept) return;
+    this.#timesKeptAt.set(partition, now);
+    soonest(result, now + dedupTtlMs);
   }
 
   async #removeNotes(topic: Topic, result: Result): Promise<void> {
@@ -224,13 +251,6 @@ export class RetentionRunner implements Sleeper {
           : bytes / topic.partitionCount,
       offsetMax: options.minOffset ?? Number.POSITIVE_INFINITY,
     };
-  }
-
-  /** Ids older than the longest dedup time of any topic are no longer looked for. */
-  #forgetIds(): Promise<void> {
-    let ttlMs = 0;
-    for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
-    return this.#oldIds.forget(this.#clock.now() - ttlMs);
   }
 }
 

@@ -8,7 +8,8 @@ import { Block, blockSize, writeBlock } from "../topics/block.ts";
 import { appendFired, readFired } from "../topics/fired.ts";
 import { findStored } from "../topics/lookup.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeFired, removeIds } from "./retention.ts";
+import { removeIds } from "./id-blocks.ts";
+import { removeFired } from "./retention.ts";
 
 const everything: Omit<RetentionRule, "now"> = {
   firedBefore: Number.MAX_SAFE_INTEGER,
@@ -81,16 +82,18 @@ test("removeFired() keeps ids until the dedup time is over, then removeIds() tak
   assert.deepEqual(fixture.stored(), [2]);
   assert.equal(idAt(fixture, 0), "e0");
   assert.equal(idAt(fixture, 1), "e1");
-  const ids = (createdBefore: number) =>
-    fixture.store.run((tx) => removeIds(tx, fixture.partition, { from: 0, createdBefore }));
-  assert.deepEqual(ids(1000), { bytes: 0, next: 3, hasMore: false, youngAt: undefined });
+  const ids = (now: number) =>
+    fixture.store.run((tx) => removeIds(tx, fixture.partition, { from: 0, now }));
+  assert.deepEqual(ids(2000), { bytes: 0, next: 3, hasMore: false, nextAt: Infinity });
   fixture.fire(90);
   fixture.settle(3);
   remove(fixture);
   assert.deepEqual([fixture.stored(), idAt(fixture, 2)], [[], "e2"]);
-  assert.deepEqual([ids(0).bytes, ids(0).youngAt], [0, 1]);
+  // The dedup time and the grace period after the block was created; after its last due time.
+  assert.deepEqual([ids(1010).bytes, ids(1010).nextAt], [0, 1011]);
+  assert.deepEqual([ids(1099).bytes, ids(1099).nextAt], [0, 1100]);
   const { bytes } = fixture.partition;
-  assert.equal(ids(1).bytes, bytes);
+  assert.equal(ids(1100).bytes, bytes);
   assert.deepEqual([fixture.blocks().length, fixture.partition.bytes], [0, 0]);
 });
 
@@ -100,7 +103,7 @@ test("removeFired() takes the whole block when its ids are not needed any more",
   fixture.fire(10);
   fixture.fire(5000);
   fixture.settle(2);
-  remove(fixture);
+  remove(fixture, { now: 6010 });
   assert.equal(fixture.blocks().length, 0);
 });
 
@@ -109,7 +112,7 @@ test("removeFired() keeps offsets and sequences for a restart", () => {
   fixture.publish([10, 10, 9999]);
   fixture.fire(9999);
   fixture.settle(3);
-  remove(fixture);
+  remove(fixture, { now: 20_000 });
   fixture.restart();
   const { nextOffset, nextSequence, bytes } = fixture.partition;
   assert.deepEqual([nextOffset, nextSequence, bytes], [3, 3, 0]);
@@ -174,7 +177,7 @@ test("removeIds() looks at a part of the blocks, and goes on from there", () => 
   const parts: boolean[] = [];
   let from = 0;
   for (let hasMore = true; hasMore; ) {
-    const options = { from, createdBefore: 9999 };
+    const options = { from, now: 9999 };
     const part = fixture.store.run((tx) => removeIds(tx, fixture.partition, options));
     from = part.next;
     hasMore = part.hasMore;

@@ -4,22 +4,22 @@
  * of a topic without groups, which still waits for its first consumer.
  *
  * It walks a partition's fired log from its oldest row. A removed event's id is kept in its block
- * until the topic's dedup time has passed, so that a duplicate is still known as one: the block is
+ * while it is needed (id-blocks.ts), so that a duplicate is still known as one: the block is
  * rewritten with the ids alone. When no event of a block is left, and no id is needed, it goes.
  *
  * One operation removes a bounded part; callers repeat it until it removes nothing.
  */
-import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { Block, blockSize, writeBlock } from "../topics/block.ts";
+import type { Block } from "../topics/block.ts";
+import { blockSize, writeBlock } from "../topics/block.ts";
 import { FieldReader } from "../messages/field-reader.ts";
 import type { FiredRowCut } from "../topics/fired.ts";
 import { cutFiredRow, firedRowSpans, firedRowTime, firstSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset } from "../topics/rows.ts";
+import { checkLater, neededUntil } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -109,56 +109,6 @@ export function removeFired(tx: Transaction, partition: Partition, rule: Retenti
   return { events: removal.events, bytes: bytesBefore - partition.bytes, youngAt };
 }
 
-export interface RemovedIds {
-  readonly bytes: number;
-  /** Blocks of smaller offsets were looked at. */
-  readonly next: number;
-  /** There are more that are old enough. */
-  readonly hasMore: boolean;
-  /** When the first block was created that is not. */
-  readonly youngAt: number | undefined;
-}
-
-/**
- * Removes blocks in which no event is and whose ids are no longer needed. Looks at a part of the
- * blocks from `from` on; a block that still has events goes with the last of them (removeFired).
- */
-export function removeIds(
-  tx: Transaction,
-  partition: Partition,
-  options: { readonly from: number; readonly createdBefore: number },
-): RemovedIds {
-  const bytesBefore = partition.bytes;
-  const gone: Key[] = [];
-  let next = options.from;
-  let hasMore = false;
-  let youngAt: number | undefined;
-  let seenBytes = 0;
-  const start = partition.blocksPrefix + keyU48(options.from);
-  for (const [key, value] of tx.range(start, partition.blocksEnd)) {
-    const block = new Block(value, blockKeyOffset(key));
-    if (block.createdAt > options.createdBefore) {
-      youngAt = block.createdAt;
-      break;
-    }
-    hasMore = next - options.from >= OPERATION_EVENTS || seenBytes >= OPERATION_BYTES;
-    if (hasMore) break;
-    next = block.endOffset;
-    seenBytes += value.length;
-    if (!isOnlyIds(block)) continue;
-    gone.push(key);
-    partition.bytes -= value.length;
-  }
-  for (const key of gone) tx.delete(key);
-  if (gone.length > 0) {
-    tx.onUndone(() => {
-      partition.bytes = bytesBefore;
-    });
-    putCheckpoint(tx, partition);
-  }
-  return { bytes: bytesBefore - partition.bytes, next, hasMore, youngAt };
-}
-
 /** What one operation removes. */
 class Removal {
   events = 0;
@@ -207,7 +157,8 @@ class Removal {
     let removal = this.#blocks.get(block.firstOffset);
     if (removal === undefined) {
       this.#rewrittenBytes += block.bytes.length;
-      removal = new BlockRemoval(block, this.#partition.topic.settings.dedupTtlMs);
+      const place = { partition: this.#partition, block, now: this.#now };
+      removal = new BlockRemoval(block, () => neededUntil(this.#tx, place));
       this.#blocks.set(block.firstOffset, removal);
     }
     this.#last = removal;
@@ -218,15 +169,17 @@ class Removal {
 /** The events of one block that are removed. */
 class BlockRemoval {
   readonly #block: Block;
-  readonly #keepIdsUntil: number;
+  readonly #neededUntil: () => number;
+  /** Its result, once all events of the block are removed. */
+  #keepIdsUntil: number | undefined;
   /** How many events are in the block. */
   readonly #events: number;
   readonly #positions = new Set<number>();
   #freed = 0;
 
-  constructor(block: Block, dedupTtlMs: number) {
+  constructor(block: Block, idsNeededUntil: () => number) {
     this.#block = block;
-    this.#keepIdsUntil = block.createdAt + dedupTtlMs;
+    this.#neededUntil = idsNeededUntil;
     let events = 0;
     for (let k = 0; k < block.count; k++) if (!block.isGone(k)) events++;
     this.#events = events;
@@ -255,7 +208,9 @@ class BlockRemoval {
 
   /** The block is no longer needed. */
   #isWhole(now: number): boolean {
-    return this.#positions.size === this.#events && this.#keepIdsUntil <= now;
+    if (this.#positions.size < this.#events) return false;
+    this.#keepIdsUntil ??= this.#neededUntil();
+    return this.#keepIdsUntil <= now;
   }
 
   store(
@@ -270,6 +225,8 @@ class BlockRemoval {
       tx.delete(key);
       return;
     }
+    const until = this.#keepIdsUntil;
+    if (until !== undefined) checkLater(tx, { partition, block, now }, until);
     const starts: number[] = [];
     const ends: number[] = [];
     let size = 0;
@@ -297,7 +254,7 @@ class BlockRemoval {
 }
 
 /** The message_id field of an event: tag, length and text. */
-function idField(bytes: Buffer, start: number, end: number): { start: number; end: number } {
+export function idField(bytes: Buffer, start: number, end: number): { start: number; end: number } {
   const reader = new FieldReader().over(bytes, start, end);
   let id = { start, end: start };
   // A field starts where the one before it ends, however many bytes its tag and length take.
@@ -305,9 +262,4 @@ function idField(bytes: Buffer, start: number, end: number): { start: number; en
     if (reader.field === 1 && reader.wireType === 2) id = { start: from, end: reader.end };
   }
   return id;
-}
-
-function isOnlyIds(block: Block): boolean {
-  for (let k = 0; k < block.count; k++) if (!block.isGone(k)) return false;
-  return true;
 }

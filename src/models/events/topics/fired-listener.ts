@@ -27,6 +27,8 @@ export interface FiredListener {
   leaveOut(tx: Transaction, event: FiredPlace, offset: number): void;
   /** Events that have rows of their own: see retry-queue.ts. */
   rowsIn(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
+  /** Whether an event from `offset` to before `end` has such a row, or is a dead letter. */
+  hasRowsIn(view: ReadView, offsets: { readonly offset: number; readonly end: number }): boolean;
   /** The event of such a row; undefined when there is none. */
   eventOfRow(view: ReadView, offset: number): Uint8Array | undefined;
 }

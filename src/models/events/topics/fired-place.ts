@@ -4,27 +4,82 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { firedRowEnd, firedRowSpans, firedRowTime, firstSequence } from "./fired.ts";
+import { firedRowEnd, firedRowSpanOf, firedRowStart, firedRowTime } from "./fired.ts";
+import { firstSequence } from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import { firedKeySequence } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
+
+/** Rows that are read in sequence before the search skips ahead. */
+const ROWS_BEFORE_SKIP = 2;
+
+type FiredEventKey = Pick<FiredSpan, "due" | "offset">;
 
 /** The span of the fired log that holds the event; undefined when it did not fire. */
 export function findFiredSpan(
   view: ReadView,
   partition: Partition,
-  event: { readonly due: number; readonly offset: number },
+  event: FiredEventKey,
 ): FiredSpan | undefined {
-  const { due, offset } = event;
   // No event fires before it is due, and rows are in the order of the times of firing.
-  const all = { time: due, low: firstSequence(view, partition), high: partition.nextSequence };
-  const from = partition.firedPrefix + keyU48(firstSequenceSince(view, partition, all));
-  for (const row of view.range(from, partition.firedEnd)) {
-    for (const span of firedRowSpans(row)) {
-      if (offset >= span.offset && offset < span.offset + span.count) return span;
-    }
+  const log = { low: firstSequence(view, partition), high: partition.nextSequence };
+  const from = firstSequenceSince(view, partition, { ...log, time: event.due });
+  const found = searchBacklog(view, partition, { event, from });
+  if (found !== undefined) return found;
+  // After a step of the clock the log may be in any order.
+  for (const row of view.range(partition.firedPrefix + keyU48(from), partition.firedEnd)) {
+    const span = firedRowSpanOf(row, event.offset);
+    if (span !== undefined) return span;
   }
   return undefined;
+}
+
+/** The span with this offset if it is `near`, or in the row of the span after it. */
+export function findFiredSpanNear(
+  view: ReadView,
+  partition: Partition,
+  { near, offset }: { readonly near: FiredSpan; readonly offset: number },
+): FiredSpan | undefined {
+  if (offset >= near.offset && offset < near.offset + near.count) return near;
+  const row = rowUpTo(view, partition, near.sequence + near.count);
+  return row && firedRowSpanOf(row, offset);
+}
+
+/**
+ * A million events may fire between the event's due time and the event: after a downtime, or when
+ * they are due at once. They fire in the order of (due time, offset), so a binary search skips
+ * them. Events that are published meanwhile are out of that order, and may end a skip early.
+ */
+function searchBacklog(
+  view: ReadView,
+  partition: Partition,
+  search: { readonly event: FiredEventKey; readonly from: number },
+): FiredSpan | undefined {
+  const { event } = search;
+  let { from } = search;
+  for (let rows = 1; ; rows++) {
+    const start = partition.firedPrefix + keyU48(from);
+    const [row] = view.range(start, partition.firedEnd, { limit: 1 });
+    if (row === undefined) return undefined;
+    const span = firedRowSpanOf(row, event.offset);
+    if (span !== undefined) return span;
+    from = firedRowEnd(row);
+    if (rows < ROWS_BEFORE_SKIP || startsAfter(row, event)) continue;
+    for (let low = from, high = partition.nextSequence; low < high; ) {
+      const middle = Math.floor((low + high) / 2);
+      const probe = rowUpTo(view, partition, middle) as Row;
+      if (startsAfter(probe, event)) high = firedKeySequence(probe[0]);
+      else {
+        from = Math.max(from, firedKeySequence(probe[0]));
+        low = Math.max(middle + 1, firedRowEnd(probe));
+      }
+    }
+  }
+}
+
+function startsAfter(row: Row, event: FiredEventKey): boolean {
+  const { due, offset } = firedRowStart(row);
+  return due > event.due || (due === event.due && offset > event.offset);
 }
 
 /** Sequence of the first row that fired at `time` or later, which is from `low` to `high`. */

@@ -103,6 +103,27 @@ export function firedRowScheduledFrom([, value]: Row): number {
   return asBuffer(value).readUIntLE(6, 6);
 }
 
+/** Due time and offset of a fired row's first event. */
+export function firedRowStart([, value]: Row): Pick<DueSpan, "due" | "offset"> {
+  const bytes = asBuffer(value);
+  return { due: bytes.readUIntLE(SPANS_AT, 6), offset: bytes.readUIntLE(SPANS_AT + 6, 6) };
+}
+
+/** The span of a fired row that has this offset. */
+export function firedRowSpanOf([key, value]: Row, wanted: number): FiredSpan | undefined {
+  const bytes = asBuffer(value);
+  let sequence = firedKeySequence(key);
+  for (let at = SPANS_AT; at < bytes.length; at += SPAN_BYTES) {
+    const count = bytes.readUInt32LE(at + 12);
+    const offset = bytes.readUIntLE(at + 6, 6);
+    if (wanted >= offset && wanted < offset + count) {
+      return { sequence, due: bytes.readUIntLE(at, 6), offset, count };
+    }
+    sequence += count;
+  }
+  return undefined;
+}
+
 /** The spans of a fired row. */
 export function firedRowSpans([key, value]: Row): FiredSpan[] {
   const bytes = asBuffer(value);

@@ -31,6 +31,8 @@ export interface StoredPlace {
   readonly idEnd: number;
   readonly createdAt: number;
   readonly due: number;
+  /** Retention has left only its id. */
+  readonly isRemoved: boolean;
 }
 
 /** The stored event; undefined when it no longer exists. */
@@ -49,5 +51,6 @@ export function findStored(
   const id = findId(block.bytes, start, end);
   const { bytes, createdAt } = block;
   const due = block.due(position);
-  return { bytes, start, end, idStart: id.start, idEnd: id.end, createdAt, due };
+  const isRemoved = block.isRemoved(position);
+  return { bytes, start, end, idStart: id.start, idEnd: id.end, createdAt, due, isRemoved };
 }

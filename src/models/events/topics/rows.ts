@@ -29,6 +29,10 @@
  *   22 job             job id u32                                           JSON (job.ts)
  *   23 webhook         topic id, group text                                 JSON (webhook.ts)
  *   24 past runs       topic id, name text, number u32                      notes (past-runs.ts)
+ *   25 finish times    topic id, partition, first offset u48                finish-times.ts
+ *   26 consumed        topic id, partition                                  finish-times.ts
+ *   27 id check        topic id, partition, time u48, first offset u48      id-blocks.ts
+ *   28 ids kept        —                                                    lost-ids.ts
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -85,6 +89,10 @@ export const notePrefix = kind(21);
 export const jobPrefix: Key = kind(22);
 export const webhookPrefix: Key = kind(23);
 const pastRunsKind = kind(24);
+const finishTimesKind = kind(25);
+const consumedKind = kind(26);
+const idChecksKind = kind(27);
+export const idsKeptKey: Key = kind(28);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -106,6 +114,9 @@ export const perTopicPrefixes: readonly Key[] = [
   notePrefix,
   webhookPrefix,
   pastRunsKind,
+  finishTimesKind,
+  consumedKind,
+  idChecksKind,
 ];
 
 /** Of these, the kinds that belong to a partition: with where its number is in their keys. */
@@ -113,6 +124,7 @@ export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
   ...[partitionPrefix, blockPrefix, duePrefix, dedupReachPrefix, firedPrefix].map((each) => {
     return [each, 6] as const;
   }),
+  ...[finishTimesKind, consumedKind, idChecksKind].map((each) => [each, 6] as const),
   ...[positionPrefix, retryPrefix, deadLetterPrefix, leasePrefix, leftOutKind, parkedKind].map(
     (each) => [each, 10] as const,
   ),
@@ -120,6 +132,8 @@ export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
 
 /** Where a partition's rows of one kind start: prefix + topic id + partition. */
 const PARTITION_KEY_LENGTH = 2 + 4 + 2;
+/** The same for a group's rows: prefix + topic id + group id. */
+export const GROUP_PREFIX_LENGTH = 2 + 4 + 4;
 
 /** The smallest key after every key with this prefix. */
 export function prefixEnd(prefix: Key): Key {
@@ -299,6 +313,23 @@ export function dedupPageKey(segmentId: number, page: number): Key {
 
 export function dedupReachKey(topicId: number, partition: number): Key {
   return dedupReachPrefix + keyU32(topicId) + keyU16(partition);
+}
+
+export function finishTimesPrefix(topicId: number, partition: number): Key {
+  return finishTimesKind + keyU32(topicId) + keyU16(partition);
+}
+
+export function consumedKey(topicId: number, partition: number): Key {
+  return consumedKind + keyU32(topicId) + keyU16(partition);
+}
+
+export function idChecksPrefix(topicId: number, partition: number): Key {
+  return idChecksKind + keyU32(topicId) + keyU16(partition);
+}
+
+/** The offset of a key that ends with one. */
+export function readLastOffset(key: Key): number {
+  return readKeyU48(key, key.length - 6);
 }
 
 /** Prefix of the leases: of a group, or of one of its partitions. */

@@ -1,0 +1,128 @@
+/**
+ * When events were finished: an id is known for the topic's dedup time from then on.
+ *
+ * Most events are finished soon after they are due, and a row for each would slow every
+ * acknowledgement down. So nothing is stored for an event that is finished within the *grace
+ * period* after its due time, and every event counts as finished at the end of that period at the
+ * earliest. Later times are stored, for 16 consecutive offsets in a row:
+ *
+ *   0   6 × 16   shard time at which a group last finished the event, little-endian; 0: none
+ *
+ * In a partition without groups no event is ever finished. If private subscriptions consume it,
+ * its ids must still expire, so one row has the due time up to which they have come (u48).
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU48 } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { DueSpan } from "../topics/due-span.ts";
+import type { Partition } from "../topics/partition.ts";
+import { consumedKey, finishTimesPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
+
+export const GRACE_MS_MAX = 600_000;
+export const ROW_OFFSETS = 16;
+const TIME_BYTES = 6;
+/** More than the key of either row takes in a record. */
+const KEY_BYTES = 32;
+/** Rows that one operation examines for expired times. */
+const OPERATION_ROWS = 1024;
+
+/** How much longer than its dedup time an id may be known. */
+export function graceMs({ topic }: Partition): number {
+  return Math.min(Math.floor(topic.settings.dedupTtlMs / 100), GRACE_MS_MAX);
+}
+
+/** A group has acknowledged these events, or given them up. */
+export function noteFinished(
+  tx: Transaction,
+  { partition, ephemeral }: { readonly partition: Partition; readonly ephemeral: boolean },
+  { due, offset, count }: DueSpan,
+): void {
+  if (partition.topic.settings.dedupTtlMs === 0) return;
+  if (ephemeral) return noteConsumed(tx, partition, due);
+  if (tx.now <= due + graceMs(partition)) return;
+  for (let at = offset; at < offset + count; ) {
+    const key = rowKey(partition, at);
+    const row = Buffer.alloc(ROW_OFFSETS * TIME_BYTES);
+    row.set(tx.get(key) ?? []);
+    do row.writeUIntLE(tx.now, (at % ROW_OFFSETS) * TIME_BYTES, TIME_BYTES);
+    while (++at < offset + count && at % ROW_OFFSETS !== 0);
+    putWithReserve(tx, key, row);
+  }
+}
+
+/** The latest stored finish time of the events from `offset` to before `end`; 0: none. */
+export function lastFinish(
+  view: ReadView,
+  partition: Partition,
+  { offset, end }: { readonly offset: number; readonly end: number },
+): number {
+  let last = 0;
+  for (const [key, row] of view.range(rowKey(partition, offset), keyAt(partition, end))) {
+    const first = readLastOffset(key);
+    const from = Math.max(0, offset - first);
+    last = Math.max(last, ...timesOf(row).slice(from, end - first));
+  }
+  return last;
+}
+
+/** Private subscriptions have consumed the events that were due until then; 0: none has. */
+export function consumedUntil(view: ReadView, { topic, number }: Partition): number {
+  const value = view.get(consumedKey(topic.id, number));
+  return value === undefined ? 0 : (timesOf(value)[0] as number);
+}
+
+export interface ExpiredTimes {
+  /** The offset to continue from; undefined at the end. */
+  readonly next: number | undefined;
+  /** Whether one of the examined rows stays. */
+  readonly hasKept: boolean;
+}
+
+/** Deletes some of the rows from offset `from` on that have no time later than `until`. */
+export function expireFinishTimes(
+  tx: Transaction,
+  partition: Partition,
+  { from, until }: { readonly from: number; readonly until: number },
+): ExpiredTimes {
+  const end = prefixEnd(finishTimesPrefix(partition.topic.id, partition.number));
+  const rows = [...tx.range(keyAt(partition, from), end, { limit: OPERATION_ROWS })];
+  const expired = rows.filter(([, row]) => Math.max(...timesOf(row)) <= until);
+  for (const [key] of expired) tx.delete(key);
+  const last = rows[OPERATION_ROWS - 1];
+  const next = last === undefined ? undefined : readLastOffset(last[0]) + ROW_OFFSETS;
+  return { next, hasKept: expired.length < rows.length };
+}
+
+function noteConsumed(tx: Transaction, partition: Partition, due: number): void {
+  for (const { ephemeral } of partition.positions) if (!ephemeral) return;
+  if (due <= consumedUntil(tx, partition)) return;
+  // Ahead by the grace period, so that the row is written once in that time.
+  const value = Buffer.alloc(TIME_BYTES);
+  value.writeUIntLE(due + graceMs(partition), 0, TIME_BYTES);
+  putWithReserve(tx, consumedKey(partition.topic.id, partition.number), value);
+}
+
+/** Acknowledgements must succeed on a full disk. */
+function putWithReserve(tx: Transaction, key: Key, value: Buffer): void {
+  tx.put(key, value);
+  tx.useReserve(KEY_BYTES + value.length);
+}
+
+/** Key of the row that has the time of this offset. */
+function rowKey(partition: Partition, offset: number): Key {
+  return keyAt(partition, offset - (offset % ROW_OFFSETS));
+}
+
+function keyAt({ topic, number }: Partition, offset: number): Key {
+  return finishTimesPrefix(topic.id, number) + keyU48(offset);
+}
+
+function timesOf(row: Uint8Array): number[] {
+  const bytes = Buffer.from(row.buffer, row.byteOffset, row.length);
+  const times: number[] = [];
+  for (let at = 0; at < bytes.length; at += TIME_BYTES) {
+    times.push(bytes.readUIntLE(at, TIME_BYTES));
+  }
+  return times;
+}

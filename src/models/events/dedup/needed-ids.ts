@@ -1,0 +1,166 @@
+/**
+ * Finds the old events that must stay in the dedup index: those that are unfinished, dead letters,
+ * which may be redriven, and those that were finished within the dedup time. It may find some more,
+ * such as finished events behind one that is still in progress.
+ *
+ * The search reads the indexes that lead to these events, not all old blocks. It is a generator
+ * that pauses often (by yielding undefined).
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU16, keyU48 } from "../../../base/key.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { Block } from "../topics/block.ts";
+import { dueSpanOf } from "../topics/due-index.ts";
+import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firedRowSpans, firstSequence, rowKeyOf } from "../topics/fired.ts";
+import { findBlock } from "../topics/lookup.ts";
+import { OffsetSet } from "../topics/offset-set.ts";
+import type { Partition } from "../topics/partition.ts";
+import { blockKeyOffset, failedRowsPrefix, finishTimesPrefix } from "../topics/rows.ts";
+import { GROUP_PREFIX_LENGTH, prefixEnd, readLastOffset } from "../topics/rows.ts";
+import { endOfOlder } from "./find-event.ts";
+import { consumedUntil, graceMs, ROW_OFFSETS } from "./finish-times.ts";
+
+/** Rows, or their bytes, between two pauses: about 1 ms. */
+const ROWS_PER_STEP = 512;
+const BYTES_PER_STEP = 256 * 1024;
+/** Events between two pauses; the caller looks each one up in the index. */
+const EVENTS_PER_STEP = 512;
+
+export interface NeededId {
+  readonly offset: number;
+  /** The Event message, or only its id field. */
+  readonly event: Buffer;
+}
+
+interface Offsets {
+  readonly offset: number;
+  readonly count: number;
+}
+
+/** Those of the partition's events that were created before `before`; `now` is the wall clock. */
+export function* neededIds(
+  view: ReadView,
+  partition: Partition,
+  { before, now }: { readonly before: number; readonly now: number },
+): Generator<NeededId | undefined, void> {
+  const end = endOfOlder(view, partition, before);
+  if (end === 0) return;
+  let offsets = new OffsetSet();
+  for (const found of neededOffsets(view, partition, { end, now })) {
+    if (found === undefined) yield undefined;
+    else offsets.add(found.offset, Math.min(found.count, end - found.offset));
+    if (!offsets.isFull) continue;
+    yield* idsAt(view, partition, offsets);
+    offsets = new OffsetSet();
+  }
+  yield* idsAt(view, partition, offsets);
+}
+
+/** The rows of the partition's retries, parked events and dead letters, of all groups. */
+export function* failedRows(view: ReadView, partition: Partition): Generator<Row | undefined> {
+  for (const kind of ["retries", "parked", "dead"] as const) {
+    const all = failedRowsPrefix(kind, partition.topic.id);
+    for (let start = all; ; ) {
+      const [first] = view.range(start, prefixEnd(all), { limit: 1 });
+      if (first === undefined) break;
+      const group = first[0].slice(0, GROUP_PREFIX_LENGTH);
+      const own = group + keyU16(partition.number);
+      yield* inSteps(view, own, prefixEnd(own));
+      start = prefixEnd(group);
+    }
+  }
+}
+
+function* neededOffsets(
+  view: ReadView,
+  partition: Partition,
+  { end, now }: { readonly end: number; readonly now: number },
+): Generator<Offsets | undefined> {
+  for (const row of inSteps(view, partition.duesPrefix, partition.duesEnd)) {
+    yield row && dueSpanOf(row);
+  }
+  for (const row of failedRows(view, partition)) {
+    yield row && { offset: readLastOffset(row[0]), count: 1 };
+  }
+  const times = finishTimesPrefix(partition.topic.id, partition.number);
+  for (const row of inSteps(view, times, times + keyU48(end))) {
+    yield row && { offset: readLastOffset(row[0]), count: ROW_OFFSETS };
+  }
+  // Events that were due since then are known, even if they were finished at once.
+  const dueSince = now - partition.topic.settings.dedupTtlMs - graceMs(partition) + 1;
+  const log = { low: firstSequence(view, partition), high: partition.nextSequence };
+  const recent = firstSequenceSince(view, partition, { ...log, time: dueSince });
+  const from = Math.min(recent, firstUnsettled(view, partition, log));
+  for (const row of inSteps(view, rowKeyOf(view, partition, from), partition.firedEnd)) {
+    if (row === undefined) yield undefined;
+    else yield* firedRowSpans(row);
+  }
+  // Retention may have removed such events from the fired log. Then few old blocks are left.
+  if (recent === log.low && log.low > 0) yield* dueInBlocks(view, partition, { dueSince, end });
+}
+
+/** All events of the fired log before this sequence are settled. */
+function firstUnsettled(
+  view: ReadView,
+  partition: Partition,
+  log: { readonly low: number; readonly high: number },
+): number {
+  const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
+  if (groups.length > 0) return Math.min(...groups.map((group) => group.settledSequence));
+  return firstSequenceSince(view, partition, { ...log, time: consumedUntil(view, partition) + 1 });
+}
+
+function* dueInBlocks(
+  view: ReadView,
+  partition: Partition,
+  { dueSince, end }: { readonly dueSince: number; readonly end: number },
+): Generator<Offsets | undefined> {
+  const { blocksPrefix } = partition;
+  for (const row of inSteps(view, blocksPrefix, blocksPrefix + keyU48(end))) {
+    if (row === undefined) {
+      yield undefined;
+      continue;
+    }
+    const block = new Block(row[1], blockKeyOffset(row[0]));
+    for (let k = 0; k < block.count; k++) {
+      if (!block.isRemoved(k) || block.due(k) < dueSince) continue;
+      yield { offset: block.firstOffset + k, count: 1 };
+    }
+  }
+}
+
+/** Reads each block once. */
+function* idsAt(
+  view: ReadView,
+  partition: Partition,
+  offsets: OffsetSet,
+): Generator<NeededId | undefined> {
+  let block: Block | undefined;
+  let examined = 0;
+  for (let offset = offsets.next(0); offset >= 0; offset = offsets.next(offset + 1)) {
+    if (++examined % EVENTS_PER_STEP === 0) yield undefined;
+    if (block === undefined || offset >= block.endOffset) {
+      block = findBlock(view, partition, offset);
+    }
+    if (block === undefined || block.length(offset - block.firstOffset) === 0) continue;
+    yield { offset, event: block.event(offset - block.firstOffset) };
+  }
+}
+
+/** No range of the view is open while the caller has a row or pauses. */
+function* inSteps(view: ReadView, from: Key, end: Key): Generator<Row | undefined> {
+  for (let start = from; ; ) {
+    const rows: Row[] = [];
+    let bytes = 0;
+    for (const row of view.range(start, end, { limit: ROWS_PER_STEP })) {
+      rows.push(row);
+      bytes += row[1].length;
+      if (bytes >= BYTES_PER_STEP) break;
+    }
+    yield* rows;
+    if (rows.length < ROWS_PER_STEP && bytes < BYTES_PER_STEP) return;
+    start = `${(rows.at(-1) as Row)[0]}\x00`;
+    yield undefined;
+  }
+}

@@ -1,0 +1,30 @@
+/** A map from offsets of events. One Map cannot have more than 2^24 entries. */
+const CHUNK_OFFSETS = 2 ** 20;
+
+export class OffsetMap<Value> {
+  readonly #chunks = new Map<number, Map<number, Value>>();
+
+  get(offset: number): Value | undefined {
+    return this.#chunks.get(chunkOf(offset))?.get(offset);
+  }
+
+  set(offset: number, value: Value): void {
+    const chunk = this.#chunks.get(chunkOf(offset));
+    if (chunk === undefined) this.#chunks.set(chunkOf(offset), new Map([[offset, value]]));
+    else chunk.set(offset, value);
+  }
+
+  delete(offset: number): void {
+    const chunk = this.#chunks.get(chunkOf(offset));
+    chunk?.delete(offset);
+    if (chunk?.size === 0) this.#chunks.delete(chunkOf(offset));
+  }
+
+  clear(): void {
+    this.#chunks.clear();
+  }
+}
+
+function chunkOf(offset: number): number {
+  return Math.floor(offset / CHUNK_OFFSETS);
+}

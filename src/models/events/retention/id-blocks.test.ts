@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { finishTimesPrefix, idChecksPrefix, prefixEnd } from "../topics/rows.ts";
+
+const hour = 3_600_000;
+
+/** Bytes of blocks, and the numbers of check rows and of rows with finish times. */
+async function leftIn(db: EngineFixture): Promise<number[]> {
+  const { tip } = db.events.scope.parts.options.shard;
+  const rows = [idChecksPrefix(1, 0), finishTimesPrefix(1, 0)].map((prefix) => {
+    return [...tip.range(prefix, prefixEnd(prefix))].length;
+  });
+  return [(await db.events.listPartitions("t"))[0]?.bytes ?? -1, ...rows];
+}
+
+test("retention removes the ids of late events by itself when their time is over", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { dedupTtlMs: hour, retentionMs: 1 } });
+  await db.publish("a");
+  await db.advance(10 * hour);
+  await (await db.subscribe()).ackAll();
+  await db.advance(hour - 1);
+  assert.deepEqual(await leftIn(db), [24, 1, 1]);
+  await db.advance(hour);
+  assert.deepEqual(await leftIn(db), [0, 0, 0]);
+});
+
+test("the block of a dead letter has one check, however often the database starts", async (t) => {
+  const topic = { dedupTtlMs: hour, retentionMs: 1, maxAttempts: 1 };
+  const db = await EngineFixture.start(t, { topic });
+  await db.publish("a");
+  await (await db.subscribe()).nackAll("no");
+  for (let round = 0; round < 3; round++) {
+    await db.advance(1.3 * hour);
+    assert.deepEqual(await leftIn(db), [24, 1, 0]);
+    await db.restart();
+  }
+  await db.advance(hour / 2);
+  await db.events.purgeDeadLetters({ topic: "t" });
+  await db.advance(hour);
+  assert.deepEqual(await leftIn(db), [0, 0, 0]);
+});
+
+test("all pieces of a block are removed that a cancellation has split", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { dedupTtlMs: hour, retentionMs: 1 } });
+  const ids = Array.from({ length: 600 }, (_, k) => String(k).padEnd(120, "x"));
+  await db.events.publishBatch(ids.map((id) => db.event(id)));
+  const inbox = await db.subscribe();
+  const [failed] = inbox.received.splice(0, 1);
+  const later = { ok: false, error: "no", delayMs: 99 * hour } as const;
+  await db.events.settleEncoded(failed?.deliveryId ?? "", later);
+  await inbox.ackAll();
+  await db.advance(3 * hour);
+  assert.equal(await db.events.cancel({ topic: "t", ids: ids.slice(0, 1) }), 1);
+  await db.advance(2 * hour);
+  assert.deepEqual(await leftIn(db), [0, 0, 0]);
+});

@@ -1,0 +1,97 @@
+/**
+ * Upgrades a database of an earlier release, once. Those dropped the ids of unfinished events from
+ * the dedup index after the dedup time, and removed the blocks of retries, parked events and dead
+ * letters. Operations by id rely on both, so this runs before the database takes requests.
+ *
+ * The row that marks the upgrade is written when the entries are in segments. Until then each
+ * start repeats it.
+ */
+import { isCronosError } from "../../../base/errors.ts";
+import { keyU48 } from "../../../base/key.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Row } from "../../../store/base-tree.ts";
+import type { DedupKeeper } from "../dedup/dedup-keeper.ts";
+import { failedRows, neededIds } from "../dedup/needed-ids.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { blockSize, writeBlock } from "../topics/block.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import type { LongReads } from "../topics/long-reads.ts";
+import { findBlock } from "../topics/lookup.ts";
+import { putCheckpoint } from "../topics/partition-checkpoint.ts";
+import type { Partition } from "../topics/partition.ts";
+import { idsKeptKey, readLastOffset } from "../topics/rows.ts";
+import { idField } from "./retention.ts";
+
+const OPERATION_BLOCKS = 512;
+
+export interface LostIdsParts {
+  readonly shard: Shard;
+  readonly catalog: Catalog;
+  readonly dedup: DedupKeeper;
+  readonly reads: LongReads;
+}
+
+/** The dedup index must be started. `now` is the wall clock. */
+export function restoreLostIds(parts: LostIdsParts, now: number): void {
+  const { shard, catalog, dedup, reads } = parts;
+  if (shard.tip.get(idsKeptKey) !== undefined) return;
+  let hasIds = false;
+  for (const topic of catalog.topics()) {
+    const before = shard.now - topic.settings.dedupTtlMs + 1;
+    for (const partition of topic.partitions) {
+      restoreBlocks(shard, partition);
+      for (const id of neededIds(shard.tip, partition, { before, now })) {
+        if (id === undefined) continue;
+        dedup.renew(partition, id, 0);
+        hasIds = true;
+      }
+    }
+  }
+  const mark = (): void => {
+    shard.run((tx) => {
+      tx.useReserve();
+      tx.put(idsKeptKey, Buffer.of(1));
+    });
+  };
+  if (!hasIds) return mark();
+  const marked = dedup.writeAdded(() => reads.pause()).then(mark);
+  marked.catch((error: unknown) => {
+    if (!isCronosError(error)) throw error;
+  });
+}
+
+function restoreBlocks(shard: Shard, partition: Partition): void {
+  let rows: Row[] = [];
+  const restore = (): void => {
+    if (rows.length > 0) shard.run((tx) => putIdBlocks(tx, partition, rows));
+    rows = [];
+  };
+  for (const row of failedRows(shard.tip, partition)) {
+    if (row === undefined || rows.length >= OPERATION_BLOCKS) restore();
+    if (row === undefined) continue;
+    if (findBlock(shard.tip, partition, readLastOffset(row[0])) === undefined) rows.push(row);
+  }
+  restore();
+}
+
+/** Gives each event a block with its id alone, as retention leaves it. */
+function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]): void {
+  // The database must open on a full disk.
+  tx.useReserve();
+  const bytesBefore = partition.bytes;
+  tx.onUndone(() => (partition.bytes = bytesBefore));
+  for (const [rowKey, value] of rows) {
+    const key = partition.blocksPrefix + keyU48(readLastOffset(rowKey));
+    // Several groups may have a row of the event.
+    if (tx.get(key) !== undefined) continue;
+    const { event, createdAt, due } = decodeFailed(value);
+    const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
+    const { start, end } = idField(bytes, 0, bytes.length);
+    const size = blockSize(1, true, end - start);
+    const id = { start: () => start, end: () => end, due: () => due, removed: () => true };
+    writeBlock(tx.reserve(key, size), { bytes, createdAt, count: 1, ...id }, true);
+    partition.bytes += size;
+  }
+  putCheckpoint(tx, partition);
+}
