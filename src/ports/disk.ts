@@ -14,10 +14,19 @@ export interface OpenOptions {
   readonly durableWrites?: boolean;
 }
 
+/** Changes only the speed of later writes. */
+export interface WriteHint {
+  /**
+   * The range will be overwritten in pieces of about this size. Linux caches a large write in large
+   * pages, and would write such a page whole for each small piece.
+   */
+  readonly pieceBytes: number;
+}
+
 export interface DiskFile {
   readonly path: string;
   /** Writes all the chunks one after another at `position`; resolves when all are written. */
-  write(chunks: readonly Uint8Array[], position: number): Promise<void>;
+  write(chunks: readonly Uint8Array[], position: number, hint?: WriteHint): Promise<void>;
   /** Reads up to `into.length` bytes at `position`; returns how many, fewer only at the end. */
   read(into: Uint8Array, position: number): Promise<number>;
   /** Everything written so far survives power loss when this resolves (fdatasync). */

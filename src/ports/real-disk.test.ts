@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../base/errors.ts";
+import { DirectWrites } from "./direct-writes.ts";
 import { listenIn } from "./lock-socket.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 import { RealDisk } from "./real-disk.ts";
@@ -149,4 +150,19 @@ test("makeDirectory() does without syncing what it may not read", async (context
   await disk.makeDirectory(`${parent}/a`);
   context.mock.method(disk, "syncDirectory", refuse("EIO"));
   await assert.rejects(disk.makeDirectory(`${parent}/b`), { code: "EIO" });
+});
+
+test("a durable file has the same bytes, however they are written", async (context) => {
+  const path = join(await directoryFor(context), "log");
+  const file = await new RealDisk().open(path, { mode: "write", durableWrites: true });
+  const expected = Buffer.alloc(10_001, "abc");
+  await file.write([expected.subarray(0, 5), expected.subarray(5)], 0, { pieceBytes: 4096 });
+  const allows = context.mock.method(DirectWrites.prototype, "allows", () => false);
+  await file.write([Buffer.from("po"), Buffer.from("ol")], 100);
+  allows.mock.mockImplementation(() => true);
+  await file.write([Buffer.from("dir"), Buffer.from("ect")], 4094);
+  await file.close();
+  expected.write("pool", 100);
+  expected.write("direct", 4094);
+  assert.deepEqual(await readFile(path), expected);
 });

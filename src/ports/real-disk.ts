@@ -8,7 +8,9 @@ import * as fs from "node:fs";
 import * as paths from "node:path";
 import { systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions } from "./disk.ts";
+import { DirectWrites } from "./direct-writes.ts";
+import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions, WriteHint } from "./disk.ts";
+import { monotonicTime } from "./machine-time.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 import { privateDirectory, privateFile, takeFromOthers } from "./real-disk-modes.ts";
 
@@ -50,10 +52,7 @@ export class RealDisk implements Disk {
     if (options.mode === "write") flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
     if (durableWrites) flags |= durableFlag ?? 0;
     const descriptor = await run<number>((done) => fs.open(path, flags, privateFile, done));
-    return new RealFile(path, {
-      descriptor,
-      syncEachWrite: durableWrites && durableFlag === undefined,
-    });
+    return new RealFile(path, { descriptor, durableWrites });
   }
 
   async makeDirectory(path: string): Promise<void> {
@@ -126,26 +125,45 @@ class RealFile implements DiskFile {
   readonly path: string;
   readonly #descriptor: number;
   readonly #syncEachWrite: boolean;
+  /** Absent: writes are not durable by themselves, or need a second call for that. */
+  readonly #direct: DirectWrites | undefined;
   #inFlight = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(path: string, options: { descriptor: number; syncEachWrite: boolean }) {
+  constructor(path: string, options: { descriptor: number; durableWrites: boolean }) {
     this.path = path;
     this.#descriptor = options.descriptor;
-    this.#syncEachWrite = options.syncEachWrite;
+    this.#syncEachWrite = options.durableWrites && durableFlag === undefined;
+    this.#direct = options.durableWrites && !this.#syncEachWrite ? new DirectWrites() : undefined;
   }
 
-  async write(chunks: readonly Uint8Array[], position: number): Promise<void> {
+  async write(chunks: readonly Uint8Array[], position: number, hint?: WriteHint): Promise<void> {
     this.#enter();
     try {
-      await writeAll(this.#descriptor, chunks, position);
+      if (this.#direct === undefined) await writeAll(this.#descriptor, chunks, position);
+      else if (hint === undefined) await this.#writeDurably(this.#direct, chunks, position);
+      else await writeInPieces(this.path, Buffer.concat(chunks), { position, ...hint });
       if (this.#syncEachWrite) {
         await run<void>((done) => fs.fdatasync(this.#descriptor, done));
       }
     } finally {
       this.#leave();
     }
+  }
+
+  async #writeDurably(
+    direct: DirectWrites,
+    chunks: readonly Uint8Array[],
+    position: number,
+  ): Promise<void> {
+    const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    const start = monotonicTime();
+    // Another operation on the file may hold its lock.
+    if (this.#inFlight === 1 && direct.allows(length)) {
+      writeAllNow(this.#descriptor, Buffer.concat(chunks, length), position);
+    } else await writeAll(this.#descriptor, chunks, position);
+    direct.took(monotonicTime() - start, length);
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
@@ -246,6 +264,23 @@ function writeAllNow(descriptor: number, bytes: Uint8Array, position: number): v
   let written = 0;
   while (written < length) {
     written += fs.writeSync(descriptor, bytes, written, length - written, position + written);
+  }
+}
+
+/** Fills the cache piece by piece, through a descriptor that does not sync each of them. */
+async function writeInPieces(
+  path: string,
+  bytes: Uint8Array,
+  { position, pieceBytes }: WriteHint & { readonly position: number },
+): Promise<void> {
+  const descriptor = await run<number>((done) => fs.open(path, fs.constants.O_RDWR, done));
+  try {
+    for (let at = 0; at < bytes.length; at += pieceBytes) {
+      writeAllNow(descriptor, bytes.subarray(at, at + pieceBytes), position + at);
+    }
+    await run<void>((done) => fs.fdatasync(descriptor, done));
+  } finally {
+    await run<void>((done) => fs.close(descriptor, done));
   }
 }
 

@@ -13,7 +13,7 @@
  * After a failed write the content behind `offset` is unknown; nothing may be written until cut()
  * has removed it.
  */
-import type { Disk, DiskFile } from "../../ports/disk.ts";
+import type { Disk, DiskFile, WriteHint } from "../../ports/disk.ts";
 import { encodeSegmentHeader, segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
@@ -36,6 +36,10 @@ const roomPartOfFree = 1 / 16;
 const probeBytes = 64 * 1024;
 /** Zeros are written in pieces of this: a larger one holds up the writes beside it for longer. */
 const zeros = Buffer.alloc(1024 * 1024);
+/** While writes are smaller than `smallWriteBytes`, zeros are cached in pages of their size. */
+const smallWriteBytes = 32 * 1024;
+const pageBytes = 4096;
+const smallPieceBytes = 256 * 1024;
 
 export class SegmentWriter {
   readonly path: string;
@@ -47,6 +51,8 @@ export class SegmentWriter {
   #allocatedEnd: number;
   #stepBytes = firstStepBytes;
   #step: Promise<void> | undefined;
+  /** The average size of recent writes. */
+  #writeBytes = 0;
   /** Allocating ahead failed; it is retried when the next write has to extend the file itself. */
   #stepFailed = false;
 
@@ -112,6 +118,7 @@ export class SegmentWriter {
     if (end > this.#allocatedEnd && this.#step !== undefined) await this.#step;
     await this.#file.write(chunks, this.#offset);
     this.#offset = end;
+    this.#writeBytes += (byteLength - this.#writeBytes) / 4;
     this.#allocatedEnd = Math.max(this.#allocatedEnd, end);
     this.#makeRoom();
   }
@@ -187,14 +194,21 @@ export class SegmentWriter {
     });
   }
 
+  #hint(): WriteHint | undefined {
+    if (!this.options.durableWrites || this.#writeBytes >= smallWriteBytes) return undefined;
+    return { pieceBytes: 2 ** Math.ceil(Math.log2(Math.max(pageBytes, this.#writeBytes))) };
+  }
+
   async #writeZeros(start: number, wanted: number): Promise<void> {
     try {
       const free = await this.#disk.freeBytes(this.path);
       const end = Math.min(wanted, this.#offset + Math.floor(free * roomPartOfFree));
       if (end <= start) return;
       for (let at = start; at < end; ) {
-        const piece = zeros.subarray(0, Math.min(zeros.length, end - at));
-        await this.#file.write([piece], at);
+        const hint = this.#hint();
+        const length = Math.min(hint === undefined ? zeros.length : smallPieceBytes, end - at);
+        const piece = zeros.subarray(0, length);
+        await this.#file.write([piece], at, hint);
         at += piece.length;
       }
       this.#allocatedEnd = end;

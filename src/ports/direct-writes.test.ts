@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DirectWrites } from "./direct-writes.ts";
+
+function after(...durationsMs: number[]): DirectWrites {
+  const writes = new DirectWrites();
+  for (const ms of durationsMs) writes.took(ms, 400);
+  return writes;
+}
+
+const fast = Array.from({ length: 8 }, () => 0.2);
+const slow = fast.map(() => 2);
+
+test("small writes are direct once the disk has proved to be fast", () => {
+  assert.equal(after(0.2).allows(400), false);
+  assert.equal(after(...fast).allows(400), true);
+  assert.equal(after(...fast).allows(20_000), false);
+});
+
+test("a slow disk or one stall ends direct writes, and a single slow write does not", () => {
+  assert.equal(after(...fast, 2).allows(400), true);
+  assert.equal(after(...fast, ...slow).allows(400), false);
+  assert.equal(after(...fast, 50, 0.2).allows(400), false);
+  assert.equal(after(...fast, 50, ...fast).allows(400), true);
+});
