@@ -152,13 +152,6 @@ export class EventChanges {
     });
   }
 
-  /** Whether a consumer still works on an event with this id, or could. */
-  isUnfinished(tx: Transaction, topic: Topic, id: string): boolean {
-    return findById({ tip: tx, view: tx }, this.#dedup, { topic, id }).places.some((place) => {
-      return isUnfinished(stateAt(tx, this.#hooks.open, place));
-    });
-  }
-
   /** Unfinished events with those of the ids that the dedup index has too often: see Found. */
   async findRepeated(topic: Topic, ids: Iterable<string>): Promise<Place[]> {
     const { tip } = this.#shard;
