@@ -1,12 +1,14 @@
 /**
  * CronosDB beside BullMQ on redis-server and beanstalkd: the same delayed events, one machine.
  *
+ *   single   one job per call, beside BullMQ with AOF always: see support/single-jobs.ts
  *   publish  batches of 100, due in an hour, without consumers: published/s
  *   drain    everything due at the same moment: fired and acknowledged/s
  *   steady   2,000 events a second: how late
  *   full     as many as the publishers can, due in 5 s, received meanwhile: all of it at once
  *
  *   --only cronosdb,beanstalkd  some of the systems     --runs 3   the median of so many
+ *   --loads single              only that, or only the other loads: batches
  *   --scale 0.1                 shorter, not recorded; below 0.1 `full` only begins to fall due
  *                               when all is published
  *
@@ -23,6 +25,7 @@ import type { BenchProfile } from "../src/cli/bench/bench-options.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import type { ServerName } from "../test/support/real-server.ts";
 import { beanstalkdVersion } from "./support/beanstalkd.ts";
+import { compareSingle, formatSingle } from "./support/compare-single.ts";
 import { loadFigures, measureLoad } from "./support/cronosdb.ts";
 import type { LoadOverrides } from "./support/cronosdb.ts";
 import { formatFigure, medianFigures } from "./support/figures.ts";
@@ -235,20 +238,27 @@ async function main(): Promise<void> {
       only: { type: "string", default: Object.keys(systems).join(",") },
       runs: { type: "string", default: "1" },
       scale: { type: "string", default: "1" },
+      loads: { type: "string" },
     },
   });
-  const names = systemsOf(values.only);
+  const isKnown = [undefined, "single", "batches"].includes(values.loads);
+  const wrong = `No loads ${values.loads}: --loads is single or batches`;
+  const names = isKnown ? systemsOf(values.only) : wrong;
   if (typeof names === "string") {
     console.error(names);
     process.exitCode = 1;
     return;
   }
   const where = { machine: machine(), versions: versions(names) };
-  const result = await compare(names, { runs: Number(values.runs), scale: Number(values.scale) });
+  const options = { runs: Number(values.runs), scale: Number(values.scale) };
   const text = Object.entries(where.versions).map(([name, version]) => `; ${name} ${version}`);
-  console.log(`${formatMachine(where.machine)}${text.join("")}; median of ${result.runs}\n`);
-  console.log(formatComparison(result));
-  if (result.scale === 1) recordResult("compare", { ...where, ...result });
+  console.log(`${formatMachine(where.machine)}${text.join("")}; median of ${options.runs}\n`);
+  const hasBoth = names.includes("cronosdb") && names.includes("always");
+  const single = hasBoth && values.loads !== "batches" ? await compareSingle(options) : undefined;
+  if (single !== undefined) console.log(`${formatSingle(single)}\n`);
+  const result = values.loads === "single" ? undefined : await compare(names, options);
+  if (result !== undefined) console.log(formatComparison(result));
+  if (options.scale === 1) recordResult("compare", { ...where, ...options, ...result, single });
 }
 
 if (process.argv[1] === import.meta.filename) await main();
