@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
+import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { until } from "../../test/support/until.ts";
 import { isCronosError } from "../base/errors.ts";
 import { connect } from "./connect.ts";
@@ -28,4 +30,30 @@ test("close ends the subscriptions and may be called twice", async (t) => {
   assert.equal((await next).done, true);
   const asked = database.series("db").query("SHOW DATABASES");
   await assert.rejects(asked, (error) => isCronosError(error, "CLOSED"));
+});
+
+test("close({ timeoutMs }) gives up a server that does not answer, and warns", async (t) => {
+  const { address, database } = await serveDatabase(t);
+  const relay = await TcpRelay.to(t, address);
+  const db = await connect(relay.address);
+  await database.events.publish({ topic: "t", id: "a", at: 1, payload: "x" });
+  const worker = await new Promise<{ done: Promise<void> }>((resolve) => {
+    const started = db.events.work({ topic: "t" }, () => {
+      relay.vanish();
+      resolve(started);
+    });
+  });
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  const read = assert.rejects(db.keys.get("key"), { code: "CLOSED" });
+  await db.close({ timeoutMs: 0 });
+  await Promise.all([worker.done, read]);
+  assert.match(String(mock.calls[0]?.arguments[0]), /^Closed without an answer from 127/);
+});
+
+test("close() refuses wrong options, and can still be passed as a listener", async (t) => {
+  const { remote } = await serveDatabase(t);
+  await assert.rejects(remote.close({ timeoutMs: -1 }), /timeoutMs.*-1/);
+  await assert.rejects(Reflect.apply(remote.close, undefined, [{ timeout: 1 }]), /timeout/);
+  await Reflect.apply(remote.close, undefined, ["SIGTERM"]);
+  await Reflect.apply(remote.close, undefined, [t]);
 });

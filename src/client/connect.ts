@@ -3,10 +3,11 @@
  * except transactions: their functions run in the client, and so must await each operation.
  */
 import { CronosError } from "../base/errors.ts";
+import { closeTimeoutMs } from "../engine/arguments/close-arguments.ts";
 import { checkShape, fields, number, object } from "../engine/arguments/shape.ts";
 import { optional, text } from "../engine/arguments/shape.ts";
 import { checkedMembers } from "../engine/checked-database.ts";
-import type { Database, TransactionScope } from "../engine/database-api.ts";
+import type { CloseOptions, Database, TransactionScope } from "../engine/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";
 import { MachineClock } from "../engine/database-clock.ts";
@@ -16,7 +17,7 @@ import { Worker } from "../engine/events/worker.ts";
 import type { Namespace } from "../engine/keys/namespaces-api.ts";
 import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import type { Clock } from "../ports/clock.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
 import { checkTransact } from "./client-arguments.ts";
 import { RemoteAcks } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
@@ -50,7 +51,8 @@ export interface ConnectOptions extends Credentials {
   readonly timeoutMs?: number;
   /**
    * How long calls are made again while no server answers, if that is safe: those that were not
-   * run, reads, and publishing. Default 0, or 30,000 with several addresses.
+   * run, reads, and publishing. Default 30,000; with one address that holds only for publishing,
+   * and other calls fail at once.
    */
   readonly retryMs?: number;
   /** Whether to use TLS, and how. Default false. */
@@ -92,8 +94,8 @@ export type RemoteDatabase = RemoteTransactions & Database;
 /** Most transactions of a connection at a time; further ones wait. */
 const TRANSACTIONS_MAX = 64;
 
-/** How long close() waits for running handlers. */
-const workersCloseMs = 30_000;
+/** After the timeout of close(), the server has this long to take back the running events. */
+const RETURN_MS = 1_000;
 
 const warn = (message: string): void => process.emitWarning(message, "CronosDB");
 
@@ -142,8 +144,20 @@ class Consumers {
     for (const subscription of this.#subscriptions) subscription.answered(deliveryIds);
   }
 
-  async close(): Promise<void> {
-    const timeoutMs = workersCloseMs;
+  /** False: the server did not answer in time. */
+  async close(timeoutMs: number): Promise<boolean> {
+    let timer: Timer | undefined;
+    const late = new Promise<false>((resolve) => {
+      timer = this.#clock.after(timeoutMs + RETURN_MS, () => resolve(false));
+    });
+    try {
+      return await Promise.race([this.#closeAll(timeoutMs).then(() => true), late]);
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  async #closeAll(timeoutMs: number): Promise<void> {
     await Promise.all(Array.from(this.#workers, (worker) => worker.close({ timeoutMs })));
     await Promise.all(Array.from(this.#subscriptions, (each) => each.close()));
     await this.#acks.close();
@@ -214,10 +228,12 @@ export async function connect(
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
-  const close = async (): Promise<void> => {
+  const close = async (how?: CloseOptions): Promise<void> => {
     for (const watch of watches) void watch.return();
-    await consumers.close();
-    calls.close();
+    if (await consumers.close(closeTimeoutMs(how))) return calls.close();
+    const lost = "events whose acknowledgements it has not stored will be delivered again";
+    warn(`Closed without an answer from ${calls.address}: ${lost}`);
+    return calls.drop();
   };
   try {
     await calls.ready(clock.now() + timeoutMs, tls);

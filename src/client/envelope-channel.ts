@@ -15,17 +15,19 @@ export interface EnvelopeChannelOptions {
   readonly credentials: ChannelCredentials;
   readonly settings: ChannelOptions;
   readonly clock: Clock;
+  /** Has the exchanges of the channel until they end. */
+  readonly exchanges: Set<Exchange>;
 }
 
 export class EnvelopeChannel extends Channel {
-  readonly #clock: Clock;
+  readonly #options: EnvelopeChannelOptions;
   #exchange: Exchange | undefined;
   /** Holds for this connection: the next one may reach an upgraded server. */
   #isUnsupported = false;
 
-  constructor(address: string, { credentials, settings, clock }: EnvelopeChannelOptions) {
-    super(address, credentials, settings);
-    this.#clock = clock;
+  constructor(address: string, options: EnvelopeChannelOptions) {
+    super(address, options.credentials, options.settings);
+    this.#options = options;
   }
 
   /** The client sets no deadlines, and its calls have no parents. */
@@ -37,11 +39,14 @@ export class EnvelopeChannel extends Channel {
     }
     if (this.#isUnsupported || bulk.test(path)) return this.plainCall(path);
     if (this.#exchange?.isOpen !== true) {
+      const { clock, exchanges } = this.#options;
       this.#exchange = new Exchange({
-        clock: this.#clock,
+        clock,
+        onEnded: (ended) => exchanges.delete(ended),
         plainCall: (each) => this.plainCall(each),
         onUnsupported: () => (this.#isUnsupported = true),
       });
+      exchanges.add(this.#exchange);
     }
     return this.#exchange.createCall(path);
   }

@@ -24,6 +24,7 @@ export interface ExchangeOptions {
   plainCall(path: string): Call;
   /** The server is of a release without envelopes. */
   onUnsupported(): void;
+  onEnded(exchange: Exchange): void;
 }
 
 export class Exchange implements Carrier {
@@ -71,6 +72,12 @@ export class Exchange implements Carrier {
     this.#endIfDone();
   }
 
+  /** Ends it with its calls. */
+  cancel(): void {
+    this.#state = "ended";
+    this.outer.cancelWithStatus(status.CANCELLED, "The connection was closed");
+  }
+
   plainCall(path: string): Call {
     return this.#options.plainCall(path);
   }
@@ -94,9 +101,7 @@ export class Exchange implements Carrier {
 
   /** Cancelled and not half-closed: a server that is frozen must not keep the process alive. */
   #endIfDone(): void {
-    if (this.#state !== "retired" || this.#calls.size > 0) return;
-    this.#state = "ended";
-    this.outer.cancelWithStatus(status.CANCELLED, "No calls are left");
+    if (this.#state === "retired" && this.#calls.size === 0) this.cancel();
   }
 
   #accepted(): void {
@@ -125,6 +130,7 @@ export class Exchange implements Carrier {
   #ended(received: StatusObject): void {
     this.#state = "ended";
     this.#idle?.cancel();
+    this.#options.onEnded(this);
     const isUnsupported = received.code === status.UNIMPLEMENTED;
     if (isUnsupported) this.#options.onUnsupported();
     for (const call of this.#calls.values()) {

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
-import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
+import { listenFake, serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import { lostBeforeCall } from "../../test/support/lost-server.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { CronosError } from "../base/errors.ts";
@@ -125,4 +125,19 @@ test("with one address a call fails at once while no server answers", async (t) 
   caller.close();
   await listener.close();
   await assert.rejects(db.events.get("t", "a"), { code: "UNAVAILABLE", details: {} });
+});
+
+test("with one address a publish waits for the server to restart", async (t) => {
+  const { listener, caller, events } = await serveFakeEvents(t);
+  const db = await connect(listener.address);
+  const impatient = await connect(listener.address, { retryMs: 0 });
+  t.after(() => Promise.all([db.close(), impatient.close()]));
+  caller.close();
+  await listener.close();
+  const published = db.events.publish(event);
+  await assert.rejects(impatient.events.publish(event), { code: "UNAVAILABLE" });
+  await assert.rejects(db.events.get("t", "a"), { code: "UNAVAILABLE" });
+  const restarted = await listenFake(events, listener.address);
+  t.after(() => restarted.close());
+  assert.equal((await published).duplicate, false);
 });

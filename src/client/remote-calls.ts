@@ -22,6 +22,7 @@ import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
 import { EnvelopeChannel } from "./envelope-channel.ts";
+import type { Exchange } from "./exchange.ts";
 import { channelTls, tlsFault } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { isReading, isRefusal, Retries } from "./retries.ts";
@@ -47,8 +48,8 @@ const reconnectMsMax = 500;
 /** How long the reason for a connection that could not be made is waited for. */
 const faultMsMax = 1_000;
 
-/** How long calls are made again while no server answers, if there are several. */
-const retryMsOfSeveral = 30_000;
+/** How long calls are made again while no server answers, unless they fail at once. */
+const retryMsDefault = 30_000;
 
 /** Which connection a stream uses. */
 const clients = new WeakMap<object, Client>();
@@ -69,6 +70,9 @@ interface Parts {
   readonly channel: ServerChannel;
   readonly clock: Clock;
   readonly retryMs: number;
+  readonly publishRetryMs: number;
+  /** Those that have not ended, also to servers that are no longer used. */
+  readonly exchanges: ReadonlySet<Exchange>;
 }
 
 export class RemoteCalls {
@@ -84,7 +88,10 @@ export class RemoteCalls {
   static to(given: string | readonly string[], options: CallsOptions = {}): RemoteCalls {
     const addresses = serverAddresses(given);
     const isOne = addresses.length === 1;
-    const { tls = false, retryMs = isOne ? 0 : retryMsOfSeveral } = options;
+    const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
+    // A job that is refused because of a restart is lost, unless its application tries again.
+    const publishRetryMs = options.retryMs ?? retryMsDefault;
+    const exchanges = new Set<Exchange>();
     const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
     const clock = new RealClock();
     const open = (address: string): Client => {
@@ -104,11 +111,13 @@ export class RemoteCalls {
         "grpc-node.flow_control_window": receiveWindowBytes,
         ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
       };
-      const channelOverride = new EnvelopeChannel(address, { credentials, settings, clock });
+      const parts = { credentials, settings, clock, exchanges };
+      const channelOverride = new EnvelopeChannel(address, parts);
       return new Client(address, credentials, { channelOverride });
     };
     const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
-    return new RemoteCalls({ channel, clock, retryMs }, authorization(options));
+    const parts = { channel, clock, retryMs, publishRetryMs, exchanges };
+    return new RemoteCalls(parts, authorization(options));
   }
 
   /** The same connection, for calls that work in this namespace. */
@@ -182,9 +191,10 @@ export class RemoteCalls {
     request: object,
     { signal, isRepeatable = isReading(service, name, request) }: CallOptions = {},
   ): Promise<Answer> {
-    const { channel } = this.#parts;
+    const { channel, clock, retryMs, publishRetryMs } = this.#parts;
     const method = methodOf(service, name);
-    const retries = this.retries();
+    const isPublish = name.startsWith("Publish");
+    const retries = new Retries({ channel, clock, retryMs: isPublish ? publishRetryMs : retryMs });
     for (;;) {
       signal?.throwIfAborted();
       const { client } = channel;
@@ -288,8 +298,15 @@ export class RemoteCalls {
     if (client !== undefined) this.#parts.channel.leave(client);
   }
 
+  /** Calls in progress go on. */
   close(): void {
     this.#parts.channel.close();
+  }
+
+  /** Closes, and cancels the calls that wait for the server. */
+  drop(): void {
+    this.close();
+    for (const exchange of this.#parts.exchanges) exchange.cancel();
   }
 
   /** A stream whose status tells whether the server works. */

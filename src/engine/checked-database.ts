@@ -6,6 +6,7 @@
  */
 import { bucketName, checkedBucket } from "./arguments/bucket-arguments.ts";
 import { checkedBy, gives, takes } from "./arguments/check-calls.ts";
+import { closeTimeoutMs } from "./arguments/close-arguments.ts";
 import { checkedKeys, checkedNamespaces, checkedZMap } from "./arguments/data-arguments.ts";
 import { keyRows, mapRows } from "./arguments/data-arguments.ts";
 import { checkedEvents, eventRows } from "./arguments/event-arguments.ts";
@@ -29,14 +30,13 @@ const checkedNamespace = checkedBy<Namespace>("namespace()", {
 /** All but transactions, which are others over the network. */
 type Members = Omit<Database, "transact">;
 
-type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series" | "close">;
+type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series">;
 
 const checkedFunctions = checkedBy<Functions>("db", {
   namespace: gives(takes({ name: namespaceName }), checkedNamespace),
   bucket,
   zmap: gives(takes({ namespace: optional(namespaceName) }), checkedZMap),
   series: gives(takes({ database: text }), checkedSeries),
-  close: takes(),
 });
 
 /** The database with checks. */
@@ -57,7 +57,10 @@ export function checkedMembers(db: Members): Members {
   const eventsOf = remembered(checkedEvents);
   const keysOf = remembered(checkedKeys);
   const namespacesOf = remembered(checkedNamespaces);
-  const { namespace, bucket: bucketOf, zmap, series, close } = checkedFunctions(db);
+  const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db);
+  const close = async (options?: unknown): Promise<void> => {
+    return db.close({ timeoutMs: closeTimeoutMs(options) });
+  };
   return {
     clock: db.clock,
     // They are requested each time: the database says when they may not be used.

@@ -90,7 +90,18 @@ export interface Database {
   /** close(), at the end of the block of `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */
+  close(options: CloseOptions | undefined): Promise<void>;
+  /** With the default timeout. As a signature of its own, it can be passed as any listener. */
   close(): Promise<void>;
+}
+
+/** Options of db.close(). */
+export interface CloseOptions {
+  /**
+   * How long running handlers may take before their events are returned. Over connect(), a server
+   * that does not answer is given up one second later. Default 30,000.
+   */
+  readonly timeoutMs?: number;
 }
 
 /** The clock of a database. */

@@ -26,6 +26,8 @@ import type { AnyDocument } from "./documents/library/document-types.ts";
 import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./sessions/conversation.ts";
+import { closeTimeoutMs } from "./arguments/close-arguments.ts";
+import type { CloseOptions } from "./database-api.ts";
 import type { Database, DatabaseClock, EventsScope, TransactionScope } from "./database-api.ts";
 import { MachineClock } from "./database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
@@ -550,11 +552,11 @@ export class Engine implements Database, StatsSource {
     return this.close();
   }
 
-  close(): Promise<void> {
-    return (this.#closing ??= this.#close());
+  close(options?: CloseOptions): Promise<void> {
+    return (this.#closing ??= this.#close(closeTimeoutMs(options)));
   }
 
-  async #close(): Promise<void> {
+  async #close(timeoutMs: number): Promise<void> {
     // At once: what is left to do may take long, and a read must not depend on that.
     this.shards?.close();
     this.seriesModels.spread.close();
@@ -566,7 +568,7 @@ export class Engine implements Database, StatsSource {
     await this.seriesWork.close();
     await this.documents.close();
     await this.#shard.finishWrites();
-    await this.#events.close();
+    await this.#events.close(timeoutMs);
     this.#keys.close();
     this.#model.close();
     await this.#model.reads.close();

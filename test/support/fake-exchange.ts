@@ -26,7 +26,7 @@ export function fakeExchange() {
     };
     return call as Call;
   };
-  const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {} });
+  const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {}, onEnded: () => {} });
   const outer = must(plain[0]?.listener);
   /** Starts a call; `heard` has its messages and its status. */
   const begin = (path: string) => {

@@ -88,9 +88,6 @@ const BATCH_SIZE_MAX = 1000;
 const SUBSCRIPTION_ID_CHARACTERS_MAX = 255;
 
 /** The error of the event in work when its consumer's connection is gone. */
-/** How long close() waits for handlers at work. */
-const WORKERS_CLOSE_MS = 30_000;
-
 
 export interface EventsServiceOptions {
   readonly shard: Shard;
@@ -482,8 +479,7 @@ export class EventsService
   }
 
   /** Waits for the handlers at work, but not for ever; ends subscriptions without an error. */
-  async close(): Promise<void> {
-    const timeoutMs = WORKERS_CLOSE_MS;
+  async close(timeoutMs: number): Promise<void> {
     this.#parts.isClosing = true;
     await Promise.all(Array.from(this.#parts.workers, (worker) => worker.close({ timeoutMs })));
     for (const subscription of this.#parts.subscriptions) subscription.finish();
