@@ -44,6 +44,8 @@ test("every operation of the product has a row, and every row an operation", () 
   const asked = new Set([
     // It carries all operations of DataService.
     "rpc DataService.Call",
+    // It carries the other rpcs, each with its own login: envelopes/served-call.test.ts.
+    "rpc EnvelopeService.Exchange",
     ...rows.flatMap(requestsOf).map(({ kind, name }) => `${kind} ${name}`),
     ...rows.flatMap(({ events = [] }) => {
       return events.map((name) => `member of the API of events ${name}`);
