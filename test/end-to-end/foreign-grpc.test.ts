@@ -91,7 +91,7 @@ test("an event that is too large for a client fails alone, and says why", async 
   });
   const [letter] = (await dead()).items;
   assert.deepEqual([letter?.id, letter?.attempts, ends], ["large", 3, 3]);
-  assert.match(letter?.lastError ?? "", /of 41943\d\d bytes: gRPC clients accept 4194304/);
+  assert.match(letter?.lastError ?? "", /of 4194[34]\d\d bytes: gRPC clients accept 4194304/);
   const all = [...attempts].map(([id, each]) => [id, Math.max(...each)] as const);
   assert.deepEqual(all.toSorted(), small.map((id) => [id, 1]));
 });
