@@ -80,6 +80,8 @@ export function removeIds(
   { from, now }: { readonly from: number; readonly now: number },
 ): RemovedIds {
   const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
+  // On a full disk, the few bytes of later checks must not stop the removal of other blocks.
+  tx.useReserve();
   for (const key of checks) tx.delete(key);
   let bytes = 0;
   let { nextAt } = progress;
