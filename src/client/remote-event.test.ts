@@ -29,8 +29,9 @@ function newEvent(answers: readonly (CronosError | undefined)[], isReturning = t
   const lost: unknown[] = [];
   const listener = { onAnswered: () => {}, onSettled: () => {}, onLost: () => lost.push(delivery) };
   const receivedAt = clock.monotonic();
-  const parts = { acks: acks as RemoteAcks, clock, ...listener, isReturning, receivedAt };
-  return { event: new RemoteEvent(delivery, parts), sent, clock, lost };
+  const group = { hasEnded: false };
+  const parts = { acks: acks as RemoteAcks, clock, ...listener, isReturning, receivedAt, group };
+  return { event: new RemoteEvent(delivery, parts), sent, clock, lost, group };
 }
 
 test("an acknowledgement is sent again until the server is back", async () => {
@@ -64,13 +65,16 @@ test("a private subscription does not outlive its connection, nor do its answers
 });
 
 test("an event that outlives its private group needs no answer", async () => {
-  const { event, sent, clock } = newEvent([away]);
-  const acked = event.ack();
-  event.outlivesGroup();
-  await clock.advance(10_000);
-  await acked;
-  await event.extend();
-  assert.equal(sent.length, 1);
+  // The answer was on its way to the lost server, or to the next one.
+  for (const error of [away, unknown]) {
+    const { event, sent, clock, group } = newEvent([error]);
+    const acked = event.ack();
+    group.hasEnded = true;
+    await clock.advance(10_000);
+    await acked;
+    await event.extend();
+    assert.equal(sent.length, 1);
+  }
 });
 
 test("hold() extends the event for as long as it is held", async () => {

@@ -33,6 +33,8 @@ interface Parts {
   readonly onLost: () => void;
   /** Its subscription outlives the connection. */
   readonly isReturning: boolean;
+  /** A private group ends with its connection, and another one continues behind its events. */
+  readonly group: { readonly hasEnded: boolean };
   /** When it may have arrived, monotonic ms. */
   readonly receivedAt: number;
 }
@@ -54,8 +56,6 @@ export class RemoteEvent implements TakenEvent {
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
-  /** The private group that gave it has ended: nobody waits for an answer. */
-  #isOnItsOwn = false;
   /** Of a private subscription: where another one continues behind it; or "". */
   readonly resumeId: string;
   /** The server revoked it. The handler's result is still sent, because the work may be done. */
@@ -163,9 +163,9 @@ export class RemoteEvent implements TakenEvent {
     return () => timer.cancel();
   }
 
-  /** Its private group ended with the server, and another one continues behind this event. */
-  outlivesGroup(): void {
-    this.#isOnItsOwn = true;
+  /** Its private group ended with the server: nobody waits for an answer. */
+  get #isOnItsOwn(): boolean {
+    return this.#parts.group.hasEnded;
   }
 
   /** Reports to the server that a handler has it. */
@@ -200,6 +200,7 @@ export class RemoteEvent implements TakenEvent {
         await acks.send(this.deliveryId, message);
         return;
       } catch (error) {
+        if (this.#isOnItsOwn) return;
         // The first one arrived, and its answer got lost.
         if (isAgain && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;

@@ -75,6 +75,8 @@ export class RemoteSubscription implements EventSource {
   #wasOpen = false;
   /** Of a private subscription: where another one continues. */
   #resumeId = "";
+  /** Shared by the events of the current connection, answered or not. */
+  #group = { hasEnded: false };
   /** Monotonic ms, while there is no connection. */
   #lostAt: number | undefined;
   readonly #fetched = new PrefetchBuffer<RemoteEvent>();
@@ -277,7 +279,7 @@ export class RemoteSubscription implements EventSource {
     const listener = { onAnswered, onSettled, onLost };
     const receivedAt = this.#deafSince ?? clock.monotonic();
     const parts = { acks, clock, ...listener, isReturning: this.#isReturning, receivedAt };
-    const event = new RemoteEvent(delivery, parts);
+    const event = new RemoteEvent(delivery, { ...parts, group: this.#group });
     this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
   }
@@ -305,7 +307,10 @@ export class RemoteSubscription implements EventSource {
       this.#finish({ error });
       return;
     }
-    if (this.#isPrivate) for (const event of this.#inWork.values()) event.outlivesGroup();
+    if (this.#isPrivate) {
+      this.#group.hasEnded = true;
+      this.#group = { hasEnded: false };
+    }
     this.#parts.connection?.failed(error);
     this.#retry = this.#parts.clock.after(this.#backoffMs, () => this.#connect());
     this.#backoffMs = Math.min(this.#backoffMs * 2, backoffMsMax);
