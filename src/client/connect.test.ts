@@ -57,3 +57,14 @@ test("close() refuses wrong options, and can still be passed as a listener", asy
   await Reflect.apply(remote.close, undefined, ["SIGTERM"]);
   await Reflect.apply(remote.close, undefined, [t]);
 });
+
+test("close() waits for the calls in progress", async (t) => {
+  const { remote, database } = await serveDatabase(t);
+  const ids = Array.from({ length: 200 }, (_, at) => `e${at}`);
+  let answered = 0;
+  const calls = ids.map((id) => remote.events.publish({ topic: "t", id, payload: "x" }));
+  for (const call of calls) void call.then(() => answered++);
+  await remote.close();
+  assert.equal((await database.events.get("t", "e199"))?.id, "e199");
+  assert.equal(answered, 200);
+});

@@ -85,9 +85,9 @@ export interface RemoteTransactions {
 }
 
 /**
- * A server as a database. close() ends the subscriptions, waits for pending acknowledgements, and
- * disconnects. transact() rejects a function that is not asynchronous. `clock` is this machine's.
- * The default namespace is the user's home, which is "global" by default.
+ * A server as a database. close() ends the subscriptions, waits for calls and acknowledgements in
+ * progress, and disconnects. transact() rejects a function that is not asynchronous. `clock` is
+ * this machine's. The default namespace is the user's home, which is "global" by default.
  */
 export type RemoteDatabase = RemoteTransactions & Database;
 
@@ -102,6 +102,7 @@ const warn = (message: string): void => process.emitWarning(message, "CronosDB")
 /** The subscriptions and workers of a connection. */
 class Consumers {
   readonly #acks: RemoteAcks;
+  readonly #calls: RemoteCalls;
   readonly #clock: Clock;
   readonly #connection: ConnectionWarnings;
   readonly #subscriptions = new Set<RemoteSubscription>();
@@ -109,6 +110,7 @@ class Consumers {
 
   constructor(calls: RemoteCalls, clock: Clock) {
     this.#acks = new RemoteAcks(calls);
+    this.#calls = calls;
     this.#connection = new ConnectionWarnings(calls, warn);
     this.#clock = clock;
   }
@@ -160,7 +162,7 @@ class Consumers {
   async #closeAll(timeoutMs: number): Promise<void> {
     await Promise.all(Array.from(this.#workers, (worker) => worker.close({ timeoutMs })));
     await Promise.all(Array.from(this.#subscriptions, (each) => each.close()));
-    await this.#acks.close();
+    await Promise.all([this.#acks.close(), this.#calls.settled()]);
   }
 }
 
@@ -231,7 +233,7 @@ export async function connect(
   const close = async (how?: CloseOptions): Promise<void> => {
     for (const watch of watches) void watch.return();
     if (await consumers.close(closeTimeoutMs(how))) return calls.close();
-    const lost = "events whose acknowledgements it has not stored will be delivered again";
+    const lost = "calls in progress fail, and unacknowledged events will be delivered again";
     warn(`Closed without an answer from ${calls.address}: ${lost}`);
     return calls.drop();
   };

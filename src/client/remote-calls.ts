@@ -23,6 +23,7 @@ import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.
 import type { Credentials } from "./credentials.ts";
 import { EnvelopeChannel } from "./envelope-channel.ts";
 import type { Exchange } from "./exchange.ts";
+import { PendingCalls } from "./pending-calls.ts";
 import { channelTls, tlsFault } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { isReading, isRefusal, Retries } from "./retries.ts";
@@ -73,6 +74,7 @@ interface Parts {
   readonly publishRetryMs: number;
   /** Those that have not ended, also to servers that are no longer used. */
   readonly exchanges: ReadonlySet<Exchange>;
+  readonly pending: PendingCalls;
 }
 
 export class RemoteCalls {
@@ -116,7 +118,8 @@ export class RemoteCalls {
       return new Client(address, credentials, { channelOverride });
     };
     const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
-    const parts = { channel, clock, retryMs, publishRetryMs, exchanges };
+    const pending = new PendingCalls();
+    const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending };
     return new RemoteCalls(parts, authorization(options));
   }
 
@@ -176,14 +179,27 @@ export class RemoteCalls {
    * the proto file says the answer is.
    */
   // oxlint-disable-next-line max-params -- what is called, with what, and how
-  call<Answer>(
+  async call<Answer>(
     service: ServiceName,
     name: string,
     request: object = {},
     options: CallOptions = {},
   ): Promise<Answer> {
     const rpc = { service, name };
-    return inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
+    // A watch may never be answered.
+    if (name === "WatchMap") return inCallSpan(rpc, () => this.#call(rpc, request, options));
+    const { pending } = this.#parts;
+    pending.begin();
+    try {
+      return await inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
+    } finally {
+      pending.end();
+    }
+  }
+
+  /** Resolves when no call with one answer is in progress, except watches. */
+  settled(): Promise<void> {
+    return this.#parts.pending.settled();
   }
 
   async #call<Answer>(
