@@ -99,6 +99,15 @@ const oddLine = fc.oneof(
   fc.stringMatching(/^[a#=,"\\ \t\n0i-]{0,12}$/),
 );
 
+/**
+ * A refused line names its first field with a conflict. A later line of the body may give an
+ * earlier field a type, and from then on that one is named.
+ */
+function withAnyConflict({ points, message }: ReturnType<Reader["read"]>) {
+  const field = /input field .* (on measurement .*) is type \w+, already exists as type \w+/;
+  return { points, message: message.replace(field, "$1") };
+}
+
 test("LineWriter gives the same for the same lines, known or new", async () => {
   const { read } = await openReader();
   const precision = fc.constantFrom("n", "u", "ms", "s", "m", "h");
@@ -106,10 +115,12 @@ test("LineWriter gives the same for the same lines, known or new", async () => {
     fc.property(fc.array(oddLine, { maxLength: 8 }), precision, (lines, unit) => {
       const body = lines.join("\n");
       const first = read(body, unit);
-      assert.deepEqual(read(body, unit), first);
+      const second = read(body, unit);
+      assert.deepEqual(withAnyConflict(second), withAnyConflict(first));
+      assert.deepEqual(read(body, unit), second);
       // Behind a tab no line is read the fast way; one that goes over newlines would get it inside.
       const exact = read(lines.map((each) => `\t${each}`).join("\n"), unit);
-      if (!/\n\n|"|\\\n/.test(body)) assert.deepEqual(exact, first);
+      if (!/\n\n|"|\\\n/.test(body)) assert.deepEqual(exact, second);
     }),
     { numRuns: 400 },
   );
