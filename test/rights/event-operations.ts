@@ -20,6 +20,7 @@ const publishing: readonly Operation[] = [
     grpc: [
       ["EventService.Publish", { event }],
       ["EventService.PublishBatch", { events: [event] }],
+      ["EventService.PublishEach", { events: [event] }],
       ["EventService.PublishStream", { events: [event] }],
       inTransaction("events.publish", "{topic}", "new", 4e12, "x"),
     ],

@@ -50,12 +50,13 @@ test("a batch of too many events is refused before any is stored", () => {
 test("joinReceipts() tells places in the whole batch", () => {
   const none = { published: 0, duplicates: 1, firstOffset: -1, lastOffset: -1 };
   const error = { index: 1, code: "INVALID_ARGUMENT", message: "m" } as const;
+  const positionOf = (part: number, index: number) => ([0, 3, 5][part] ?? 0) + index;
   const receipts = [
     { published: 2, duplicates: 0, firstOffset: 3, lastOffset: 9, errors: [error], replaced: 1 },
     { ...none, errors: [error], replaced: 0 },
     { published: 1, duplicates: 0, firstOffset: 1, lastOffset: 1, errors: [], replaced: 2 },
   ];
-  assert.deepEqual(joinReceipts(receipts, [3, 2, 1]), {
+  assert.deepEqual(joinReceipts(receipts, positionOf), {
     published: 3,
     duplicates: 1,
     errors: [error, { ...error, index: 4 }],
@@ -63,5 +64,5 @@ test("joinReceipts() tells places in the whole batch", () => {
     lastOffset: 9,
     replaced: 3,
   });
-  assert.equal(joinReceipts([{ ...none, errors: [] }], [1]).firstOffset, -1);
+  assert.equal(joinReceipts([{ ...none, errors: [] }], positionOf).firstOffset, -1);
 });

@@ -6,6 +6,7 @@ import { isBytes } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { BATCH_EVENTS_MAX } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
+import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
 
 /** A part ends with the event that reaches one of these: some 20 ms. */
@@ -68,29 +69,32 @@ export function encodedParts(batch: Uint8Array): EncodedParts {
   return { parts, options: { allowDuplicate, replace } };
 }
 
-/** The outcome of a batch; `sizes`: how many events each part had. */
+/** The outcome of a batch; `positionOf`: where an event of a part is in the batch. */
 export function joinReceipts(
-  receipts: readonly BatchReceipt[],
-  sizes: readonly number[],
-): BatchReceipt {
+  receipts: readonly EncodedBatchReceipt[],
+  positionOf: (part: number, index: number) => number,
+): EncodedBatchReceipt {
   const sum = (count: (receipt: BatchReceipt) => number): number => {
     return receipts.reduce((total, receipt) => total + count(receipt), 0);
   };
   const stored = receipts.filter(({ firstOffset }) => firstOffset >= 0);
   const offsets = stored.flatMap(({ firstOffset, lastOffset }) => [firstOffset, lastOffset]);
   const isReplacing = receipts.some(({ replaced }) => replaced !== undefined);
-  let before = 0;
-  const errors = receipts.flatMap((receipt, part) => {
-    const first = before;
-    before += sizes[part] ?? 0;
-    return receipt.errors.map((error) => ({ ...error, index: first + error.index }));
-  });
+  const hasReceipts = receipts.some((receipt) => receipt.receipts !== undefined);
+  const placed = <Item extends { readonly index: number }>(
+    itemsOf: (receipt: EncodedBatchReceipt) => readonly Item[],
+  ): Item[] => {
+    return receipts.flatMap((receipt, part) => {
+      return itemsOf(receipt).map((item) => ({ ...item, index: positionOf(part, item.index) }));
+    });
+  };
   return {
     published: sum(({ published }) => published),
     duplicates: sum(({ duplicates }) => duplicates),
-    errors,
+    errors: placed(({ errors }) => errors).toSorted((a, b) => a.index - b.index),
     firstOffset: stored.length === 0 ? -1 : Math.min(...offsets),
     lastOffset: stored.length === 0 ? -1 : Math.max(...offsets),
     ...(isReplacing ? { replaced: sum(({ replaced = 0 }) => replaced) } : {}),
+    ...(hasReceipts ? { receipts: placed((receipt) => receipt.receipts ?? []) } : {}),
   };
 }

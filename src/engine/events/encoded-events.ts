@@ -153,12 +153,30 @@ export interface EncodedPublishOptions extends TracedOptions {
   readonly delayMs?: number | undefined;
 }
 
+export interface EncodedBatchOptions extends Pick<TracedOptions, "trace"> {
+  /** The result has a receipt for each valid event. It does not say what was replaced. */
+  readonly withReceipts?: boolean | undefined;
+}
+
+/** The receipt of the event at this position of a batch. */
+export interface IndexedReceipt extends PublishReceipt {
+  readonly index: number;
+}
+
+export interface EncodedBatchReceipt extends BatchReceipt {
+  /** Only on request, and in no particular order. */
+  readonly receipts?: readonly IndexedReceipt[];
+}
+
 /** The last three exist wherever there are users. */
 export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
   /** `event` is one cronos_db.Event message. The bytes are copied before this returns. */
   publishEncoded(event: Uint8Array, options?: EncodedPublishOptions): Promise<PublishReceipt>;
   /** `batch` is a cronos_db.PublishBatchRequest message (1 events, 2 allow_duplicate). */
-  publishBatchEncoded(batch: Uint8Array): Promise<BatchReceipt>;
+  publishBatchEncoded(
+    batch: Uint8Array,
+    options?: EncodedBatchOptions,
+  ): Promise<EncodedBatchReceipt>;
   subscribeEncoded(
     options: EncodedSubscribeOptions,
     subscriber: EncodedSubscriber,

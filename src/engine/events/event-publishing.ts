@@ -16,7 +16,8 @@ import { activeTrace } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { EncodedPublishOptions, RequestTrace, TracedOptions } from "./encoded-events.ts";
+import type { EncodedBatchOptions, EncodedBatchReceipt } from "./encoded-events.ts";
+import type { EncodedPublishOptions, TracedOptions } from "./encoded-events.ts";
 import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
 import type {
   AnyEventInput,
@@ -26,7 +27,7 @@ import type {
   PublishReceipt,
 } from "./events-api.ts";
 import type { EngineMetrics } from "../metrics.ts";
-import { receiptOf } from "./publish-receipt.ts";
+import { receiptOf, receiptsOf } from "./publish-receipt.ts";
 
 const noErrors: BatchReceipt["errors"] = [];
 
@@ -111,12 +112,12 @@ export class EventPublishing {
   async publishBatchEncoded(
     batch: Uint8Array,
     namespaceId: () => number,
-    trace?: RequestTrace,
-  ): Promise<BatchReceipt> {
+    how?: EncodedBatchOptions,
+  ): Promise<EncodedBatchReceipt> {
     const { parts, options } = encodedParts(batch);
     return this.#inParts(parts, (part) => {
       const fill = (list: EventList): void => list.scanBatch(part);
-      return this.#publishList({ fill, namespaceId }, { ...options, trace });
+      return this.#publishList({ fill, namespaceId }, { ...how, ...options });
     });
   }
 
@@ -134,7 +135,7 @@ export class EventPublishing {
     publish: (part: Part) => Promise<BatchReceipt>,
   ): Promise<BatchReceipt> {
     const receipts: Promise<BatchReceipt>[] = [];
-    const sizes: number[] = [];
+    const starts = [0];
     let hasFailed = false;
     for (const part of parts) {
       if (receipts.length > 0) await new Promise<void>((resolve) => this.#clock.soon(resolve));
@@ -145,11 +146,11 @@ export class EventPublishing {
       // It is thrown below, when all that was begun is over.
       receipt.catch(() => (hasFailed = true));
       receipts.push(receipt);
-      sizes.push(this.#model.list.count);
+      starts.push((starts.at(-1) ?? 0) + this.#model.list.count);
     }
     const [only] = receipts;
     if (only !== undefined && receipts.length === 1) return only;
-    return joinReceipts(await Promise.all(receipts), sizes);
+    return joinReceipts(await Promise.all(receipts), (part, index) => (starts[part] ?? 0) + index);
   }
 
   /** `event` is what the list is filled from, if it is an object. */
@@ -176,9 +177,9 @@ export class EventPublishing {
 
   async #publishList(
     source: Source,
-    options?: TracedOptions,
+    options?: TracedOptions & EncodedBatchOptions,
     events: readonly AnyEventInput[] = [],
-  ): Promise<BatchReceipt> {
+  ): Promise<EncodedBatchReceipt> {
     const { list } = this.#model;
     source.fill(list);
     const namespaceId = source.namespaceId();
@@ -189,13 +190,14 @@ export class EventPublishing {
     const { outcome, replaced } = this.#run((tx) => {
       return publishList(tx, this.#model, { options: wanted, ...target });
     });
-    const receipt: BatchReceipt = {
+    const receipt: EncodedBatchReceipt = {
       published: outcome.published,
       duplicates: outcome.duplicates,
       errors: outcome.errors === 0 ? noErrors : listErrors(list, events),
       firstOffset: outcome.firstOffset,
       lastOffset: outcome.lastOffset,
       ...(replaced === undefined ? {} : { replaced: replaced.changed }),
+      ...(options?.withReceipts === true ? { receipts: receiptsOf(list, outcome) } : {}),
     };
     await this.#shard.tipDurable();
     return receipt;

@@ -11,6 +11,8 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type {
   DeliveryTopic,
+  EncodedBatchOptions,
+  EncodedBatchReceipt,
   EncodedEvent,
   EncodedEventsApi,
   EncodedPublishOptions,
@@ -19,7 +21,6 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
   GuardedEventsApi,
-  RequestTrace,
 } from "./encoded-events.ts";
 import { countsOf, subscriptionsOf } from "./event-counts.ts";
 import type { EventCounts } from "./event-counts.ts";
@@ -204,8 +205,11 @@ export class EventsService
     return inSendSpan(events, () => publishing.publishBatch(events, options, this.#namespaceId));
   }
 
-  async publishBatchEncoded(batch: Uint8Array, trace?: RequestTrace): Promise<BatchReceipt> {
-    return this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, trace);
+  async publishBatchEncoded(
+    batch: Uint8Array,
+    options?: EncodedBatchOptions,
+  ): Promise<EncodedBatchReceipt> {
+    return this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, options);
   }
 
   async cancel(selector: EventSelector): Promise<number> {

@@ -1,7 +1,9 @@
-/** The receipt of a single published event, built from the model's outcome. */
+/** The receipts of single published events, built from the model's outcome. */
+import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import type { PublishOutcome } from "../../models/events/publish/publish.ts";
+import type { IndexedReceipt } from "./encoded-events.ts";
 import type { PublishReceipt } from "./events-api.ts";
 
 /**
@@ -13,12 +15,28 @@ export function receiptOf(
   outcome: PublishOutcome,
   replaced?: ChangeCounts,
 ): PublishReceipt {
-  const duplicate = outcome.duplicates > 0;
+  const receipt = receiptAt(list, outcome, 0);
+  if (replaced === undefined || replaced.changed === 0) return receipt;
+  return { ...receipt, replaced: replaced.first };
+}
+
+/** The receipts of the valid events of the list. */
+export function receiptsOf(list: EventList, outcome: PublishOutcome): IndexedReceipt[] {
+  const receipts: IndexedReceipt[] = [];
+  for (let index = 0; index < list.count; index++) {
+    if (list.error[index] !== eventError.none) continue;
+    const { partition, offset, at, duplicate } = receiptAt(list, outcome, index);
+    receipts.push({ index, partition, offset, at, duplicate });
+  }
+  return receipts;
+}
+
+function receiptAt(list: EventList, outcome: PublishOutcome, index: number): PublishReceipt {
+  const duplicate = outcome.duplicate[index] === 1;
   return {
-    partition: outcome.partition[0] as number,
-    offset: outcome.offset[0] as number,
-    at: (duplicate ? outcome.storedAt[0] : list.at[0]) as number,
+    partition: outcome.partition[index] as number,
+    offset: outcome.offset[index] as number,
+    at: (duplicate ? outcome.storedAt[index] : list.at[index]) as number,
     duplicate,
-    ...(replaced === undefined || replaced.changed === 0 ? {} : { replaced: replaced.first }),
   };
 }

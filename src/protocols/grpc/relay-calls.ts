@@ -15,7 +15,7 @@ import { notRun, settings, unavailable } from "./forward-calls.ts";
 import { failCall } from "./services/live-calls.ts";
 import type { LiveCalls } from "./services/live-calls.ts";
 
-const answeredHere = /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Stream)?|Subscribe|Ack)$/;
+const answeredHere = /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
 /** Whether it is compressed, and its length. */
 const HEADER_BYTES = 5;
 /** Those of the protocol, which each end sets itself. */

@@ -53,10 +53,10 @@ export class DirectEvents extends EventsService {
     return this.#publish<BatchReceipt>({ call: "publishBatch", args: [events, traced] });
   }
 
-  override async publishBatchEncoded(batch: Uint8Array) {
+  override async publishBatchEncoded(...[batch, options]: ArgumentsOf<"publishBatchEncoded">) {
     return this.#publish<BatchReceipt>({
       call: "publishBatchEncoded",
-      args: [batch, activeTrace()],
+      args: [batch, { ...options, trace: activeTrace() }],
     });
   }
 

@@ -138,11 +138,5 @@ export async function joinShares(
   if (only !== undefined && other === undefined) return only;
   await Promise.allSettled(sent);
   const receipts = (await Promise.all(sent)) as BatchReceipt[];
-  const placed = receipts.map((receipt, at) => {
-    const positions = shares[at]?.positions ?? [];
-    const errors = receipt.errors.map((each) => ({ ...each, index: positions[each.index] ?? 0 }));
-    return { ...receipt, errors };
-  });
-  const joined = joinReceipts(placed, []);
-  return { ...joined, errors: joined.errors.toSorted((a, b) => a.index - b.index) };
+  return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
 }

@@ -31,6 +31,14 @@ test("a batch of bytes is divided among the shards, with its options", async (t)
   const again = world.events.publishBatchEncoded(Buffer.concat([...batch, varintField(2, 1)]));
   assert.equal((await world.done(again)).published, 4);
   assert.deepEqual(world.blockCounts(), [2, 2, 2]);
+
+  const mixed = Buffer.concat([event("b", "2"), event("a", ""), event("a", "1"), event("b", "3")]);
+  const each = await world.done(world.events.publishBatchEncoded(mixed, { withReceipts: true }));
+  assert.deepEqual(each.receipts?.map(({ index, duplicate }) => [index, duplicate]).toSorted(), [
+    [0, false],
+    [2, true],
+    [3, false],
+  ]);
 });
 
 test("lists and figures have only the topics of the namespace that may be seen", async (t) => {

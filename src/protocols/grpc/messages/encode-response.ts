@@ -5,6 +5,7 @@
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { ProtobufWriter, bytesField, varintField } from "../../../base/protobuf.ts";
+import type { EncodedBatchReceipt } from "../../../engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../../engine/events/events-api.ts";
 
 /** The largest of these answers without texts: nine fields of a tag and ten bytes. */
@@ -28,8 +29,16 @@ export function encodePublishResponse(receipt: PublishReceipt): Buffer {
 }
 
 /** The answer to a publish with an invalid event. */
-export function encodePublishFailure(error: CronosError): Buffer {
+export function encodePublishFailure(error: Pick<CronosError, "code" | "message">): Buffer {
   return Buffer.concat([bytesField(2, error.message), bytesField(6, error.code)]);
+}
+
+/** A PublishEachResponse, from the outcome of a batch with receipts. */
+export function encodeEachResponse({ receipts = [], errors }: EncodedBatchReceipt): Buffer {
+  const results: Buffer[] = Array.from({ length: receipts.length + errors.length });
+  for (const receipt of receipts) results[receipt.index] = encodePublishResponse(receipt);
+  for (const error of errors) results[error.index] = encodePublishFailure(error);
+  return encodeReceipts(results);
 }
 
 /** The answer to a batch; `requestId` only in a PublishStream. */
@@ -57,7 +66,7 @@ export function encodeBatchResponse(receipt: BatchReceipt, requestId = 0): Buffe
   ]);
 }
 
-/** A PublishStreamResponse of receipts that are encoded already. */
+/** A PublishStreamResponse or PublishEachResponse of receipts that are encoded already. */
 export function encodeReceipts(receipts: readonly Buffer[]): Buffer {
   return Buffer.concat(receipts.map((receipt) => bytesField(1, receipt)));
 }

@@ -27,6 +27,10 @@ export interface PublishResponse {
   readonly replaced_state: string;
 }
 
+export interface PublishEachResponse {
+  readonly results: readonly PublishResponse[];
+}
+
 export interface PublishBatchResponse {
   readonly success: boolean;
   readonly error: string;

@@ -90,7 +90,7 @@ export class CallLimits {
       account,
       key,
       namespaces: namespace === undefined ? [] : [namespace],
-      amounts: { requests: 1, bytes, events },
+      amounts: { requests: call.method === "PublishEach" ? events : 1, bytes, events },
       seat: (this.#seat ??= new Seat(call.remoteAddress)),
       batch,
     });

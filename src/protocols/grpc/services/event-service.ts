@@ -34,7 +34,7 @@ import type {
 } from "../messages/messages.ts";
 import { serviceDefinition } from "../messages/proto-file.ts";
 import type { Method } from "../messages/proto-file.ts";
-import { publishBatchHandler, publishHandler } from "./publish.ts";
+import { publishBatchHandler, publishEachHandler, publishHandler } from "./publish.ts";
 import { publishStreamHandler } from "./publish-stream.ts";
 import { replayHandler } from "./replay.ts";
 import { subscribeHandler } from "./subscribe.ts";
@@ -44,7 +44,7 @@ import { unary } from "./unary.ts";
 export function eventServiceDefinition(): ServiceDefinition {
   const definition = serviceDefinition("EventService");
   const served: Record<string, Method> = { ...definition };
-  for (const name of ["Publish", "PublishBatch", "PublishStream", "Ack"]) {
+  for (const name of ["Publish", "PublishBatch", "PublishEach", "PublishStream", "Ack"]) {
     const method = definition[name];
     if (method === undefined) continue;
     served[name] = { ...method, requestDeserialize: asIs, responseSerialize: bytesAsIs };
@@ -75,6 +75,7 @@ export function eventServiceHandlers(
   return {
     Publish: publishHandler(encoded),
     PublishBatch: publishBatchHandler(encoded),
+    PublishEach: publishEachHandler(encoded),
     PublishStream: publishStreamHandler(encoded, live),
     Subscribe: subscribeHandler(encoded, live),
     Ack: ackHandler(encoded, live),

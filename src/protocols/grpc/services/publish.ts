@@ -1,5 +1,5 @@
 /**
- * Publish and PublishBatch: the request stays bytes from the socket to the store.
+ * Publish, PublishBatch and PublishEach: the request stays bytes from the socket to the store.
  */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { CronosError } from "../../../base/errors.ts";
@@ -7,6 +7,7 @@ import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts"
 import {
   encodeBatchFailure,
   encodeBatchResponse,
+  encodeEachResponse,
   encodePublishFailure,
   encodePublishResponse,
 } from "../messages/encode-response.ts";
@@ -31,6 +32,21 @@ export function publishBatchHandler(
     async (request) => encodeBatchResponse(await events.publishBatchEncoded(request)),
     (error) => encodeBatchFailure(error),
   );
+}
+
+/** Serves EventService.PublishEach. An error that concerns all events is the call's status. */
+export function publishEachHandler(
+  events: Pick<EncodedEventsApi, "publishBatchEncoded">,
+): RawHandler {
+  const serve = async (request: Buffer): Promise<Buffer> => {
+    return encodeEachResponse(await events.publishBatchEncoded(request, { withReceipts: true }));
+  };
+  return ({ request }, callback) => {
+    serve(request).then(
+      (response) => callback(null, response),
+      (thrown: unknown) => callback(statusOf(thrown)),
+    );
+  };
 }
 
 /** An invalid request is answered with the result of `encodeFailure`. */
