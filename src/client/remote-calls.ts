@@ -186,15 +186,21 @@ export class RemoteCalls {
     options: CallOptions = {},
   ): Promise<Answer> {
     const rpc = { service, name };
+    const { pending } = this.#parts;
+    pending.release();
     // A watch may never be answered.
     if (name === "WatchMap") return inCallSpan(rpc, () => this.#call(rpc, request, options));
-    const { pending } = this.#parts;
     pending.begin();
     try {
       return await inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
     } finally {
       pending.end();
     }
+  }
+
+  /** See PendingCalls.hold(). */
+  hold(call: () => Promise<void>): void {
+    this.#parts.pending.hold(call);
   }
 
   /** Resolves when no call with one answer is in progress, except watches. */
@@ -327,7 +333,8 @@ export class RemoteCalls {
 
   /** A stream whose status tells whether the server works. */
   #watched<Stream extends EventEmitter>(open: (client: Client) => Stream): Stream {
-    const { channel } = this.#parts;
+    const { channel, pending } = this.#parts;
+    pending.release();
     const { client } = channel;
     const stream = open(client);
     clients.set(stream, client);

@@ -23,6 +23,7 @@ import type {
 } from "../protocols/grpc/messages/messages.ts";
 import { encodePublish, refusalOf } from "./encode-publish.ts";
 import { eventCalls, failureOf, throwFailure } from "./event-calls.ts";
+import { PublishMerger } from "./publish-merger.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
 
@@ -54,17 +55,18 @@ function publishing(
   calls: RemoteCalls,
   clock: Clock,
 ): Pick<EventsApi, "publish" | "publishBatch"> {
-  /** The ids make it repeatable, unless they may be there already. */
   const call = <Answer>(rpc: string, request: object, how: PublishOptions): Promise<Answer> => {
-    const isRepeatable = how.allowDuplicate !== true && how.replace !== true;
-    return calls.call("EventService", rpc, request, { isRepeatable });
+    return calls.call("EventService", rpc, request, { isRepeatable: isRepeatable(how) });
   };
+  const merger = new PublishMerger(calls, clock);
   return {
     publish: async (event, options = {}) => {
       checkPublishOptions(options);
       const now = clock.now();
       const request = encodePublish([event], { ...options, now });
-      const answer = await call<PublishResponse>("Publish", request, options);
+      const answer = await (isRepeatable(options)
+        ? merger.publish(event?.topic, request)
+        : call<PublishResponse>("Publish", request, options));
       const duplicate = answer.error_code === "ALREADY_EXISTS";
       if (!duplicate && !answer.success) throw refusalOf(event, now) ?? failureOf(answer);
       const { partition_id: partition, offset, schedule_ts: at } = answer;
@@ -88,6 +90,11 @@ function publishing(
       };
     },
   };
+}
+
+/** The ids make a publish repeatable, unless they may be there already. */
+function isRepeatable({ allowDuplicate, replace }: PublishOptions): boolean {
+  return allowDuplicate !== true && replace !== true;
 }
 
 async function createGroup(calls: RemoteCalls, group: string, topic: string): Promise<GroupInfo> {

@@ -1,0 +1,112 @@
+/**
+ * Merges the publishes that an application makes in one turn into one PublishEach for each topic.
+ * The server then stores them as a batch, at a fraction of the cost. No timer is involved, and a
+ * publish while no other one is in progress is sent at once.
+ */
+import { status } from "@grpc/grpc-js";
+import { must } from "../base/assert.ts";
+import { isCronosError } from "../base/errors.ts";
+import type { Clock } from "../ports/clock.ts";
+import { isTracing } from "../ports/tracing.ts";
+import { isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
+import type { PublishEachResponse, PublishResponse } from "../protocols/grpc/messages/messages.ts";
+import type { RemoteCalls } from "./remote-calls.ts";
+import { isServerLost } from "./retries.ts";
+
+const EVENTS_MAX = 250;
+const BYTES_MAX = 256 * 1024;
+
+/** For so long, a server of an older release is not expected to have been upgraded. */
+const UNSUPPORTED_MS = 60_000;
+
+interface Publish {
+  readonly request: Buffer;
+  readonly resolve: (answer: PublishResponse) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface Batch {
+  readonly publishes: Publish[];
+  bytes: number;
+}
+
+export class PublishMerger {
+  readonly #calls: Pick<RemoteCalls, "call" | "hold">;
+  readonly #clock: Clock;
+  /** By topic, because rights, quotas and shards apply to topics. */
+  readonly #open = new Map<unknown, Batch>();
+  #inProgress = 0;
+  #unsupportedUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(calls: Pick<RemoteCalls, "call" | "hold">, clock: Clock) {
+    this.#calls = calls;
+    this.#clock = clock;
+  }
+
+  /** `request` is a PublishRequest without options. */
+  async publish(topic: unknown, request: Buffer): Promise<PublishResponse> {
+    const isAlone = this.#inProgress++ === 0 || !this.#mayMerge(request);
+    try {
+      if (isAlone) return await this.#call<PublishResponse>("Publish", request);
+      return await new Promise((resolve, reject) => this.#add(topic, { request, resolve, reject }));
+    } finally {
+      this.#inProgress--;
+    }
+  }
+
+  #mayMerge(request: Buffer): boolean {
+    // A call belongs to one trace.
+    if (isTracing() || request.length >= BYTES_MAX) return false;
+    return this.#clock.monotonic() >= this.#unsupportedUntil;
+  }
+
+  #add(topic: unknown, publish: Publish): void {
+    const batch = this.#open.get(topic) ?? this.#begin(topic);
+    batch.publishes.push(publish);
+    batch.bytes += publish.request.length;
+    if (batch.publishes.length >= EVENTS_MAX || batch.bytes >= BYTES_MAX) this.#open.delete(topic);
+  }
+
+  #begin(topic: unknown): Batch {
+    const batch: Batch = { publishes: [], bytes: 0 };
+    this.#open.set(topic, batch);
+    this.#calls.hold(() => {
+      if (this.#open.get(topic) === batch) this.#open.delete(topic);
+      return batch.publishes.length === 1 ? this.#sendEach(batch) : this.#sendMerged(batch);
+    });
+    return batch;
+  }
+
+  async #sendMerged(batch: Batch): Promise<void> {
+    const { publishes, bytes } = batch;
+    const request = Buffer.concat(
+      publishes.map((publish) => publish.request),
+      bytes,
+    );
+    try {
+      const { results } = await this.#call<PublishEachResponse>("PublishEach", request);
+      for (const [at, { resolve }] of publishes.entries()) resolve(must(results[at]));
+    } catch (error) {
+      if (isUnimplemented(error)) this.#unsupportedUntil = this.#clock.monotonic() + UNSUPPORTED_MS;
+      // The refusal may concern only some events, or only their sum. Their ids make this safe.
+      if (isCronosError(error) && !isServerLost(error)) return this.#sendEach(batch);
+      for (const { reject } of publishes) reject(error);
+    }
+  }
+
+  async #sendEach({ publishes }: Batch): Promise<void> {
+    const sent = publishes.map(({ request, resolve, reject }) => {
+      return this.#call<PublishResponse>("Publish", request).then(resolve, reject);
+    });
+    await Promise.all(sent);
+  }
+
+  #call<Answer>(rpc: string, request: Buffer): Promise<Answer> {
+    return this.#calls.call("EventService", rpc, request, { isRepeatable: true });
+  }
+}
+
+function isUnimplemented(error: unknown): boolean {
+  const cause = isCronosError(error) ? error.cause : undefined;
+  return isServiceError(cause) && cause.code === status.UNIMPLEMENTED;
+}
