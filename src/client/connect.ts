@@ -52,7 +52,8 @@ export interface ConnectOptions extends Credentials {
   /**
    * How long calls are made again while no server answers, if that is safe: those that were not
    * run, reads, and publishing. Default 30,000; with one address that holds only for publishing,
-   * and other calls fail at once.
+   * and other calls fail at once. It counts from the loss of the connection: one that is silent
+   * is given up within 30 s, and an attempt to connect after 10 s.
    */
   readonly retryMs?: number;
   /** Whether to use TLS, and how. Default false. */

@@ -141,3 +141,30 @@ test("with one address a publish waits for the server to restart", async (t) => 
   t.after(() => restarted.close());
   assert.equal((await published).duplicate, false);
 });
+
+test("a publish that was sent has an unknown outcome, although its last try was not", async (t) => {
+  const { listener, events } = await serveFakeEvents(t);
+  const relay = await TcpRelay.to(t, listener.address);
+  const db = await connect(relay.address, { retryMs: 300 });
+  t.after(() => db.close());
+  relay.cutWhen((passing) => passing.includes("the payload"));
+  events.publish = () => {
+    relay.refuse();
+    return new Promise(() => {});
+  };
+  await assert.rejects(db.events.publish({ ...event, payload: "the payload" }), {
+    code: "UNAVAILABLE",
+    message: new RegExp(`^Outcome of Publish is not known: .*${relay.address}`),
+    details: { outcome: "unknown" },
+  });
+  await assert.rejects(db.events.publish(event), { code: "UNAVAILABLE", details: {} });
+});
+
+test("a transaction whose connection is dropped names the server", async (t) => {
+  const relay = await TcpRelay.to(t, (await serveDatabase(t)).address);
+  const db = await connect(relay.address);
+  t.after(() => db.close());
+  relay.cutWhen((passing) => passing.includes("the key"));
+  const done = db.transact(async (tx) => void (await tx.keys().get("the key")), { tries: 1 });
+  await assert.rejects(done, { code: "UNAVAILABLE", message: new RegExp(relay.address) });
+});

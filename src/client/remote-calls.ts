@@ -20,6 +20,7 @@ import { serviceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { nameServer } from "./connection-failure.ts";
 import type { Credentials } from "./credentials.ts";
 import { EnvelopeChannel } from "./envelope-channel.ts";
 import type { Exchange } from "./exchange.ts";
@@ -217,20 +218,29 @@ export class RemoteCalls {
     const method = methodOf(service, name);
     const isPublish = name.startsWith("Publish");
     const retries = new Retries({ channel, clock, retryMs: isPublish ? publishRetryMs : retryMs });
+    const calledAt = clock.monotonic();
+    // A write that is repeated may have been run by an earlier try, whatever the last one says.
+    let mayHaveRun = false;
     for (;;) {
       signal?.throwIfAborted();
-      const { client } = channel;
+      const { client, address } = channel;
       const asked = { method, request, metadata: withTrace(this.#metadata), signal };
       const outcome = await callOnce(client.getChannel() as EnvelopeChannel, asked);
       channel.answered(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
-      const failure = serviceError(outcome.failure);
+      // The calls of an exchange share its status.
+      const ended = { ...outcome.failure };
+      nameServer(ended, address);
+      const failure = serviceError(ended);
       if (signal?.aborted === true) throw signal.reason;
       const error = errorOfStatus(failure);
       const isSafe = isRepeatable || !wasSent || isRefusal(error, service, name);
-      if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
-      if (!isSafe || !(await retries.again(error))) throw error;
+      const isLost = error.code === "UNAVAILABLE";
+      const isUnanswered = isLost && wasSent && error.details["wasRun"] !== false;
+      mayHaveRun ||= isUnanswered && !isReading(service, name, request);
+      if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
+      throw isLost && (mayHaveRun || !isSafe) ? unknownOutcome(name, failure) : error;
     }
   }
 
@@ -282,6 +292,7 @@ export class RemoteCalls {
     { signal, isRepeatable = false }: CallOptions = {},
   ): AsyncGenerator<object, void, undefined> {
     const retries = this.retries();
+    const calledAt = this.#parts.clock.monotonic();
     let hasAnswered = false;
     for (;;) {
       signal?.throwIfAborted();
@@ -298,9 +309,11 @@ export class RemoteCalls {
         signal?.throwIfAborted();
         if (!isServiceError(failure)) throw failure;
         const error = errorOfStatus(failure);
-        const isSafe = isRepeatable || !this.hasReached(stream);
+        const wasSent = this.hasReached(stream);
+        const isSafe = isRepeatable || !wasSent;
         if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
-        if (!isSafe || hasAnswered || !(await retries.again(error))) throw error;
+        if (!isSafe || hasAnswered) throw error;
+        if (!(await retries.again(error, wasSent ? undefined : calledAt))) throw error;
       } finally {
         signal?.removeEventListener("abort", cancel);
         cancel();
@@ -335,9 +348,13 @@ export class RemoteCalls {
   #watched<Stream extends EventEmitter>(open: (client: Client) => Stream): Stream {
     const { channel, pending } = this.#parts;
     pending.release();
-    const { client } = channel;
+    const { client, address } = channel;
     const stream = open(client);
     clients.set(stream, client);
+    // This listener runs before those of the caller.
+    stream.once("error", (failure: unknown) => {
+      if (isServiceError(failure)) nameServer(failure, address);
+    });
     stream.once("metadata", () => channel.answered(client, status.OK));
     stream.once("status", ({ code }: StatusObject) => channel.answered(client, code));
     return stream;

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CronosError } from "../base/errors.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
-import { isReading } from "./retries.ts";
+import { isReading, Retries } from "./retries.ts";
+import type { ServerChannel } from "./server-channel.ts";
 
 test("isReading() knows which operations on data only read", () => {
   for (const [operation, { categories }] of dataOperations) {
@@ -25,3 +28,16 @@ for (const [service, name, expected] of calls) {
     assert.equal(isReading(service, name, {}), expected);
   });
 }
+
+test("Retries counts the time that the first try has waited for a connection", async () => {
+  const clock = new SimulatedClock();
+  const channel = { moved: async () => {} } as ServerChannel;
+  const retries = new Retries({ channel, clock, retryMs: 30_000 });
+  const calledAt = clock.monotonic();
+  const answers: boolean[] = [];
+  for (let count = 0; count < 3; count++) {
+    await clock.advance(10_000);
+    answers.push(await retries.again(new CronosError("UNAVAILABLE", "No connection"), calledAt));
+  }
+  assert.deepEqual(answers, [true, true, false]);
+});

@@ -61,11 +61,14 @@ export class Retries {
     this.#options = options;
   }
 
-  /** Waits until the call may be made again; false: it has failed with this error for good. */
-  async again(error: CronosError): Promise<boolean> {
+  /**
+   * Waits until the call may be made again; false: it has failed with this error for good.
+   * `unsentSince`: the try has waited for a connection since then, monotonic ms, which counts too.
+   */
+  async again(error: CronosError, unsentSince?: number): Promise<boolean> {
     const { channel, clock, retryMs } = this.#options;
     const now = clock.monotonic();
-    this.#failedAt ??= now;
+    this.#failedAt ??= unsentSince ?? now;
     const isInTime = now - this.#failedAt < retryMs;
     if (!isInTime || !isServerLost(error)) return false;
     const alive = clock.keepAlive();

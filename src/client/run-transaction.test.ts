@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CronosError } from "../base/errors.ts";
+import { CronosError, isCronosError } from "../base/errors.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { runTransaction } from "./run-transaction.ts";
 import type { Lane, TransactionConnection } from "./run-transaction.ts";
 
@@ -113,3 +114,25 @@ test("runTransaction() runs again when a server of RESP says that it does not le
   }, {});
   assert.deepEqual([runs, done], [3, [["a"]]]);
 });
+
+for (const [retryMs, queryMs] of [[0, 30_000], [60_000, 60_000]] as const) {
+  test(`runTransaction() asks a frozen server about a commit for ${queryMs} ms`, async () => {
+    const { lane } = serverWith(["lost"]);
+    const clock = new SimulatedClock();
+    let isFrozen = false;
+    const connected = async (): Promise<TransactionConnection<string[]>> => {
+      if (!isFrozen) return lane.connected();
+      await new Promise<void>((resolve) => clock.after(10_000, resolve));
+      throw new Error("Server a:1 did not accept a connection in time");
+    };
+    let failure: unknown;
+    const freeze = async (): Promise<void> => void (isFrozen = true);
+    runTransaction({ connected, clock }, freeze, { retryMs }).catch((error) => (failure = error));
+    await clock.advance(queryMs - 1);
+    assert.equal(typeof failure, "undefined");
+    await clock.advance(11_000);
+    assert.ok(isCronosError(failure, "UNAVAILABLE"));
+    assert.match(failure.message, /outcome is not known: .*Server a:1 .*COMMIT TOKEN \w{32}/);
+    assert.equal(failure.details["outcome"], "unknown");
+  });
+}

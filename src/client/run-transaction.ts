@@ -12,19 +12,23 @@
  */
 import { isError } from "../base/any-realm.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
+import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 
 const TRIES_DEFAULT = 20;
-/** The outcome of a commit is queried at least so often: with the pauses, for half a minute. */
-const QUESTIONS_MIN = 80;
+/**
+ * The outcome of a commit is queried at least so long. Not a number of queries: with a frozen
+ * server each one takes until its connection is given up.
+ */
+const QUERY_MS_MIN = 30_000;
 /** How long it waits for an unreachable server: it may be restarting. */
 const RETRY_MS_DEFAULT = 30_000;
 /** The pause after the first try is at most so long; each further one twice as long. */
 const PAUSE_MS_FIRST = 4;
 const PAUSE_MS_MAX = 1_000;
 
-const clock = new RealClock();
+const realClock = new RealClock();
 const random = new RealRandom();
 
 /** Options for the retries of transact(). */
@@ -84,6 +88,8 @@ export interface TransactionConnection<Tx> {
 export interface Lane<Tx> {
   /** Rejects when the server cannot be reached. */
   connected(): Promise<TransactionConnection<Tx>>;
+  /** For the pauses and time limits. Default: the machine's. */
+  readonly clock?: Clock;
 }
 
 /** The function's result, or why it must run again. */
@@ -104,7 +110,7 @@ export async function runTransaction<Tx, Result>(
     const done = await tryOnce(await beginOn(lane, exclusive, retryMs), run);
     if ("result" in done) return done.result;
     if (count === tries) throw afterTries(tries, done.failure);
-    await pause(count);
+    await pause(lane, count);
   }
 
   async function tryOnce(
@@ -140,6 +146,7 @@ async function beginOn<Tx>(
   isExclusive: boolean,
   retryMs: number,
 ): Promise<TransactionConnection<Tx>> {
+  const { clock = realClock } = lane;
   const start = clock.monotonic();
   for (let count = 1; ; count++) {
     let connection: TransactionConnection<Tx> | undefined;
@@ -153,7 +160,7 @@ async function beginOn<Tx>(
       const isLate = clock.monotonic() - start >= retryMs;
       if (!isPassing || isLate || isFinal(error)) throw error;
     }
-    await pause(count);
+    await pause(lane, count);
   }
 }
 
@@ -188,10 +195,11 @@ async function commit<Tx>(
 
 /** Queries the outcome of a commit without an answer, until it is known. */
 async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Promise<unknown> {
-  const end = clock.monotonic() + retryMs;
+  const { clock = realClock } = lane;
+  const end = clock.monotonic() + Math.max(retryMs, QUERY_MS_MIN);
   let cause: unknown;
-  for (let count = 1; count <= QUESTIONS_MIN || clock.monotonic() < end; count++) {
-    await pause(count);
+  for (let count = 1; clock.monotonic() < end; count++) {
+    await pause(lane, count);
     try {
       await (await lane.connected()).commit(token);
       return undefined;
@@ -200,10 +208,12 @@ async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Pr
       cause = error;
     }
   }
+  const reason = isError(cause) ? `: ${cause.message}` : "";
   throw new CronosError(
     "UNAVAILABLE",
-    `Connection was lost during COMMIT: COMMIT TOKEN ${token} reports within an hour if it was`,
-    { cause, details: { token } },
+    `Connection was lost during COMMIT, and its outcome is not known${reason}. ` +
+      `COMMIT TOKEN ${token} reports within an hour whether it was applied`,
+    { cause, details: { token, outcome: "unknown" } },
   );
 }
 
@@ -229,7 +239,7 @@ function isOverloaded(error: unknown): boolean {
   return isError(error) && error.message.startsWith("BUSY ");
 }
 
-async function pause(count: number): Promise<void> {
+async function pause<Tx>({ clock = realClock }: Lane<Tx>, count: number): Promise<void> {
   const longest = Math.min(PAUSE_MS_MAX, PAUSE_MS_FIRST * 2 ** (count - 1));
   const alive = clock.keepAlive();
   await new Promise<void>((resolve) => clock.after(random.next() * longest, resolve));

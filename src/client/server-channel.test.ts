@@ -62,11 +62,25 @@ test("ServerChannel gives up a connection that is not made in time", async () =>
   assert.equal(channel.address, "b:1");
 });
 
-test("ServerChannel keeps its client when there is one address", async () => {
-  const { channel, clock, opened } = channelTo(["a:1"], connectivityState.CONNECTING);
-  const { client } = channel;
-  channel.answered(client, status.UNAVAILABLE);
-  await clock.advance(60_000);
-  assert.equal(channel.client, client);
-  assert.equal(opened.length, 1);
+for (const state of ["READY", "IDLE", "TRANSIENT_FAILURE"] as const) {
+  test(`ServerChannel keeps its client when there is one address: ${state}`, async () => {
+    const { channel, clock, opened } = channelTo(["a:1"], connectivityState[state]);
+    const { client } = channel;
+    channel.answered(client, status.UNAVAILABLE);
+    await clock.advance(60_000);
+    assert.equal(channel.client, client);
+    assert.equal(opened.length, 1);
+  });
+}
+
+test("ServerChannel gives up each handshake with its only server after 10 s", async () => {
+  const { channel, clock, closed } = channelTo(["a:1"], connectivityState.CONNECTING);
+  for (let round = 0; round < 8; round++) {
+    // A call of the previous connection fails late: that must not cut the handshake short.
+    channel.answered(channel.client, status.UNAVAILABLE);
+    await clock.advance(9_900);
+    assert.equal(closed.length, round);
+    await clock.advance(1_200);
+    assert.equal(closed.length, round + 1);
+  }
 });

@@ -6,8 +6,8 @@
  *     ▲                                                                                       │
  *     └──────────── at once for each address, then after a growing random pause ◀─────────────┘
  *
- * Calls that are in progress over an earlier connection are not disturbed. With one address nothing
- * is replaced: gRPC connects again by itself.
+ * Calls that are in progress over an earlier connection are not disturbed. With one address gRPC
+ * connects again by itself, so the client is replaced only if its connection is not made in time.
  */
 import { connectivityState, status } from "@grpc/grpc-js";
 import type { Client } from "@grpc/grpc-js";
@@ -19,6 +19,8 @@ import type { Random } from "../ports/random.ts";
 /** How long a connection may take; twice as long after each round of all addresses. */
 const CONNECT_MS_MIN = 2_000;
 const CONNECT_MS_MAX = 16_000;
+/** With no other server to try, giving up early would only fail the calls to a slow one. */
+const CONNECT_MS_OF_ONE = 10_000;
 
 /** Most of the pause after the first round; twice as long after each further address. */
 const PAUSE_MS_MIN = 100;
@@ -42,6 +44,8 @@ export class ServerChannel {
   #moving: Promise<void> | undefined;
   /** What waits for its connection, for a limited time. */
   #connecting: Client | undefined;
+  /** The time for the connection of the current client is over. */
+  #isOverdue = false;
   #isClosed = false;
 
   constructor(options: ServerChannelOptions) {
@@ -103,7 +107,9 @@ export class ServerChannel {
   }
 
   get #connectMs(): number {
-    const rounds = Math.floor(this.#failures / this.#options.addresses.length);
+    const { length } = this.#options.addresses;
+    if (length === 1) return CONNECT_MS_OF_ONE;
+    const rounds = Math.floor(this.#failures / length);
     return Math.min(CONNECT_MS_MAX, CONNECT_MS_MIN * 2 ** rounds);
   }
 
@@ -115,23 +121,29 @@ export class ServerChannel {
       const pauseMs = longest * (0.5 + random.next() / 2);
       await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
     }
-    if (addresses.length === 1 || this.#isClosed) return;
     const left = this.#client;
+    const isStalled = this.#isOverdue && stateOf(left) === connectivityState.CONNECTING;
+    this.#isOverdue = false;
+    if (this.#isClosed || (addresses.length === 1 && !isStalled)) return;
     this.#at = (this.#at + 1) % addresses.length;
     this.#client = open(this.address);
     // Its calls in progress go on; those that wait for a connection fail, as not sent.
     left.close();
   }
 
-  /** A machine that is gone refuses nothing: without this, calls would wait for it for long. */
+  /**
+   * A machine that is gone refuses nothing, and the kernel accepts connections for a frozen server.
+   * gRPC has no timeout for the handshake, so without this, calls would wait for ever.
+   */
   #limitConnecting(): void {
     const client = this.#client;
-    if (this.#options.addresses.length === 1 || this.#connecting === client) return;
-    if (stateOf(client) === connectivityState.READY) return;
+    if (this.#connecting === client || stateOf(client) === connectivityState.READY) return;
     this.#connecting = client;
     this.#options.clock.after(this.#connectMs, () => {
       if (this.#connecting === client) this.#connecting = undefined;
-      if (stateOf(client) === connectivityState.CONNECTING) this.leave(client);
+      if (client !== this.#client || stateOf(client) !== connectivityState.CONNECTING) return;
+      this.#isOverdue = true;
+      this.leave(client);
     });
   }
 }

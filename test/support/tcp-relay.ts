@@ -11,6 +11,7 @@ export class TcpRelay {
   readonly #listener = createServer((client) => void this.#relay(client));
   readonly #sockets = new Set<Socket>();
   #target: string | Promise<string>;
+  #port = 0;
   #hasVanished = false;
   #isCut: (passing: Buffer) => boolean = () => false;
 
@@ -23,6 +24,7 @@ export class TcpRelay {
     const relay = new TcpRelay(target);
     relay.#listener.listen(0, "127.0.0.1");
     await once(relay.#listener, "listening");
+    relay.#port = (relay.#listener.address() as AddressInfo).port;
     t.after(() => {
       relay.#listener.close();
       for (const socket of relay.#sockets) socket.destroy();
@@ -32,12 +34,17 @@ export class TcpRelay {
 
   /** Where clients connect to. */
   get address(): string {
-    return `127.0.0.1:${(this.#listener.address() as AddressInfo).port}`;
+    return `127.0.0.1:${this.#port}`;
   }
 
   /** Clients that connect from now on are relayed there, once that is known. */
   moveTo(target: Promise<string>): void {
     this.#target = target;
+  }
+
+  /** Clients that connect from now on are refused. */
+  refuse(): void {
+    this.#listener.close();
   }
 
   /** From now on what comes is taken and goes nowhere; no connection is closed. */

@@ -106,8 +106,13 @@ export function isServiceError(failure: unknown): failure is ServiceError {
   return isError(failure) && "details" in failure && "metadata" in failure;
 }
 
+/** Whether the status is about the connection, and is not an error that the database sent. */
+export function isConnectionFailure(failure: StatusObject): boolean {
+  return failure.metadata.get(codeTrailer).length === 0 && codeOf(failure) === "UNAVAILABLE";
+}
+
 /** The gRPC library ends some of its texts with a note that is mostly empty. */
-function withoutEmptyNote(text: string): string {
+export function withoutEmptyNote(text: string): string {
   return text.replace(/[.\s]*Resolution note:\s*$/, "");
 }
 

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Metadata, status } from "@grpc/grpc-js";
+import { CronosError } from "../base/errors.ts";
+import { errorOfStatus, statusOf } from "../protocols/grpc/messages/grpc-status.ts";
+import { nameServer } from "./connection-failure.ts";
+
+const cases = [
+  [status.UNAVAILABLE, "Connection dropped", "Connection dropped (server a:1)"],
+  [status.CANCELLED, "Call cancelled", "Call cancelled (server a:1)"],
+  [status.UNAVAILABLE, "ECONNREFUSED a:1. Resolution note: ", "ECONNREFUSED a:1"],
+  [
+    status.UNAVAILABLE,
+    "Channel closed before call started",
+    "Server a:1 did not accept a connection in time",
+  ],
+] as const;
+
+for (const [code, details, expected] of cases) {
+  test(`nameServer() names the server for "${details}"`, () => {
+    const failure = { code, details, metadata: new Metadata() };
+    nameServer(failure, "a:1");
+    const error = errorOfStatus(failure);
+    assert.deepEqual([error.code, error.message], ["UNAVAILABLE", expected]);
+  });
+}
+
+test("nameServer() leaves an error of the database as it is", () => {
+  const failure = statusOf(new CronosError("UNAVAILABLE", "Shard 2 is down"));
+  nameServer(failure, "a:1");
+  assert.equal(failure.details, "Shard 2 is down");
+});
