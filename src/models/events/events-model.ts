@@ -49,6 +49,7 @@ import { cancelledReason } from "./groups/unanswered.ts";
 import { deliveryKeyKey, ratesPrefix } from "./topics/rows.ts";
 import type { Outcome } from "./deliveries/settler.ts";
 import { Settler } from "./deliveries/settler.ts";
+import { storeRefunds } from "./deliveries/start-records.ts";
 import { restoreLostIds } from "./retention/lost-ids.ts";
 import { OldIds } from "./retention/old-ids.ts";
 import type { Partition } from "./topics/partition.ts";
@@ -302,6 +303,7 @@ export class EventsModel implements DerivedState {
     this.#settler.flush();
     this.leases.storeAll();
     this.consumers.close();
+    storeRefunds(this.#shard, this.allGroups());
     this.history.watchers.end();
     this.inWork.close();
     this.schedules.close();

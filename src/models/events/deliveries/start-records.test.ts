@@ -7,6 +7,7 @@ import type { GroupLimits } from "../groups/group-limits.ts";
 import { RETURN_MS } from "./leases.ts";
 
 const day = 86_400_000;
+const twoPerDay = { events: 2, perMs: day };
 const meta = { k: "ann" };
 const onePerKey = { perKey: { tag: "k", concurrency: 1 } };
 /** A consumer that comes back after a restart. */
@@ -45,8 +46,8 @@ test("the starts under a short rate count for a longer one after a kill", async 
 });
 
 /** A consumer whose first two deliveries wait for the log. */
-async function heldBack(t: TestContext) {
-  const db = await limited(t, { rate: { events: 2, perMs: day } });
+async function heldBack(t: TestContext, limits: GroupLimits = { rate: twoPerDay }) {
+  const db = await limited(t, limits);
   await db.events.pauseGroup("g", "t", true);
   const inbox = await db.subscribe();
   await db.events.pauseGroup("g", "t", false);
@@ -75,6 +76,32 @@ test("a delivery that is dropped before it is sent does not use up the rate", as
   const other = await db.subscribe();
   assert.deepEqual([inbox.ids, other.ids, other.attempts], [[], ["b", "c"], [1, 1]]);
 });
+
+for (const limits of [{ rate: twoPerDay }, { perKey: { tag: "k", rate: twoPerDay } }]) {
+  const name = JSON.stringify(limits);
+
+  test(`a start that was not sent is refunded by a graceful stop: ${name}`, async (t) => {
+    const { db, inbox } = await heldBack(t, limits);
+    // A server ends its subscriptions first.
+    const released = inbox.subscription.release();
+    db.log.release();
+    await released;
+    await db.restart();
+    assert.deepEqual([inbox.ids, (await db.subscribe()).attempts], [[], [1, 1]]);
+    // These two were sent.
+    await db.restart();
+    assert.deepEqual((await db.subscribe()).ids, []);
+  });
+
+  test(`a start that waits for the log during close() is sent or refunded: ${name}`, async (t) => {
+    const { db, inbox } = await heldBack(t, limits);
+    const restarted = db.restart();
+    await db.quiet();
+    db.log.release();
+    await restarted;
+    assert.deepEqual([...inbox.attempts, ...(await db.subscribe()).attempts], [1, 1]);
+  });
+}
 
 test("a take that does not wait gets the events that a rate allows", async (t) => {
   const db = await limited(t, { rate: { events: 2, perMs: day } });

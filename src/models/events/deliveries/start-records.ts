@@ -7,7 +7,8 @@
  *                    └──it cannot be written, or is dropped meanwhile──▶ its start is refunded
  *
  * One record serves all deliveries of a run of the pump. The next run waits for it, which bounds
- * what is held back.
+ * what is held back. A refund is stored with the next start or answer, or when the database closes.
+ * A crash before that loses it, which errs on the safe side of the limit.
  */
 import type { Shard } from "../../../shard/shard.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
@@ -70,6 +71,21 @@ export async function storeStarts(
 export function refundStart(delivery: Delivery): void {
   delivery.member?.releaseHeldBack(delivery, { isSent: false });
   for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
+}
+
+/** Stores the refunds that no later record has stored: the database is closing. */
+export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
+  for (const { limiter, topic, id } of groups) {
+    if (limiter?.storesStarts !== true) continue;
+    try {
+      shard.run((tx) => {
+        tx.useReserve();
+        limiter.store(tx, ratesPrefix(topic.id, id));
+      });
+    } catch {
+      // A shard that takes no writes now: the starts stay used up, as after a crash.
+    }
+  }
 }
 
 /** Whether the delivery takes a slot of a concurrency, and its handler would outlive a crash. */
