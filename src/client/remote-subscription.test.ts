@@ -123,7 +123,8 @@ test("RemoteSubscription tells a handler that its event was given up meanwhile",
   const { signal } = must(value ?? undefined);
   await restart();
   await until(() => signal.aborted);
-  assert.match(String(signal.reason), /Event was taken away/);
+  assert.match(String(signal.reason), /Event was taken away: Its lease ran out .* will run again/);
+  assert.match(String(signal.reason), /or it was cancelled, replaced or moved/);
 });
 
 test("RemoteSubscription without a group ends when the server goes away", async (t) => {

@@ -274,7 +274,7 @@ export class RemoteSubscription implements EventSource {
       this.#unsettled.add(deliveryId);
       if (this.#strays.delete(deliveryId)) this.#tell({});
     };
-    const onLost = (): void => this.#revoked(deliveryId, "It is no longer known");
+    const onLost = (): void => this.#revoked(deliveryId, lostReason(event));
     const onSettled = (): boolean => this.#unsettled.delete(deliveryId);
     const listener = { onAnswered, onSettled, onLost };
     const receivedAt = this.#deafSince ?? clock.monotonic();
@@ -343,6 +343,15 @@ export class RemoteSubscription implements EventSource {
     for (const resolve of this.#waiting.splice(0)) resolve();
     this.#parts.ended(this);
   }
+}
+
+/** The server has refused to extend the lease, and keeps no record of why the delivery ended. */
+function lostReason({ isLastAttempt }: RemoteEvent): string {
+  const next = isLastAttempt ? "is a dead letter" : "will run again";
+  return (
+    `Its lease ran out before it could be extended, so it ${next} unless this handler still ` +
+    "acknowledges it; or it was cancelled, replaced or moved meanwhile"
+  );
 }
 
 function newMemberName(): string {

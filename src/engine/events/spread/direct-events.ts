@@ -1,6 +1,6 @@
 /** What each process of several sends straight to the shard of a partition: events, and answers. */
-import { CronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
+import { notFound } from "../../../models/events/deliveries/delivery-errors.ts";
 import { claimedOrigin } from "../../../models/events/groups/delivery-id.ts";
 import { movedAway } from "../../../models/events/topics/topic.ts";
 import { activeTrace } from "../../../ports/trace-context.ts";
@@ -129,6 +129,6 @@ export class DirectEvents extends EventsService {
     await places.catchUp();
     const topic = places.byId(topicId);
     if (topic !== undefined) throw movedAway(topic.name);
-    throw new CronosError("NOT_FOUND", "Delivery is unknown: its event is settled or was moved");
+    throw notFound();
   }
 }

@@ -340,6 +340,7 @@ function batchEnd(pending: readonly Pending[], from: number): number {
 }
 
 function notOut(): CronosError {
-  const text = "Delivery is not in progress: its events are settled or queued again";
+  const text =
+    "Delivery is not in progress: its events are settled, queued again, cancelled or replaced";
   return new CronosError("NOT_FOUND", text);
 }
