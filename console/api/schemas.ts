@@ -77,8 +77,8 @@ export interface Group { group: string; topic: string; partitions: readonly numb
     dead?: number | undefined; oldestDueAt?: number | undefined;
     oldestDueAts?: Readonly<Record<string, number>> | undefined; totals?: { acknowledged: number;
     failed: number; died: number } | undefined; lastAckAt?: number | undefined;
-    memberCount?: number | undefined; members?: readonly ({ id: string; protocol: string;
-    address?: string | undefined; credits: number; out: number;
+    nextStartAt?: number | undefined; memberCount?: number | undefined; members?: readonly ({
+    id: string; protocol: string; address?: string | undefined; credits: number; out: number;
     lastAckAt?: number | undefined })[] | undefined }
 
 export interface FoundEvent { topic: string; id: string; at: number; payload?: string | undefined;

@@ -27,6 +27,7 @@ export interface GroupAnswer extends Backlog {
     readonly failed: number;
     readonly died: number;
   };
+  readonly nextStartAt?: number;
   readonly memberCount?: number;
   readonly members?: readonly { readonly credits: number }[];
 }

@@ -70,3 +70,15 @@ test("a schedule that skips runs names the groups that it waits for, and the rem
     "Schedule skipped of t skips runs: group held is paused. Resume it",
   ]);
 });
+
+test("a group whose events wait long for its rate needs attention at once", () => {
+  const group = { group: "g", topic: "t", paused: false, memberCount: 1, oldestDueAt: 0 };
+  const groups = [
+    { ...group, waiting: 6, nextStartAt: 7_202_000 },
+    { ...group, waiting: 6, nextStartAt: 3000 },
+    { ...group, waiting: 0, nextStartAt: 7_202_000 },
+  ];
+  assert.deepEqual(attentionOf({ readiness: { ready: true }, groups }, 2000), [
+    "Group g of t is 2s behind, with 6 events: rate used up, next start in 2h",
+  ]);
+});

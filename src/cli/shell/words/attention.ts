@@ -30,11 +30,11 @@ export function attentionOf(findings: Findings, now: number): string[] {
   const { groups = [], schedules = [], limits = [], errors = [] } = findings;
   const lines = [...ofServer(findings), ...blockedSchedules(findings), ...unserved(findings, now)];
   const ageOf = ({ oldestDueAt = now }: GroupAnswer): number => now - oldestDueAt;
-  const late = groups.filter((group) => ageOf(group) > LATE_MS);
+  const late = groups.filter((group) => ageOf(group) > LATE_MS || waitsForRate(group, now));
   for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
     const { group, topic, waiting = 0, out = 0 } = answer;
     const behind = `is ${spanText(ageOf(answer))} behind, with ${counted(waiting + out, "event")}`;
-    const why = healthText({ answer });
+    const why = healthText({ answer }, now);
     lines.push(`Group ${group} of ${topic} ${behind}${why === "" ? "" : `: ${why}`}`);
   }
   for (const { name, topic, paused, nextAt = now } of schedules) {
@@ -53,6 +53,11 @@ export function attentionOf(findings: Findings, now: number): string[] {
     lines.push(`${counted(count, "dead letter")} in ${topic}, ${last}: ${pattern}`);
   }
   return lines;
+}
+
+/** Its events are certain to be late, even if they have only just become due. */
+function waitsForRate({ waiting = 0, nextStartAt = 0 }: GroupAnswer, now: number): boolean {
+  return waiting > 0 && nextStartAt - now > LATE_MS;
 }
 
 function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): string[] {

@@ -11,9 +11,12 @@ test("healthText() says why a group is behind", () => {
     [{}, [20, 5, 0], "grows by 15/s"],
     [{}, [5, 10, 0], "caught up in 2m"],
     [{ members: [{ credits: 0 }] }, [0, 0, 0], "workers are full"],
+    [{ nextStartAt: 7_200_000 }, [5, 10, 0], "rate used up, next start in 2h"],
+    [{ nextStartAt: 7_200_000, memberCount: 0 }, [0, 0, 0], "no workers"],
+    [{ nextStartAt: 7_200_000, waiting: 0 }, [0, 0, 0], ""],
   ] as const;
   for (const [more, [fired, acknowledged, failed], expected] of cases) {
     const pace = { fired, acknowledged, failed };
-    assert.equal(healthText({ answer: { ...group, ...more }, pace }), expected);
+    assert.equal(healthText({ answer: { ...group, ...more }, pace }, 0), expected);
   }
 });

@@ -25,21 +25,24 @@ export const groupColumns: readonly Column<GroupRow>[] = [
   { name: "done", shown: ({ pace }) => textIf(pace?.acknowledged, rateText), isRight: true },
   countColumn("dead", ({ answer }) => answer.dead),
   countColumn("workers", ({ answer }) => answer.memberCount),
-  { name: "", shown: healthText },
+  { name: "", shown: (row) => healthText(row) },
 ];
 
 /** Why it is behind, or how that changes; nothing if all is well. */
-export function healthText({ answer, pace }: GroupRow): string {
-  const { paused, waiting = 0, out = 0, memberCount = 0, members = [] } = answer;
+export function healthText({ answer, pace }: GroupRow, now = Date.now()): string {
+  const { paused, waiting = 0, out = 0, memberCount = 0, members = [], nextStartAt } = answer;
   if (paused) return "paused";
   if (pace !== undefined && pace.failed > 0 && pace.acknowledged === 0) {
     return "every answer is an error";
   }
   if (waiting === 0) return "";
-  const gain = pace === undefined ? 0 : pace.acknowledged - pace.fired;
-  if (gain > 0) return `caught up in ${spanText((waiting / gain) * 1000)}`;
   // Those that take events with EVENT.TAKE are no members while they work.
   if (memberCount === 0 && out === 0 && !pace?.acknowledged) return "no workers";
+  if (nextStartAt !== undefined) {
+    return `rate used up, next start in ${spanText(nextStartAt - now)}`;
+  }
+  const gain = pace === undefined ? 0 : pace.acknowledged - pace.fired;
+  if (gain > 0) return `caught up in ${spanText((waiting / gain) * 1000)}`;
   if (gain < 0) return `grows by ${rateText(-gain)}`;
   return members.length > 0 && members.every(({ credits }) => credits === 0)
     ? "workers are full"

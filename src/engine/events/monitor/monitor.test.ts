@@ -33,6 +33,31 @@ test("a group's standing has what waits, what is out, and the age of the oldest"
   assert.deepEqual(last?.totals, { acknowledged: 3, failed: 1, died: 0 });
 });
 
+test("a group's standing says when a rate that is used up allows the next start", async (t) => {
+  const db = await EngineFixture.start(t);
+  const limit = (events: number) => {
+    return db.events.limitGroup("g", topic, { rate: { events, perMs: 100_000 } });
+  };
+  const next = async () => (await monitorOf(db).groups([{ topic, group: "g" }]))[0]?.nextStartAt;
+  await limit(2);
+  const inbox = await db.subscribe();
+  await db.publish("a");
+  await db.advance(5000);
+  assert.equal(await next(), undefined);
+  await inbox.ackAll();
+  await db.publish("b");
+  await db.publish("c");
+  await inbox.ackAll();
+  // A start counts for up to a hundredth longer than the period.
+  assert.equal(await next(), T0 + 101_000);
+  await limit(1);
+  assert.equal(await next(), T0 + 106_000);
+  await db.advance(100_999);
+  assert.deepEqual(inbox.ids, []);
+  await db.advance(1);
+  assert.deepEqual(inbox.ids, ["c"]);
+});
+
 test("a topic without groups has all that fired waiting, but for what was cancelled", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("gone");

@@ -29,6 +29,8 @@ export interface GroupStanding extends Backlog {
   /** Since the database was opened. */
   readonly totals: Readonly<Group["totals"]>;
   readonly lastAckAt: number | undefined;
+  /** While its rate is used up: when the next event may start. */
+  readonly nextStartAt: number | undefined;
   readonly memberCount: number;
   readonly members: readonly MemberStanding[];
 }
@@ -65,6 +67,7 @@ export function groupStanding({ shard: { tip } }: MonitorParts, group: Group): G
     oldestDueAts,
     totals: { ...group.totals },
     lastAckAt: group.acknowledgedAt,
+    nextStartAt: group.limiter?.nextStartAt(),
     memberCount: group.members.size,
     members,
   };

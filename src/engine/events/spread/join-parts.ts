@@ -69,6 +69,7 @@ export function joinGroupStandings(one: GroupStanding, other: GroupStanding): Gr
     oldestDueAts: { ...one.oldestDueAts, ...other.oldestDueAts },
     totals: addedUp(one.totals, [other.totals], ["acknowledged", "failed", "died"]),
     lastAckAt: latest(one.lastAckAt, other.lastAckAt),
+    nextStartAt: latest(one.nextStartAt, other.nextStartAt),
     memberCount: Math.max(members.length, one.memberCount, other.memberCount),
     members: members.slice(0, MEMBERS_MAX),
   };

@@ -48,6 +48,11 @@ export class Gate implements Sleeper {
   /** When time alone gives it room again; Infinity: an event in work must end first. */
   opensAt(now: number): number {
     if (this.inWork >= this.#concurrency) return Number.POSITIVE_INFINITY;
+    return this.rateOpensAt(now);
+  }
+
+  /** When its rate allows the next start, whatever is in work. */
+  rateOpensAt(now: number): number {
     return this.#window?.opensAt(now) ?? now;
   }
 

@@ -88,6 +88,13 @@ export class Limiter {
     return 0;
   }
 
+  /** While the rate of the group is used up: when it allows the next start, by the wall clock. */
+  nextStartAt(): number | undefined {
+    const { now, wall } = this.#hooks.time();
+    const opensAt = Math.max(this.#closedUntil, this.#whole.rateOpensAt(now));
+    return opensAt > now ? Math.ceil(wall + opensAt - now) : undefined;
+  }
+
   /** Whether an event with this key may begin now; if not, the key is ready when one may. */
   admits(key: string | undefined): boolean {
     if (key === undefined || this.#tag === undefined) return true;

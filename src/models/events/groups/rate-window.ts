@@ -72,9 +72,14 @@ export class RateWindow {
 
   /** When there is room again. */
   opensAt(now: number): number {
-    if (this.room(now) > 0) return now;
-    const [first] = this.#entries;
-    return first === undefined ? now : first.end + this.limit.perMs;
+    let room = this.room(now);
+    if (room > 0) return now;
+    // After a limit was lowered, several entries may have to leave.
+    for (const { end, count } of this.#entries) {
+      room += count;
+      if (room > 0) return end + this.limit.perMs;
+    }
+    return now;
   }
 
   begin(now: number): void {

@@ -53,6 +53,7 @@ export const groupStandingFields = {
     ),
   ),
   lastAckAt: at("When a member last acknowledged"),
+  nextStartAt: at("While the group's rate is used up: when the next event may start"),
   memberCount: optional(integer()),
   members: optional(array(Member, { description: "The first 100" })),
 };
