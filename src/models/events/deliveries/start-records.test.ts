@@ -8,7 +8,7 @@ import { RETURN_MS } from "./leases.ts";
 
 const day = 86_400_000;
 const twoPerDay = { events: 2, perMs: day };
-const meta = { k: "ann" };
+const meta = { k: "ann", partition_key: "ann" };
 const onePerKey = { perKey: { tag: "k", concurrency: 1 } };
 /** A consumer that comes back after a restart. */
 const returning = { subscriptionId: "s", heldIds: [] };
@@ -87,10 +87,19 @@ for (const limits of [{ rate: twoPerDay }, { perKey: { tag: "k", rate: twoPerDay
     db.log.release();
     await released;
     await db.restart();
-    assert.deepEqual([inbox.ids, (await db.subscribe()).attempts], [[], [1, 1]]);
+    const { ids, attempts } = await db.subscribe();
+    assert.deepEqual([inbox.ids, ids, attempts], [[], ["a", "b"], [1, 1]]);
     // These two were sent.
     await db.restart();
     assert.deepEqual((await db.subscribe()).ids, []);
+  });
+
+  test(`events that were not sent keep their place before later ones: ${name}`, async (t) => {
+    const { db, inbox } = await heldBack(t, limits);
+    const released = inbox.subscription.release();
+    db.log.release();
+    await released;
+    assert.deepEqual((await db.subscribe()).ids, ["a", "b"]);
   });
 
   test(`a start that waits for the log during close() is sent or refunded: ${name}`, async (t) => {

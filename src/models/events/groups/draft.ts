@@ -7,6 +7,7 @@
  * Events whose key is at its limit are parked: they get rows of their own, and those after them
  * are looked at.
  */
+import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, TakenRetry, TakenSpan } from "./group.ts";
@@ -76,6 +77,14 @@ export class Draft implements DeliveryContent {
       if (!this.isEmpty || !this.#canPark) return;
       if (!limiter.admits(key)) continue;
       const retry = at.parked.take(this.#shard.tip, key);
+      if (retry !== undefined && this.#followsQueued(at, retry)) {
+        at.parked.giveBack(retry);
+        // Only this one: the events after it in the queue are later than the parked one.
+        const span = must(at.take(1));
+        if (this.#addEvents(at, span)) this.spans.push({ at, span });
+        this.#isFull = true;
+        return;
+      }
       if (retry !== undefined) this.#addAlone(at, retry);
       if (!at.parked.hasKey(key)) limiter.lookAgain(key);
     }
@@ -96,6 +105,12 @@ export class Draft implements DeliveryContent {
   get #canPark(): boolean {
     const { spans, retries } = this.parked;
     return spans.length + retries.length < PARKED_EVENTS && this.#parkedBytes < PARKED_BYTES;
+  }
+
+  /** Whether an earlier event is queued: it was delivered, and came back without an attempt. */
+  #followsQueued(at: GroupPartition, parked: Retry): boolean {
+    if (at.nextOffset > parked.offset) return false;
+    return at.nextDue <= (readRetry(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
   }
 
   #addAlone(at: GroupPartition, retry: Retry): void {

@@ -167,6 +167,11 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return this.#spans.firstQueued()?.due ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Offset of that event; Infinity when none is queued. */
+  get nextOffset(): number {
+    return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The next queued events, at most `countMax`, as one span that is now out. */
   take(countMax: number): GroupSpan | undefined {
     return this.#spans.take(countMax);
