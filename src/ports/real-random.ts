@@ -9,13 +9,9 @@ export class RealRandom implements Random {
   #used = blockBytes;
 
   next(): number {
-    if (this.#used + 8 > blockBytes) {
-      randomFillSync(this.#block);
-      this.#used = 0;
-    }
-    const high = this.#block.readUInt32LE(this.#used);
-    const low = this.#block.readUInt32LE(this.#used + 4);
-    this.#used += 8;
+    const at = this.#draw(8);
+    const high = this.#block.readUInt32LE(at);
+    const low = this.#block.readUInt32LE(at + 4);
     // 53 bits: what a double can hold.
     return (high * 0x200000 + (low >>> 11)) / 2 ** 53;
   }
@@ -25,6 +21,20 @@ export class RealRandom implements Random {
   }
 
   bytes(count: number): Uint8Array {
-    return randomFillSync(new Uint8Array(count));
+    const bytes = new Uint8Array(count);
+    if (count > blockBytes / 16) return randomFillSync(bytes);
+    const at = this.#draw(count);
+    this.#block.copy(bytes, 0, at, at + count);
+    return bytes;
+  }
+
+  /** Where `count` unused bytes are in the block. */
+  #draw(count: number): number {
+    if (this.#used + count > blockBytes) {
+      randomFillSync(this.#block);
+      this.#used = 0;
+    }
+    this.#used += count;
+    return this.#used - count;
   }
 }
