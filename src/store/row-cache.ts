@@ -14,6 +14,7 @@
  * changed() for a row, clear() for a range.
  * Memory is taken as it is used: ring and slots double when the ring is full for the first time.
  */
+import { allocate } from "../base/allocate.ts";
 import type { Key } from "../base/key.ts";
 import type { Entry } from "./memtable.ts";
 
@@ -58,7 +59,7 @@ export class RowCache {
     const length = ring.readUInt16LE(at + 2) - 1;
     if (length < 0) return null;
     const start = at + headBytes + key.length;
-    const value = Buffer.allocUnsafe(length);
+    const value = allocate(length);
     if (length > loopBytesMax) ring.copy(value, 0, start, start + length);
     else for (let i = 0; i < length; i++) value[i] = ring[start + i] as number;
     return value;

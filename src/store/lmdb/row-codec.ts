@@ -13,6 +13,7 @@
  * copy, while the library's own binary encoding makes an ArrayBuffer for every key and value.
  */
 import { crc32 } from "node:zlib";
+import { allocate } from "../../base/allocate.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -84,7 +85,7 @@ export class RowCodec {
   /** The stored form of a row's value. */
   store(key: Key, value: Uint8Array): Buffer {
     const { length } = value;
-    const stored = Buffer.allocUnsafe(length + rowChecksumBytes);
+    const stored = allocate(length + rowChecksumBytes);
     stored.set(value);
     stored.writeUInt32LE(checksumOf(key, value), length);
     return stored;
@@ -113,7 +114,7 @@ export class RowCodec {
     const length = size - rowChecksumBytes;
     if (length < 0) return undefined;
     const read = must(this.#read);
-    const value = Buffer.allocUnsafe(length);
+    const value = allocate(length);
     copyBytes(read, value, length);
     const stored =
       (byteAt(read, length) |

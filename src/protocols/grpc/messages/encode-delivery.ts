@@ -11,6 +11,7 @@
  * last value of a field, so these three stand even if the publisher had set them; for that reason
  * they are written when they are 0, too.
  */
+import { allocate } from "../../../base/allocate.ts";
 import {
   bytesField,
   varintSize,
@@ -43,7 +44,7 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
     return Buffer.concat([bytesField(2, delivery.deliveryId), bytesField(6, delivery.revoked)]);
   }
   const { deliveryId, attempt, ackTimeoutMs, events } = delivery;
-  const out = Buffer.allocUnsafe(deliverySize(delivery));
+  const out = allocate(deliverySize(delivery));
   const idBytes = Buffer.byteLength(deliveryId);
   out[0] = deliveryIdTag;
   let at = writeVarint(out, 1, idBytes);

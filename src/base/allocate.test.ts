@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { allocate } from "./allocate.ts";
+
+test("allocate() gives aligned buffers of the size that share no byte", () => {
+  const sizes = Array.from({ length: 250 }, (_, at) => (at * 997) % 20_000);
+  const buffers = sizes.map((size, at) => allocate(size).fill(at));
+  for (const [at, buffer] of buffers.entries()) {
+    assert.deepEqual(buffer, Buffer.alloc(sizes[at] ?? 0, at));
+    assert.equal(buffer.byteOffset % 8, 0);
+  }
+});
