@@ -33,6 +33,8 @@ import { fencedError } from "./take-over.ts";
 const retryMsMin = 20;
 /** Also how long after the election of a new leader appends may begin to flow again. */
 const retryMsMax = 250;
+/** Longer than a server that was cut off takes itself for the leader of the stream. */
+const shortMsMax = 20_000;
 
 /**
  * Most unacknowledged bytes, unless a single record is larger. More would wait in the servers'
@@ -78,6 +80,8 @@ export class AppendQueue {
   readonly #entries: QueueEntry[] = [];
   #unansweredBytes = 0;
   #isDoubtful = false;
+  /** Since when the stream seems to end before messages that it has acknowledged. */
+  #shortSince: number | undefined;
   #onEmpty: (() => void) | undefined;
 
   constructor(options: AppendQueueOptions) {
@@ -159,6 +163,7 @@ export class AppendQueue {
   #takeOldest(): void {
     const entry = this.#entries.shift();
     assert(entry !== undefined, "The oldest append must be in the queue");
+    this.#shortSince = undefined;
     this.#options.onDurable(entry.record, this.#options.clock.monotonic() - entry.queuedAt);
     entry.resolve();
     if (this.#entries.length === 0) this.#onEmpty?.();
@@ -197,9 +202,10 @@ export class AppendQueue {
     for (;;) {
       const oldest = this.#entries[0];
       if (oldest?.sending === undefined) return undefined;
-      // No answer is treated like a missing message: look again later.
+      // No answer is treated like a missing message: look again later. Only the leader is asked:
+      // after a partition, another copy may have a message that the majority has not.
       const message = await this.#options.stream
-        .get(oldest.record.sequence, "any")
+        .get(oldest.record.sequence, "leader")
         .catch(() => null);
       if (this.#entries[0] !== oldest) return undefined;
       if (message === null) return this.#removal(oldest.record);
@@ -212,8 +218,19 @@ export class AppendQueue {
   /** Only another writer removes what was not acknowledged here: no look back will ever show it. */
   async #removal({ sequence }: OutgoingRecord): Promise<CronosError | undefined> {
     const state = await this.#options.stream.state().catch(() => undefined);
-    if (state === undefined || state.firstSequence <= sequence) return undefined;
+    if (state === undefined) return undefined;
+    if (state.lastSequence < sequence - 1) return this.#loss(state.lastSequence);
+    this.#shortSince = undefined;
+    if (state.firstSequence <= sequence) return undefined;
     return this.#unknownError("another writer has taken over the stream and removed its records");
+  }
+
+  /** Acknowledged messages seem to be gone, and nothing can be stored after them. */
+  #loss(lastSequence: number): CronosError | undefined {
+    const now = this.#options.clock.monotonic();
+    if (now - (this.#shortSince ??= now) < shortMsMax) return undefined;
+    const problem = "acknowledged messages after it are gone";
+    return streamCorruption(this.#options.stream.name, lastSequence, problem);
   }
 
   #mismatch(record: OutgoingRecord, message: StreamMessage): CronosError | undefined {
