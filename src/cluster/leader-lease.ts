@@ -31,6 +31,8 @@ const OLD_HOLD_MS = 5_000;
 const MORE_THAN_HELD = 1.1;
 /** A look that is answered so long after the one before: the stream had no leader meanwhile. */
 const SILENCE_MS = 1_000;
+/** A stream that ends before a known claim for so long has lost it; else a server was behind. */
+const LOST_MS = 3_000;
 const GIVE_BACK_TRIES = 2;
 /** Claims that are kept; only the last one matters. */
 const KEPT_CLAIMS = 64;
@@ -65,7 +67,7 @@ export interface LeaderLeaseOptions {
 
 export class LeaderLease implements Leadership {
   readonly #options: LeaderLeaseOptions;
-  readonly #process: string;
+  #process: string;
   readonly #deadlines: Deadlines;
   #seen: SeenClaim;
   /** When the claim that holds was sent, by both clocks; undefined: none of ours does. */
@@ -76,10 +78,12 @@ export class LeaderLease implements Leadership {
   #ends = 0;
   /** Since when looks are answered without a gap, and the last one; monotonic. */
   #answered: { readonly since: number; readonly last: number };
+  /** Since when the stream seems to end before the newest known claim; monotonic. */
+  #shortSince: number | undefined;
 
   constructor(options: LeaderLeaseOptions) {
     this.#options = options;
-    this.#process = Buffer.from(options.random.bytes(8)).toString("hex");
+    this.#process = newProcess(options.random);
     this.#deadlines = options.deadlines ?? defaultDeadlines;
     const seenAt = options.clock.monotonic();
     this.#seen = { ...noClaim, holdMs: 0, sequence: 0, seenAt };
@@ -130,14 +134,36 @@ export class LeaderLease implements Leadership {
   /** Looks whether there is a newer claim. Throws UNAVAILABLE. */
   async look(): Promise<void> {
     const { stream, clock } = this.#options;
+    const known = this.#seen.sequence;
     const { lastSequence } = await stream.state();
     const last = clock.monotonic();
     const wasSilent = last - this.#answered.last > SILENCE_MS;
     this.#answered = { since: wasSilent ? last : this.#answered.since, last };
-    if (lastSequence <= this.#seen.sequence) return;
+    if (lastSequence < known) return this.#endsEarly(last);
+    if (lastSequence <= this.#seen.sequence && this.#shortSince === undefined) return;
     const message = await stream.get(lastSequence, "leader");
     // Purged, or not there yet: the next look tells.
-    if (message !== null) this.#saw(lastSequence, claimOf(message.data));
+    if (message === null) return;
+    const claim = claimOf(message.data);
+    // A stream that lost claims may have grown to the same length again.
+    const { sequence, process } = this.#seen;
+    if (lastSequence === sequence && claim.process !== process) this.#forget();
+    this.#shortSince = undefined;
+    this.#saw(lastSequence, claim);
+  }
+
+  #endsEarly(now: number): void {
+    this.#shortSince ??= now;
+    if (now - this.#shortSince >= LOST_MS) this.#forget();
+  }
+
+  /** The servers have lost claims, and maybe records: a leader must take the log over again. */
+  #forget(): void {
+    this.end();
+    this.#process = newProcess(this.#options.random);
+    this.#shortSince = undefined;
+    // Another node may hold the lease by one of the lost claims.
+    this.#seen = { ...this.#seen, sequence: 0, seenAt: this.#options.clock.monotonic() };
   }
 
   /** Takes the lease with an epoch above `above` if it is free; tells whether it is held now. */
@@ -198,6 +224,8 @@ export class LeaderLease implements Leadership {
   /** Tells whether the claim is known to be stored. */
   async #publish(claim: Claim): Promise<boolean> {
     const { stream } = this.#options;
+    // The condition on the sequence would say nothing about the claim before.
+    if (this.#shortSince !== undefined) return false;
     const sequence = this.#seen.sequence + 1;
     const outcome = await stream.publish(sequence, 0, Buffer.from(JSON.stringify(claim)));
     if (outcome.kind !== "stored") return false;
@@ -213,6 +241,10 @@ export class LeaderLease implements Leadership {
 }
 
 const noClaim = { node: "", process: "", epoch: epoch(0) };
+
+function newProcess(random: Random): string {
+  return Buffer.from(random.bytes(8)).toString("hex");
+}
 
 function claimOf(data: Buffer): Claim {
   const claim = JSON.parse(data.toString()) as Record<keyof Claim, unknown>;
