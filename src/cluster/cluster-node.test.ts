@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { memoryStateFile } from "../../test/support/memory-state-file.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
@@ -36,7 +37,9 @@ class World {
       leases: this.leases.connect(calm),
       peers: this.network.connect(name, calm.clock),
       base: openMemoryTree(new MemoryTreeStorage()),
-      copyPlace: { read: async () => undefined, write: async () => {}, remove: async () => {} },
+      copyPlace: memoryStateFile(),
+      historyFile: memoryStateFile(),
+      setAside: async () => "aside",
       memtableBytesMax: 10_000,
       lead: async (log, parts) => {
         const { base } = parts.replica;

@@ -4,7 +4,8 @@
  *
  *   joining ──> following ── lease taken ──> taking over ──> leading
  *      ^          │   ^                           │             │
- *      └ trimmed ─┘   └─ lease lost, or fenced, or failed, or handed over
+ *      ├ trimmed ─┤   └─ lease lost, or fenced, or failed, or handed over
+ *      └ diverged ┘ the log has lost records of this node (divergence.ts)
  *
  * The rows (a Replica) stay open all the time; a follower and what leads have them in turn. What
  * leads is made by the owner of the node (`lead`): it opens a shard on the replica, and whatever it
@@ -14,6 +15,7 @@ import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
+import { hasDiverged } from "../log/jetstream/own-history.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Log, LogRecord } from "../log/log.ts";
@@ -21,13 +23,13 @@ import type { Timer } from "../ports/clock.ts";
 import { Follower } from "../shard/follower.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { FollowServers, noRows } from "./follow-servers.ts";
-import { openReplica } from "../shard/replica.ts";
-import type { Replica } from "../shard/replica.ts";
 import type { Snapshot } from "../store/base-tree.ts";
+import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
-import { copyRows, throttled } from "./copy-rows.ts";
 import { defaultDeadlines } from "./deadlines.ts";
+import { Divergence } from "./divergence.ts";
 import { findSuccessor } from "./find-successor.ts";
+import { NodeRows } from "./node-rows.ts";
 import { nodeViews } from "./node-views.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import { LogHolds } from "./log-holds.ts";
@@ -62,15 +64,13 @@ export class ClusterNode {
   readonly #lease: LeaderLease;
   readonly #members: Members;
   readonly #holds = new LogHolds();
-  #replica: Replica;
+  readonly #rows: NodeRows;
+  readonly #divergence: Divergence;
   #role: Role = "following";
   /** The log while this node leads. */
   #log: Log | undefined;
   #leader: Leader | undefined;
   #follower: Follower | undefined;
-  #mustCopy = false;
-  /** The rows are of one moment from this record on. */
-  #wholeFrom = 0;
   /** The lease was taken, and nothing came of it yet. */
   #isElected = false;
   #epochSeen = 0;
@@ -84,6 +84,7 @@ export class ClusterNode {
   #isTaking = false;
   /** The node that is to lead instead of this one. */
   #next: string | undefined;
+  #stopPassingOn: (() => void) | undefined;
   #isClosed = false;
   readonly #servers: FollowServers;
   readonly #disk: DiskWatch;
@@ -92,28 +93,30 @@ export class ClusterNode {
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
 
-  private constructor(options: ClusterNodeOptions, isCopying: boolean) {
+  private constructor(options: ClusterNodeOptions, rows: NodeRows) {
     this.#options = options;
-    const { base, clock, name, peers, memtableBytesMax } = options;
+    const { base, clock, name, peers } = options;
     this.#timeoutMs = (options.deadlines ?? defaultDeadlines).timeoutMs;
     this.#lease = new LeaderLease({ ...options, stream: options.leases, node: name });
     this.#members = new Members(clock, name, this.#timeoutMs);
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);
     this.#backOff = new TakeoverBackOff(clock);
-    this.#replica = openReplica(base, memtableBytesMax);
-    this.#mustCopy = isCopying;
+    this.#rows = rows;
+    this.#divergence = new Divergence(options, rows, this.#members);
     peers.onNews((news) => this.#members.hear(news));
     peers.onQuestion(async (question) => {
       const request = requestOf(question);
-      return request ? answerRequest(() => this.#answer(request)) : pageOf(base, question);
+      if (request) return answerRequest(() => this.#answer(request));
+      this.#assertCopyable();
+      return pageOf(base, question, rows.history.newest);
     });
     void this.#tick();
     this.#running = this.#run();
   }
 
   static async start(options: ClusterNodeOptions): Promise<ClusterNode> {
-    return new ClusterNode(options, (await options.copyPlace.read()) !== undefined);
+    return new ClusterNode(options, await NodeRows.open(options));
   }
 
   get role(): Role {
@@ -137,7 +140,7 @@ export class ClusterNode {
 
   /** The newest record that this node has. */
   get index(): LogIndex {
-    return this.#log?.head ?? this.#replica.index;
+    return this.#log?.head ?? this.#rows.replica.index;
   }
 
   /** How many records others are known to have that this node has not. */
@@ -176,6 +179,7 @@ export class ClusterNode {
   }
 
   get #shownRole(): NodeView["role"] {
+    if (this.#role === "following" && !this.#rows.isChecked) return "joining";
     const isPaused = this.#role === "leading" && !this.#lease.isHeld && this.#lease.isOurs;
     return isPaused ? "paused" : this.#role;
   }
@@ -188,7 +192,7 @@ export class ClusterNode {
 
   /** What a follower has, which may be old; undefined while it has nothing whole. */
   snapshot(): Snapshot | undefined {
-    return this.#replica.index < this.#wholeFrom ? undefined : this.#follower?.snapshot();
+    return this.#rows.isWhole && this.#rows.isChecked ? this.#follower?.snapshot() : undefined;
   }
 
   /**
@@ -196,12 +200,16 @@ export class ClusterNode {
    * UNAVAILABLE while the node copies the rows.
    */
   holdLog(after: number = this.#options.base.appliedIndex): HeldLog {
-    const { name, log: stream } = this.#options;
-    if (this.#mustCopy) {
-      throw new CronosError("UNAVAILABLE", `Node ${name} still copies the rows of another one`);
-    }
+    this.#assertCopyable();
+    const [stream, { wholeFrom }] = [this.#options.log, this.#rows];
     const newest = Math.max(this.index, this.#members.newestIndex);
-    return { stream, wholeFrom: this.#wholeFrom, newest, release: this.#holds.add(after) };
+    return { stream, wholeFrom, newest, release: this.#holds.add(after) };
+  }
+
+  #assertCopyable(): void {
+    if (this.#rows.mayBeCopied) return;
+    const state = this.#rows.mustCopy ? "still copies the rows of another one" : "is not in sync";
+    throw new CronosError("UNAVAILABLE", `Node ${this.#options.name} ${state}`);
   }
 
   /** Ends in order: another node can lead at once. */
@@ -210,12 +218,12 @@ export class ClusterNode {
     this.#interrupt();
     await this.#running;
     this.#timer?.cancel();
+    this.#stopPassingOn?.();
     await this.#servers.closed();
     this.#options.peers.close();
-    const isWhole = !this.#mustCopy && this.#replica.index >= this.#wholeFrom;
-    if (isWhole && this.#role !== "stopped") {
-      await this.#options.onRowsLeft?.(this.#replica);
-      await this.#forgetCopy();
+    if (this.#rows.isWhole && this.#role !== "stopped") {
+      await this.#options.onRowsLeft?.(this.#rows.replica, this.#rows.history);
+      await this.#rows.forgetCopy();
     }
     this.#become("stopped");
   }
@@ -292,7 +300,7 @@ export class ClusterNode {
   async #run(): Promise<void> {
     while (!this.#isClosed && this.#role !== "stopped") {
       try {
-        if (this.#mustCopy) await this.#copy();
+        if (this.#rows.mustCopy) await this.#copy();
         else await this.#follow();
         if (this.#isElected) await this.#lead();
       } catch (error) {
@@ -303,12 +311,19 @@ export class ClusterNode {
 
   async #failed(error: CronosError): Promise<void> {
     if (this.#isClosed) return;
-    this.#options.onError?.(error);
+    if (hasDiverged(error)) {
+      this.#rows.isChecked = false;
+      this.#become("diverged");
+      await this.#guard(() => this.#divergence.handle(error));
+    } else this.#options.onError?.(error);
     await this.#pause(RETRY_MS);
   }
 
   #become(role: Role): void {
     if (role === this.#role) return;
+    // Without rows it still passes clients on, and answers for its status.
+    if (!lacksRows(role)) this.#stopPassingOn?.();
+    else if (!lacksRows(this.#role)) this.#stopPassingOn = this.#servers.serve(noRows);
     this.#role = role;
     this.#options.onRole?.(role);
   }
@@ -325,28 +340,20 @@ export class ClusterNode {
 
   async #copy(): Promise<void> {
     this.#become("joining");
-    const { base, copyPlace, peers, memtableBytesMax } = this.#options;
     // Others tell of themselves at each tick.
     for (let waits = 0; this.#nodeWithRows === undefined && waits < HEAR_TICKS; waits++) {
       await this.#pause(TICK_MS);
       if (this.#isClosed) return;
     }
-    const stopServing = this.#servers.serve(noRows);
-    const copying = copyRows({
-      base,
-      file: copyPlace,
+    await this.#rows.copy({
       newestIndex: () => this.#members.newestIndex,
-      ask: throttled(this.#options.clock, async (question) => {
+      next: () => {
         if (this.#isClosed) throw new CronosError("CLOSED", "Node is closing");
         const other = this.#nodeWithRows;
         if (other === undefined) throw new CronosError("UNAVAILABLE", "No other node has the rows");
-        return peers.ask(other, question);
-      }),
+        return other;
+      },
     });
-    const place = await copying.finally(stopServing);
-    this.#replica = openReplica(base, memtableBytesMax);
-    this.#wholeFrom = place.wholeFrom;
-    this.#mustCopy = false;
   }
 
   get #nodeWithRows(): string | undefined {
@@ -355,22 +362,29 @@ export class ClusterNode {
 
   async #follow(): Promise<void> {
     const { clock, log: stream } = this.#options;
-    const from = logIndex(this.#replica.index + 1);
-    const source = new StreamFollower({ stream, clock, from });
+    const { replica, history } = this.#rows;
     if (this.#isClosed || this.#isElected) return;
-    const follower = new Follower({
-      ...this.#options,
-      replica: this.#replica,
-      onFlushError: (error) => this.#flushFailed(error),
-    });
+    const onFlushError = (error: CronosError): void => this.#flushFailed(error);
+    const follower = new Follower({ ...this.#options, replica, history, onFlushError });
+    let stopServing: (() => void) | undefined;
+    const serve = (): void => {
+      if (this.#rows.isChecked || this.#role !== "diverged") this.#become("following");
+      if (this.#rows.isChecked && this.#rows.isWhole) stopServing ??= this.#servers.serve(follower);
+    };
+    const onFound = (): void => {
+      if (this.#rows.isChecked) return;
+      this.#rows.isChecked = true;
+      serve();
+      this.#tellOthers();
+    };
+    const from = logIndex(replica.index + 1);
+    const source = new StreamFollower({ stream, clock, from, history, onFound });
     this.#follower = follower;
     this.#interrupt = () => source.close();
-    this.#become("following");
-    let stopServing: (() => void) | undefined;
     try {
       // Who closes it has its reason; the loop of the node finds out.
       while (!source.isClosed) {
-        if (this.#replica.index >= this.#wholeFrom) stopServing ??= this.#servers.serve(follower);
+        serve();
         const records = await source.next().catch((error: unknown) => this.#notInLog(error));
         for (const record of records) {
           await follower.room();
@@ -389,8 +403,7 @@ export class ClusterNode {
   /** If the log does not reach back to what this node has, another one has the rows. */
   async #notInLog(error: unknown): Promise<readonly LogRecord[]> {
     if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
-    await this.#options.copyPlace.remove();
-    this.#mustCopy = true;
+    await this.#rows.discard();
     this.#interrupt();
     return [];
   }
@@ -414,13 +427,14 @@ export class ClusterNode {
       if (this.#isClosed || !this.#lease.isOurs) return;
       const { clock, random, log: stream } = this.#options;
       const onEnd = (): void => this.#interrupt();
-      const log = await openStreamLog({ stream, clock, random, epoch, onEnd });
+      const { replica, history } = this.#rows;
+      const log = await openStreamLog({ stream, clock, random, epoch, onEnd, history });
       this.#log = log;
       // The next look at the log tells that the rows must be copied.
-      if (this.#replica.index + 1 < log.first) return;
+      if (replica.index + 1 < log.first) return;
       this.#leader = await this.#options.lead(log, {
         epoch,
-        replica: this.#replica,
+        replica,
         leadership: this.#lease,
         othersNeedFrom: () => logIndex(this.#holds.oldest(this.#members.neededFrom - 1) + 1),
       });
@@ -484,7 +498,8 @@ export class ClusterNode {
       this.#members.isFull = this.#disk.isFull;
       this.#leaveToOthers();
       this.#tellOthers();
-      await this.#forgetCopy();
+      this.#persist();
+      await this.#rows.forgetCopy();
     });
     if (this.#role === "stopped" || (this.#isClosed && this.#log === undefined)) return;
     const leftMs = startedAt + this.#tickMs - clock.monotonic();
@@ -509,6 +524,12 @@ export class ClusterNode {
     return turnMs(this.#lease, this.#members, this.index);
   }
 
+  #persist(): void {
+    const isEnding = this.#isClosed || this.#next !== undefined;
+    if (isEnding || this.#disk.isFull) return;
+    this.#rows.persist(this.index, this.answers ? this.#leader : this.#follower);
+  }
+
   /** A leader whose disk is full lets another node lead that has room. */
   #leaveToOthers(): void {
     const now = this.#options.clock.monotonic();
@@ -521,9 +542,9 @@ export class ClusterNode {
   #tellOthers(): void {
     const { name, base, peers, addresses = {} } = this.#options;
     const { index, lagMs } = this;
-    const isJoining = this.#mustCopy;
+    const isJoining = !this.#rows.mayBeCopied;
     // All of the log is needed until it is known from where on.
-    const applied = isJoining ? 0 : this.#holds.oldest(base.appliedIndex);
+    const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#shownRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#leads };
     peers.tell(encodeNews({ node: name, index, applied, ...is, ...about }));
@@ -534,7 +555,7 @@ export class ClusterNode {
     this.#asking++;
     try {
       if (this.#leads) await this.#renew();
-      else if (this.#role === "following") await this.#runForLeader();
+      else if (this.#role !== "stopped") await this.#runForLeader();
     } finally {
       this.#asking--;
     }
@@ -563,14 +584,6 @@ export class ClusterNode {
 
   get #mayLead(): boolean {
     const isFree = this.#role === "following" && !this.#isClosed && !this.#isElected;
-    return isFree && this.#backOff.leftMs === 0;
-  }
-
-  /** A copy is over when the base tree has all that its pages were ahead of. */
-  async #forgetCopy(): Promise<void> {
-    const { base, copyPlace } = this.#options;
-    if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
-    await copyPlace.remove();
-    this.#wholeFrom = 0;
+    return isFree && this.#rows.isChecked && this.#backOff.leftMs === 0;
   }
 }

@@ -1,6 +1,12 @@
 /** What a node knows of its cluster, for people and for clients. */
 
-export type Role = "joining" | "following" | "taking over" | "leading" | "stopped";
+/** "diverged": the node has records that the log has lost, so it serves nothing. */
+export type Role = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
+
+/** Whether a node in this role has no rows that it could serve. */
+export function lacksRows(role: NodeView["role"]): boolean {
+  return role === "joining" || role === "diverged";
+}
 
 /** "host:port" at which clients reach a node. */
 export type ClientAddresses = Readonly<Partial<Record<"grpc" | "http" | "resp" | "mongo", string>>>;

@@ -19,7 +19,7 @@ test("Members tells who should lead rather than this node", async () => {
   for (const [index, better] of [[9, 2], [10, 2], [11, 1], [12, 0], [13, 0]] as const) {
     assert.equal(members.betterThan(index), better, `at record ${index}`);
   }
-  assert.equal(members.newestIndex, 50);
+  assert.equal(members.newestIndex, 12, "the rows of a node that joins may be of another history");
   assert.equal(members.betterThan(10, "c"), 1);
   await clock.advance(4_000);
   assert.equal(members.betterThan(0), 0);

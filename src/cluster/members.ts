@@ -21,7 +21,7 @@ export interface News {
   readonly index: number;
   /** It needs the log behind this record: the newest in its base tree, or in a backup of that. */
   readonly applied: number;
-  /** Its rows are not whole: it copies them. */
+  /** Its rows are of no use to others: it copies them, or has not compared them with the log. */
   readonly isJoining: boolean;
   /** It leads, or takes over. */
   readonly leads?: boolean;
@@ -88,7 +88,9 @@ export class Members {
 
   /** The newest record that any node was heard to have. */
   get newestIndex(): number {
-    return Math.max(0, ...Array.from(this.#members.values(), ({ index }) => index));
+    // The rows of a node that joins may be of another history.
+    const indexes = Array.from(this.#members.values(), (each) => (each.isJoining ? 0 : each.index));
+    return Math.max(0, ...indexes);
   }
 
   /**

@@ -1,5 +1,6 @@
 /** What a node of a cluster is started with. */
 import type { CronosError } from "../base/errors.ts";
+import type { OwnHistory, RecordMark } from "../log/jetstream/own-history.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -13,11 +14,14 @@ import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Peers } from "./peers.ts";
+import type { StateFile } from "./state-file.ts";
 
 /** What serves while the node leads. */
 export interface Leader {
   /** Makes it short to lead after this one; it goes on. */
   prepare?(): Promise<void>;
+  /** Writes the rows that are in memory to the base tree. */
+  flush?(): Promise<void>;
   /** Ends it, with the shard and the log; the replica's base tree stays open. */
   close(): Promise<void>;
 }
@@ -35,6 +39,10 @@ export interface ClusterNodeOptions {
   /** Stays open when the node is closed. */
   readonly base: BaseTree;
   readonly copyPlace: CopyPlaceFile;
+  /** See history.ts. */
+  readonly historyFile: StateFile<RecordMark>;
+  /** Keeps a copy of the base tree before it is replaced; resolves with the name of its place. */
+  readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
   readonly disk?: DiskSpace | undefined;
   /** Where clients reach this node. */
@@ -43,7 +51,7 @@ export interface ClusterNodeOptions {
   /** Serves what the node has while it follows. Closing it does not delay a takeover. */
   readonly follow?: (rows: FollowedRows) => Promise<Leader>;
   /** Given the rows when the node ends in order, for whoever has them next. */
-  readonly onRowsLeft?: (replica: Replica) => Promise<void>;
+  readonly onRowsLeft?: (replica: Replica, history: OwnHistory) => Promise<void>;
   readonly onRole?: (role: Role) => void;
   /** Told when a node that leads stops to answer without a lease, and when it goes on. */
   readonly onPause?: (isPaused: boolean) => void;

@@ -8,7 +8,7 @@ export function nodeViews(
   members: Pick<Members, "all" | "newestIndex">,
   leader: string | undefined,
 ): readonly NodeView[] {
-  const newest = Math.max(own.index, members.newestIndex);
+  const newest = Math.max(own.role === "diverged" ? 0 : own.index, members.newestIndex);
   const others = members.all.map((other): NodeView => {
     const { node: name, isLive, leads, role = "following", isFull = false } = other;
     // What is gone falls behind by the time.
@@ -18,7 +18,8 @@ export function nodeViews(
     const index = leads === true && isLive && name === leader ? newest : other.index;
     // The last news of a leader may be from before another one took over.
     const shown = role === "leading" && name !== leader ? "paused" : role;
-    const about = { index, recordsBehind: newest - index, lagMs, addresses, isFull };
+    const recordsBehind = Math.max(0, newest - index);
+    const about = { index, recordsBehind, lagMs, addresses, isFull };
     return { name, role: isLive ? shown : "gone", ...about };
   });
   return [own, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));

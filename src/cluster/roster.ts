@@ -3,6 +3,7 @@
  * others again and again what they are. As with members.ts, no safety rests on it.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
+import { lacksRows } from "./cluster-view.ts";
 import type { Role } from "./cluster-view.ts";
 import type { Peers } from "./peers.ts";
 
@@ -89,7 +90,7 @@ export function leaderAmong(replicas: readonly ShardReplica[], shard: number) {
 export function missingShard(replicas: readonly ShardReplica[], node: string): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {
-    const has = own.some((each) => each.shard === shard && each.role !== "joining");
+    const has = own.some((each) => each.shard === shard && !lacksRows(each.role));
     return role === "leading" && !has;
   };
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;

@@ -4,6 +4,8 @@
  *
  *   question   u32 bytes wanted, then the key that the page begins with
  *   answer     record: index = the first one that these rows need from the log
+ *              time and chain = index and checksum of the newest record that the node has seen
+ *                       (history.ts); 0 from earlier releases
  *              body   = deleteRange(start, next) or deleteToLast(start), put, put, ...
  *
  * Read from the base tree alone: it holds only what is durable, whoever leads, and nothing is kept
@@ -14,9 +16,11 @@ import { epoch, logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { keyFromBytes, keyToBytes } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
+import type { LogPlace } from "../log/jetstream/stream-tail.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import { decodeRecord, encodeRecordHeader } from "../log/record.ts";
+import type { DecodedRecord } from "../log/record.ts";
 import type { BaseTree, Row } from "../store/base-tree.ts";
 import type { Memtable } from "../store/memtable.ts";
 
@@ -30,7 +34,7 @@ export function pageQuestion(start: Key): Buffer {
 }
 
 /** The page that was asked for. Throws CORRUPTION when a row cannot be read. */
-export function pageOf(base: BaseTree, question: Buffer): Buffer {
+export function pageOf(base: BaseTree, question: Buffer, seen?: LogPlace): Buffer {
   const bytesMax = question.readUInt32LE(0);
   const start = keyFromBytes(question.subarray(4));
   const index = logIndex(base.appliedIndex + 1);
@@ -50,7 +54,8 @@ export function pageOf(base: BaseTree, question: Buffer): Buffer {
   arena.deleteRange(start, next);
   for (const [key, value] of rows) arena.put(key, value);
   const chunks = arena.chunks();
-  const header = encodeRecordHeader({ index, time: 0, epoch: epoch(0), chunks }, 0);
+  const { index: time, crc } = seen ?? { index: 0, crc: 0 };
+  const header = encodeRecordHeader({ index, time, epoch: epoch(0), chunks }, crc);
   return Buffer.concat([header.bytes, ...chunks]);
 }
 
@@ -65,11 +70,7 @@ export interface RowPage {
 
 /** Puts the rows of a page into `rows`. Throws CORRUPTION when it is not one. */
 export function readPage(page: Buffer, rows: Memtable): RowPage {
-  const decoded = decodeRecord(page, 0, page.length);
-  if (decoded.kind !== "record") {
-    const problem = decoded.kind === "bad" ? decoded.problem : decoded.kind;
-    throw new CronosError("CORRUPTION", `Rows of another node cannot be read: ${problem}`);
-  }
+  const decoded = decodePage(page);
   const state: { next: Key | undefined } = { next: undefined };
   decodeMutations(decoded.record.body, {
     put: (key, value) => void rows.set(key, value),
@@ -80,4 +81,17 @@ export function readPage(page: Buffer, rows: Memtable): RowPage {
     },
   });
   return { from: decoded.record.index, next: state.next, bytes: decoded.record.body.length };
+}
+
+/** The newest record that the rows of the page may have. Throws CORRUPTION. */
+export function historyOfPage(page: Buffer): LogPlace | undefined {
+  const { record, chain } = decodePage(page);
+  return record.time === 0 ? undefined : { index: record.time, crc: chain };
+}
+
+function decodePage(page: Buffer): DecodedRecord {
+  const decoded = decodeRecord(page, 0, page.length);
+  if (decoded.kind === "record") return decoded;
+  const problem = decoded.kind === "bad" ? decoded.problem : decoded.kind;
+  throw new CronosError("CORRUPTION", `Rows of another node cannot be read: ${problem}`);
 }

@@ -486,6 +486,11 @@ export class Engine implements Database, StatsSource {
     await this.#shard.flush();
   }
 
+  /** Writes the rows that are in memory to the base tree. */
+  flush(): Promise<void> {
+    return this.#shard.flush();
+  }
+
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   notWritable(): string | undefined {
     if (!this.#shard.isCurrent) return "Another node may lead the database";

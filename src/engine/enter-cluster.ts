@@ -10,9 +10,12 @@
  * last step the directory can be opened alone, and every step can be done again.
  */
 import type { Deadlines } from "../cluster/deadlines.ts";
+import { historyFile } from "../cluster/history.ts";
 import { moveLog } from "../cluster/move-log.ts";
 import { isSameLog, nodeFile } from "../cluster/node-file.ts";
+import type { StoppedAt } from "../cluster/node-file.ts";
 import { CronosError } from "../base/errors.ts";
+import { logIndex } from "../base/ids.ts";
 import { incompleteError } from "../base/incomplete.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { removeLog } from "../log/segments/begin-log.ts";
@@ -50,6 +53,7 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
       throw otherLog(path, options.log.name);
     }
     if (base.appliedIndex > 0 && before === undefined) await refuseWithoutLog(disk, path);
+    await completeHistory(path, before?.stopped, options);
     await file.write({ log: logMadeAt });
     return;
   }
@@ -61,6 +65,18 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
   // Which handlers of the last process had events: nobody will ask.
   if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
   info(`The database in ${path} is that of the cluster now, with all of its ${head} records`);
+}
+
+/** Earlier releases, and the alignment of shards, write rows without the file `history`. */
+async function completeHistory(
+  path: string,
+  stopped: StoppedAt | undefined,
+  { disk, base }: EnterOptions,
+): Promise<void> {
+  const file = historyFile(disk, path);
+  if (((await file.read())?.index ?? 0) >= base.appliedIndex) return;
+  const { index, chain: crc = 0 } = stopped?.position ?? {};
+  await (index === base.appliedIndex && crc !== 0 ? file.write({ index, crc }) : file.remove());
 }
 
 /**
@@ -88,6 +104,8 @@ async function moveOwnLog(path: string, options: EnterOptions): Promise<number> 
     info(`Moving the log of ${path} to stream ${stream.name} of the cluster`);
     await moveLog({ ...options, own, stream });
     await base.write([], own.head);
+    const crc = await own.crcBefore(logIndex(own.head + 1));
+    await historyFile(disk, path).write({ index: own.head, crc });
     return own.head;
   } finally {
     await own.close();

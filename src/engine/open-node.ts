@@ -5,6 +5,7 @@
  *   <path>/LOCK      as of a database that stands alone
  *   <path>/store/    the base tree
  *   <path>/copying   there while the rows are copied from another node
+ *   <path>/history   the newest record that the rows may have (cluster/history.ts)
  *   <path>/node      which log the rows are of (cluster/node-file.ts)
  */
 import { must } from "../base/assert.ts";
@@ -15,6 +16,7 @@ import { connectPatiently } from "../cluster/connect-patiently.ts";
 import type { NodeConnection, NodePlace } from "../cluster/connect-node.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { defaultDeadlines } from "../cluster/deadlines.ts";
+import { historyFile } from "../cluster/history.ts";
 import type { HeldLog } from "../cluster/log-holds.ts";
 import type { ClusterNodeOptions, Leader } from "../cluster/node-options.ts";
 import type { NodeStream } from "../cluster/node-stream.ts";
@@ -40,6 +42,7 @@ import type { EngineParts } from "./engine.ts";
 import { enterCluster } from "./enter-cluster.ts";
 import { settleRows } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
+import { setAside } from "./set-aside.ts";
 import type { EngineSettings } from "./settings.ts";
 import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
 
@@ -106,7 +109,8 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
   };
   try {
     await refuseUnfinishedCopy(disk, path);
-    const base = await openFileTree(disk, `${path}/store`, { warn });
+    const openStore = (directory: string) => openFileTree(disk, directory, { warn });
+    const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
     const connection = await connectPatiently(() => connectNode(place, warn), options);
     closers.push(() => connection.close());
@@ -142,9 +146,12 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       random,
       base,
       copyPlace: copyPlaceFile(disk, path),
+      historyFile: historyFile(disk, path),
+      setAside: () => setAside(path, { disk, base, openStore }),
       memtableBytesMax,
-      onRowsLeft: async (replica) => {
+      onRowsLeft: async (replica, history) => {
         try {
+          await history.save();
           await settleRows({ disk, clock, path }, replica, connection);
         } catch (error) {
           warn(`Rows are not all on disk, only in the log: ${toCronosError(error).message}`);
@@ -213,11 +220,15 @@ function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
   parts: { readonly base: BaseTree; readonly disk: DiskSpace; readonly random: Random },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
+  // Rows are flushed every few seconds. Without this the log would be trimmed as often, and a node
+  // or a client that was away for a moment would not find its records.
+  const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
+  const leadingSettings = { ...settings, logKeptBytes };
   const release = async (): Promise<void> => {};
   const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
   return {
     lead: (log, leading) => leadOn(lead, (reports) => {
-      const given = { ...reports, ...parts, log, leading, clock, settings };
+      const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
       return Engine.start({ ...given, release, freeBytes });
     }),
     ...(follow && {
@@ -235,5 +246,9 @@ async function leadOn(
 ): Promise<Leader> {
   let engine: Engine | undefined;
   const leader = await lead(async (reports) => (engine = await start(reports)));
-  return { prepare: async () => engine?.prepareStart(), close: () => leader.close() };
+  return {
+    prepare: async () => engine?.prepareStart(),
+    flush: async () => engine?.flush(),
+    close: () => leader.close(),
+  };
 }

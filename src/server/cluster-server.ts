@@ -140,7 +140,9 @@ export class ClusterServer {
       onStream: (port, stream) => this.#ports.acceptRelayed(port, stream),
       onRole: (role) => this.#hasRole(role),
       onPause: (isPaused) => log.warn({}, isPaused ? pausedText : "Node answers again"),
-      onError: ({ code, message }) => log.warn({ code }, message),
+      onError: ({ code, message }) => {
+        log[code === "CORRUPTION" ? "error" : "warn"]({ code }, message);
+      },
     });
   }
 
@@ -201,7 +203,7 @@ export class ClusterServer {
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),
         backups: this.#backups,
-        notReady: () => this.#unfollowedShard(),
+        notReady: () => this.#divergence() ?? this.#unfollowedShard(),
         leader: (name) => this.#routes.to(name, { refresh, showAll, hasRows: !isEmpty }, isPartial),
         oldReads: () => copy?.oldReads,
       },
@@ -220,6 +222,12 @@ export class ClusterServer {
         return server.stop();
       },
     };
+  }
+
+  #divergence(): string | undefined {
+    const { node, nodes } = this.#cluster();
+    const hasDiverged = nodes.some(({ name, role }) => name === node && role === "diverged");
+    return hasDiverged ? "This node has records that the NATS servers have lost" : undefined;
   }
 
   #unfollowedShard(): string | undefined {

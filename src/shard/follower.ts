@@ -25,6 +25,8 @@ export interface FollowerOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly disk?: DiskSpace | undefined;
+  /** Saved before rows are written. */
+  readonly history?: { save(): Promise<void> } | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
 }
 
@@ -36,11 +38,11 @@ export class Follower {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
-    const { replica } = options;
+    const { replica, history } = options;
     this.#flusher = new Flusher({
       ...options,
       store: replica.store,
-      log: { sync: async () => {}, trim: async () => {}, stats: neverAsked },
+      log: { sync: async () => history?.save(), trim: async () => {}, stats: neverAsked },
       durableIndex: () => replica.index,
       hasRoom: (rowBytes) => hasRoomForRows({ ...options, base: replica.base }, rowBytes),
       heldBytesMax: () => undefined,

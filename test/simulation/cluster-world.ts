@@ -10,11 +10,13 @@ import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/metrics.ts";
 import type { EngineSettings } from "../../src/engine/settings.ts";
 import { engineSettings } from "../../src/engine/settings.ts";
+import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import type { Replica } from "../../src/shard/replica.ts";
 import type { Snapshot } from "../../src/store/base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { memoryStateFile } from "../support/memory-state-file.ts";
 import { NodeClock } from "../support/node-clock.ts";
 import { SimulatedNetwork } from "../support/simulated-peers.ts";
 import { noFaults, SimulatedStream } from "../support/simulated-stream.ts";
@@ -39,7 +41,10 @@ export class Machine {
   readonly #world: ClusterWorld;
   readonly #offsetMs: number;
   #storage = new MemoryTreeStorage();
-  #place: CopyPlace | undefined;
+  #place = memoryStateFile<CopyPlace>();
+  #history = memoryStateFile<RecordMark>();
+  /** The rows that it kept when it had diverged. */
+  readonly setAside: string[][] = [];
   #connections: SimulatedStreamConnection[] = [];
   clock: NodeClock;
   node: ClusterNode | undefined;
@@ -64,6 +69,7 @@ export class Machine {
       SimulatedStreamConnection,
       SimulatedStreamConnection,
     ];
+    const base = openMemoryTree(this.#storage);
     this.node = await ClusterNode.start({
       name: this.name,
       clock,
@@ -71,16 +77,10 @@ export class Machine {
       log: toLog,
       leases: toLeases,
       peers: network.connect(this.name, clock),
-      base: openMemoryTree(this.#storage),
-      copyPlace: {
-        read: async () => this.#place,
-        write: async (place) => {
-          this.#place = place;
-        },
-        remove: async () => {
-          this.#place = undefined;
-        },
-      },
+      base,
+      copyPlace: this.#place,
+      historyFile: this.#history,
+      setAside: async () => `aside-${this.setAside.push(rowsOf(base.snapshot()))}`,
       memtableBytesMax: 4_000,
       lead: async (opened, leading) => {
         const engine = await Engine.start({
@@ -101,6 +101,7 @@ export class Machine {
           this.#world.onLead(this, engine);
         }
         return {
+          flush: () => engine.flush(),
           close: async () => {
             if (this.engine === engine) this.engine = undefined;
             await engine.close();
@@ -138,7 +139,8 @@ export class Machine {
   loseDisk(): void {
     assert.equal(this.node, undefined);
     this.#storage = new MemoryTreeStorage();
-    this.#place = undefined;
+    this.#place = memoryStateFile();
+    this.#history = memoryStateFile();
   }
 
   /** Whether the servers of log and lease answer it. */

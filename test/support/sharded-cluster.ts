@@ -16,6 +16,7 @@ import { noMetrics } from "../../src/engine/metrics.ts";
 import { engineSettings } from "../../src/engine/settings.ts";
 import { LeaderKeeper } from "../../src/engine/shards/leader-keeper.ts";
 import { ShardControl } from "../../src/engine/shards/shard-control.ts";
+import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { Clients } from "../../src/protocols/clients.ts";
@@ -25,6 +26,7 @@ import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { serveShard } from "../../src/server/processes/serve-shard.ts";
 import { leadShard } from "../../src/server/processes/shard-node.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { memoryStateFile } from "./memory-state-file.ts";
 import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
 import { SimulatedNetwork } from "./simulated-peers.ts";
@@ -61,6 +63,7 @@ export class Replica {
   readonly #storage = new MemoryTreeStorage();
   readonly #clients: PipeClient[] = [];
   #place: CopyPlace | undefined;
+  readonly #history = memoryStateFile<RecordMark>();
   #connections: SimulatedStreamConnection[] = [];
 
   constructor(world: ShardedCluster, shard: number, name: string) {
@@ -92,6 +95,8 @@ export class Replica {
       peers: own.peers.connect(name, clock),
       base: openMemoryTree(this.#storage),
       copyPlace,
+      historyFile: this.#history,
+      setAside: async () => assert.fail("No record was lost"),
       memtableBytesMax: 64_000,
       lead: (...opened) => this.#lead(clock, ...opened),
       onRole: () => this.process?.roster.tell(),

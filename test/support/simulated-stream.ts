@@ -5,7 +5,7 @@
  * all.
  *
  * What it never does is what JetStream never does: change a message, give a sequence twice, or
- * store a message whose condition does not hold at that moment.
+ * store a message whose condition does not hold at that moment. Only loseAfter() breaks this.
  */
 import { must } from "../../src/base/assert.ts";
 import { CronosError } from "../../src/base/errors.ts";
@@ -91,6 +91,14 @@ export class SimulatedStream {
     const { firstSequence, lastSequence } = this;
     for (let at = firstSequence; at < sequence; at++) this.messages.delete(at);
     this.#change({ firstSequence: Math.max(firstSequence, sequence), lastSequence });
+  }
+
+  /** A power cut of servers that do not sync: the messages after `sequence` are gone. */
+  loseAfter(sequence: number): void {
+    const { firstSequence, lastSequence } = this;
+    for (let at = sequence + 1; at <= lastSequence; at++) this.messages.delete(at);
+    const bounds = { firstSequence: Math.min(firstSequence, sequence + 1), lastSequence: sequence };
+    this.#bounds.splice(0, Infinity, bounds);
   }
 
   #change(bounds: Bounds): void {

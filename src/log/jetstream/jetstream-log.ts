@@ -31,6 +31,8 @@ import { streamCorruption } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import { knownMessages } from "./known-messages.ts";
 import { NatsShardStream } from "./nats-shard-stream.ts";
+import { compareHistory, endsEarly, markOf } from "./own-history.ts";
+import type { OwnHistory } from "./own-history.ts";
 import { readRecords } from "./read-records.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { sleep } from "./sleep.ts";
@@ -69,11 +71,13 @@ export interface StreamLogOptions extends Pick<JetstreamLogOptions, "epoch" | "c
   readonly onEnd?: (cause: CronosError) => void;
   /** The record that the first one follows, if the stream has no records. */
   readonly begin?: LogPlace;
+  /** With it, only a stream that continues these records is opened: see hasDiverged(). */
+  readonly history?: OwnHistory;
 }
 
 /** Takes the stream over. Throws FENCED, CORRUPTION, UNAVAILABLE. */
 export async function openStreamLog(options: StreamLogOptions): Promise<Log> {
-  const { clock } = options;
+  const { clock, history } = options;
   const stream = knownMessages(options.stream);
   const writer = options.random.bytes(writerIdBytes);
   const tail = await takeOver(stream, clock, {
@@ -83,6 +87,11 @@ export async function openStreamLog(options: StreamLogOptions): Promise<Log> {
     begin: options.begin,
   });
   const runs = await loadRuns(stream, clock, tail.fence);
+  const own = history?.newest;
+  const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
+  // The tail ends with our own fence, so no server that is behind has shown it.
+  if (own && found === "shorter") throw endsEarly(stream, own.index, endOfLog(tail).index);
+  if (tail.head !== undefined && found !== "trimmed") history?.add(markOf(tail.head));
   return new JetstreamLog(options, tail, runs);
 }
 
@@ -161,8 +170,10 @@ class JetstreamLog implements Log {
     return withoutPlaces(readRecords(stream, clock, { runs: this.#runs, from, to: this.head }));
   }
 
-  /** An append is answered when a quorum has the record. */
-  async sync(): Promise<void> {}
+  /** An append is answered when a quorum has the record. Rows are written after this. */
+  async sync(): Promise<void> {
+    await this.#options.history?.save();
+  }
 
   async trim(before: LogIndex): Promise<void> {
     this.#assertOpen();
@@ -234,9 +245,11 @@ class JetstreamLog implements Log {
   }
 
   #onDurable(record: OutgoingRecord, durationMs: number): void {
-    const { index, time } = record;
+    const { index, time, crc } = record;
+    const fence = this.#runs.newest.sequence;
+    this.#options.history?.add({ index, crc, chain: this.#headCrc, fence });
     this.#head = { index, time, epoch: record.epoch };
-    this.#headCrc = record.crc;
+    this.#headCrc = crc;
     this.#syncCount++;
     this.#syncMsTotal += durationMs;
     for (const listener of this.#syncListeners) listener(durationMs);

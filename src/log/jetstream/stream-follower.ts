@@ -11,6 +11,7 @@
  * server shows no message before a majority has it.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LogFollower } from "../log-follower.ts";
@@ -19,6 +20,8 @@ import { fenceSpan } from "./fence.ts";
 import { runsOfTail } from "./fenced-runs.ts";
 import { fenceOf, isFence, recordOf, streamCorruption, successionProblem } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
+import { compareHistory, endsEarly, markOf } from "./own-history.ts";
+import type { OwnHistory } from "./own-history.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { sleep, within } from "./sleep.ts";
@@ -26,13 +29,17 @@ import { endOfLog, readTail } from "./stream-tail.ts";
 
 const RETRY_MS = 200;
 /** How long the stream may seem to end before the record that is wanted: a server was behind. */
-const BEHIND_MS_MAX = 30_000;
+const BEHIND_MS_MAX = 10_000;
 
 export interface StreamFollowerOptions {
   readonly stream: ShardStream;
   readonly clock: Clock;
   /** The first record to read. It need not be there yet, but all before it. */
   readonly from: LogIndex;
+  /** With it, only a stream that continues these records is followed: see hasDiverged(). */
+  readonly history?: OwnHistory | undefined;
+  /** Called when the stream is found to continue them. */
+  readonly onFound?: () => void;
 }
 
 /** Where the next message is expected, and what it must follow. */
@@ -46,25 +53,30 @@ interface Place {
 
 export class StreamFollower implements LogFollower {
   readonly #options: StreamFollowerOptions;
+  #from: LogIndex;
   #place: Place | undefined;
   #feed: MessageFeed | undefined;
   #behindSince: number | undefined;
   /** The newest message that the stream was known to have when the feed was last quiet. */
   #endAtQuiet = 0;
+  #mustFind = false;
   #isClosed = false;
   #endSearch: (() => void) | undefined;
 
   constructor(options: StreamFollowerOptions) {
     this.#options = options;
+    this.#from = options.from;
   }
 
   async next(): Promise<readonly LogRecord[]> {
     const { clock } = this.#options;
     if (this.#isClosed) return [];
+    if (this.#mustFind) this.#forgetPlace();
     try {
       const place = (this.#place ??= await this.#findUnlessClosed());
       if (this.isClosed) return [];
       if (place === undefined) return await this.#pause();
+      this.#options.onFound?.();
       this.#feed ??= this.#options.stream.follow(place.sequence);
       const messages = await within(clock, feedSilenceMsMax, this.#feed.next());
       const { stream } = this.#options;
@@ -89,6 +101,13 @@ export class StreamFollower implements LogFollower {
     this.#reopen();
   }
 
+  #forgetPlace(): void {
+    this.#reopen();
+    this.#from = logIndex(this.#place?.index ?? this.#from);
+    this.#place = undefined;
+    this.#mustFind = false;
+  }
+
   #reopen(): void {
     this.#feed?.close();
     this.#feed = undefined;
@@ -101,8 +120,11 @@ export class StreamFollower implements LogFollower {
   #quiet(stream: ShardStream, place: Place): void {
     if (this.#isClosed) return;
     if (this.#endAtQuiet >= place.sequence) this.#reopen();
+    const { sequence } = place;
     const looked = stream.state().then(({ lastSequence }) => {
       this.#endAtQuiet = lastSequence;
+      // Messages that were read are gone, or that server is behind: the search finds out.
+      this.#mustFind ||= lastSequence < sequence - 1;
     });
     // Not waited for: without an answer there is nothing new either.
     looked.catch(() => undefined);
@@ -123,12 +145,18 @@ export class StreamFollower implements LogFollower {
 
   /** Undefined: the server that answered does not know of the records before yet. */
   async #find(): Promise<Place | undefined> {
-    const { stream, clock, from } = this.#options;
+    const { stream, clock, history } = this.#options;
+    const from = this.#from;
     try {
       const tail = await readTail(stream, clock);
       const head = endOfLog(tail).index;
-      if (from > head + 1) return this.#isBehind(head);
       const runs = await runsOfTail(stream, clock, tail);
+      const own = history?.newest;
+      const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
+      if (found === "shorter" || from > head + 1) {
+        return this.#isBehind(Math.max(own?.index ?? 0, from - 1), head);
+      }
+      this.#behindSince = undefined;
       if (runs === undefined) return { sequence: 1, fence: 0, index: from, before: undefined };
       if (from < runs.first) throw trimmed(stream, from, runs.first);
       const { sequence: fence } = runs.runOf(from);
@@ -142,15 +170,11 @@ export class StreamFollower implements LogFollower {
     }
   }
 
-  #isBehind(head: number): undefined {
-    const { stream, clock, from } = this.#options;
+  #isBehind(index: number, head: number): undefined {
+    const { stream, clock } = this.#options;
     this.#behindSince ??= clock.monotonic();
     if (clock.monotonic() - this.#behindSince < BEHIND_MS_MAX) return undefined;
-    throw new CronosError(
-      "CORRUPTION",
-      `Stream ${stream.name} ends at record ${head}, but this node has records up to ${from - 1}`,
-      { details: { stream: stream.name, head, from } },
-    );
+    throw endsEarly(stream, index, head);
   }
 
   async #records(
@@ -167,7 +191,9 @@ export class StreamFollower implements LogFollower {
         break;
       }
       const record = follow(stream, place, message);
-      if (record !== undefined) records.push(record);
+      if (record === undefined) continue;
+      this.#options.history?.add(markOf(record));
+      records.push(record.record);
     }
     return records;
   }
@@ -184,7 +210,7 @@ function follow(
   stream: ShardStream,
   place: Place,
   message: StreamMessage,
-): LogRecord | undefined {
+): PlacedRecord | undefined {
   const { sequence } = message;
   place.sequence++;
   // Messages in the void after a fence are no records.
@@ -211,7 +237,7 @@ function follow(
   if (problem !== undefined) throw streamCorruption(stream.name, sequence, problem);
   place.before = record;
   place.index++;
-  return record.record;
+  return record;
 }
 
 function recordProblem(record: PlacedRecord, place: Place): string | undefined {

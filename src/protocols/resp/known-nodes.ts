@@ -1,6 +1,7 @@
 /** The nodes of the database, as clients of Redis and Kronotop know them. */
 import { SLOTS } from "../../base/crc16.ts";
 import { sha256 } from "../../base/sha256.ts";
+import { lacksRows } from "../../cluster/cluster-view.ts";
 import type { RespClient, RespServer } from "./command.ts";
 
 /** Hexadecimal digits of a node's id. */
@@ -46,7 +47,7 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
     const isSelf = name === nodeName;
     // The connection may have come through another node.
     const text = addresses.resp ?? (isSelf ? client.localAddress : undefined);
-    if (text === undefined || role === "gone" || role === "joining") return [];
+    if (text === undefined || role === "gone" || lacksRows(role)) return [];
     const about = { isLeader: name === view.leader, isSelf, index, lagMs };
     return [{ id: nodeId(name), ...addressOf(text), ...about }];
   });

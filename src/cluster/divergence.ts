@@ -1,0 +1,49 @@
+/**
+ * What a node does when it has records that the stream has not: acknowledged writes may be only in
+ * its rows. While no other node leads, it leaves them as they are, so that the cluster can be
+ * rebuilt from them. Once another one does, it keeps a copy of them and joins the new history.
+ */
+import { CronosError } from "../base/errors.ts";
+import type { Members } from "./members.ts";
+import type { ClusterNodeOptions } from "./node-options.ts";
+import type { NodeRows } from "./node-rows.ts";
+
+const guide = "see Emergencies in docs/cluster.md";
+
+export class Divergence {
+  readonly #options: Pick<ClusterNodeOptions, "setAside" | "onError">;
+  readonly #rows: NodeRows;
+  readonly #members: Members;
+  #reported: string | undefined;
+
+  constructor(options: ClusterNodeOptions, rows: NodeRows, members: Members) {
+    this.#options = options;
+    this.#rows = rows;
+    this.#members = members;
+  }
+
+  /** To be called each time that the stream is found to differ; the rows may be discarded then. */
+  async handle(cause: CronosError): Promise<void> {
+    const rows = this.#rows;
+    await rows.flush();
+    // A leader that is ahead of the stream has not noticed the loss yet.
+    const head = Number(cause.details["head"] ?? Infinity);
+    const { live } = this.#members;
+    const leader = live.find(({ role, index }) => role === "leading" && index <= head)?.node;
+    if (leader === undefined) {
+      const state = "The node serves nothing and keeps its rows, which can rebuild the cluster";
+      return this.#report(cause, state);
+    }
+    const directory = await this.#options.setAside();
+    const state = `The node keeps its rows in ${directory} and copies those of ${leader}`;
+    this.#report(cause, state);
+    await rows.discard();
+  }
+
+  #report(cause: CronosError, state: string): void {
+    const message = `${cause.message}: the NATS servers have lost writes. ${state}; ${guide}`;
+    if (message === this.#reported) return;
+    this.#reported = message;
+    this.#options.onError?.(new CronosError("CORRUPTION", message, { details: cause.details }));
+  }
+}

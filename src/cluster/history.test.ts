@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { memoryStateFile } from "../../test/support/memory-state-file.ts";
+import { hasDiverged } from "../log/jetstream/own-history.ts";
+import type { RecordMark } from "../log/jetstream/own-history.ts";
+import { History } from "./history.ts";
+
+async function at(index: number) {
+  const file = memoryStateFile<RecordMark>();
+  await file.write({ index, crc: 100 + index });
+  return { file, history: await History.open(file, "log") };
+}
+
+function record(index: number) {
+  return { index, crc: 100 + index, chain: 99 + index };
+}
+
+test("History accepts its own records again, and saves the newest", async () => {
+  const { file, history } = await at(3);
+  for (const index of [2, 3]) history.add(record(index));
+  assert.equal(history.newest?.index, 3);
+  history.add(record(4));
+  assert.equal((await file.read())?.index, 3);
+  await history.save();
+  assert.deepEqual(await file.read(), { index: 4, crc: 104 });
+  history.replace(undefined);
+  await history.save();
+  assert.equal(await file.read(), undefined);
+});
+
+test("History refuses another record in the place of its newest, or after it", async () => {
+  const { history } = await at(3);
+  assert.throws(() => history.add({ ...record(3), crc: 1 }), hasDiverged);
+  assert.throws(() => history.add({ ...record(4), chain: 1 }), hasDiverged);
+  assert.deepEqual(history.newest, { index: 3, crc: 103 });
+});
+
+test("History saves again after a failure", async () => {
+  const { file, history } = await at(3);
+  const { write } = file;
+  history.add(record(4));
+  file.write = () => Promise.reject(new Error("Disk is full"));
+  await assert.rejects(history.save(), /full/);
+  file.write = write;
+  await history.save();
+  assert.equal((await file.read())?.index, 4);
+});

@@ -1,0 +1,107 @@
+/**
+ * The rows of a node, and whether they may be shown.
+ *
+ *   unchecked ── the stream has the same history ──> checked
+ *       │  ^                                            │
+ *       │  └── copied <── to be copied <── trimmed ─────┤
+ *       v                      ^                        │
+ *   diverged ── set aside ─────┘ <──────────────────────┘ the stream has lost records
+ */
+import { Follower } from "../shard/follower.ts";
+import { openReplica } from "../shard/replica.ts";
+import type { Replica } from "../shard/replica.ts";
+import { checkedCopy } from "./checked-copy.ts";
+import type { CopySources } from "./checked-copy.ts";
+import { History } from "./history.ts";
+import type { ClusterNodeOptions } from "./node-options.ts";
+
+/** How long rows are only in memory. A node that survives its cluster has all but the newest. */
+const PERSIST_MS = 3_000;
+
+export class NodeRows {
+  readonly history: History;
+  readonly #options: ClusterNodeOptions;
+  replica: Replica;
+  /** They are of the history that the stream had when it was last asked. */
+  isChecked = false;
+  #mustCopy: boolean;
+  #wholeFrom = 0;
+  #persisted = { index: 0, at: 0 };
+  #isPersisting = false;
+
+  private constructor(options: ClusterNodeOptions, history: History, mustCopy: boolean) {
+    this.#options = options;
+    this.history = history;
+    this.#mustCopy = mustCopy;
+    this.replica = openReplica(options.base, options.memtableBytesMax);
+    this.#persisted = { index: this.replica.index, at: options.clock.monotonic() };
+  }
+
+  static async open(options: ClusterNodeOptions): Promise<NodeRows> {
+    const history = await History.open(options.historyFile, options.log.name);
+    return new NodeRows(options, history, (await options.copyPlace.read()) !== undefined);
+  }
+
+  get mustCopy(): boolean {
+    return this.#mustCopy;
+  }
+
+  /** The rows are of one moment from this record on. */
+  get wholeFrom(): number {
+    return this.#wholeFrom;
+  }
+
+  get isWhole(): boolean {
+    return !this.#mustCopy && this.replica.index >= this.#wholeFrom;
+  }
+
+  /** Other nodes and backups may copy the base tree. */
+  get mayBeCopied(): boolean {
+    return this.isChecked && !this.#mustCopy;
+  }
+
+  /** The rows are to be replaced by those of another node, from the first key on. */
+  async discard(): Promise<void> {
+    await this.#options.copyPlace.remove();
+    this.#mustCopy = true;
+    this.isChecked = false;
+  }
+
+  /** Goes on where an earlier call ended with an error. */
+  async copy(sources: CopySources): Promise<void> {
+    const { base, memtableBytesMax } = this.#options;
+    const place = await checkedCopy(this.#options, this.history, sources);
+    this.replica = openReplica(base, memtableBytesMax);
+    this.#wholeFrom = place.wholeFrom;
+    this.#mustCopy = false;
+  }
+
+  /** A copy is over when the base tree has all that its pages were ahead of. */
+  async forgetCopy(): Promise<void> {
+    const { base, copyPlace } = this.#options;
+    if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
+    await copyPlace.remove();
+    this.#wholeFrom = 0;
+  }
+
+  /** Writes all rows to disk, while neither a follower nor a leader has them. */
+  async flush(): Promise<void> {
+    const { replica, history } = this;
+    const follower = new Follower({ replica, history, clock: this.#options.clock });
+    await follower.flush().finally(() => follower.close());
+  }
+
+  /** Has the owner of the rows write them to disk, if they have waited for long enough. */
+  persist(index: number, owner: { flush?(): Promise<void> } | undefined): void {
+    const now = this.#options.clock.monotonic();
+    const last = this.#persisted;
+    if (index === last.index || now < last.at + PERSIST_MS || this.#isPersisting) return;
+    // While the disk cannot keep up, one more small memtable would only make writers wait.
+    if (owner?.flush === undefined || this.replica.store.frozenCount > 0) return;
+    this.#isPersisting = true;
+    this.#persisted = { index, at: now };
+    // The owner reports a failure and tries again.
+    const ended = (): void => void (this.#isPersisting = false);
+    owner.flush().then(ended, ended);
+  }
+}
