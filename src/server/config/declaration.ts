@@ -13,7 +13,8 @@ import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
-import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+import { duration, flag, integer, oneOf, parsed, path, size } from "./setting-checks.ts";
+import { formatDuration, formatSize } from "./units.ts";
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { parseProcesses, parseShardPorts } from "./shard-settings.ts";
@@ -41,18 +42,12 @@ export const logLevels = ["trace", "debug", "info", "warn", "error", "silent"] a
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
   error: "letters, digits, '.', '_' and '-', at most 63, a letter or digit first",
 });
-const path = z.string().min(1, { error: "a path" });
 const address = parsed(parseListenAddress, "host:port, :port (loopback) or off");
 /** Where MongoDB's clients look for a server. */
 const mongoAddress = "127.0.0.1:27017";
 function orMongoAddress(value: unknown): unknown {
   return value === true || value === "" ? mongoAddress : value;
 }
-
-const flag = z.preprocess(
-  plainWord,
-  z.union([z.boolean(), z.literal(["true", "false", "1", "0"])], { error: "true or false" }),
-).transform((value) => value === true || value === "true" || value === "1");
 
 const day = 86_400_000;
 const year = 366 * day;
@@ -523,49 +518,4 @@ export function isSettingName(text: string): text is SettingName {
 /** The environment variable of a setting: data-dir -> CRONOS_DATA_DIR. */
 export function environmentName(setting: string): string {
   return `CRONOS_${setting.toUpperCase().replaceAll("-", "_")}`;
-}
-
-/** A value read from text (or from a JSON number) by `parse`. */
-function parsed<T>(parse: (text: string) => T | undefined, expected: string) {
-  return z.union([z.string(), z.number()], { error: expected }).transform((value, context): T => {
-    const result = parse(String(value));
-    if (result !== undefined) return result;
-    context.addIssue({ code: "custom", message: expected });
-    return z.NEVER;
-  });
-}
-
-function bounded(
-  parse: (text: string) => number | undefined,
-  { min, max, expected }: { min: number; max: number; expected: string },
-) {
-  const inBounds = (text: string): number | undefined => {
-    const value = parse(text);
-    return value === undefined || value < min || value > max ? undefined : value;
-  };
-  return parsed(inBounds, expected);
-}
-
-function integer(min: number, max: number) {
-  const parse = (text: string) => (/^\d+$/.test(text) ? Number(text) : undefined);
-  return bounded(parse, { min, max, expected: `a whole number from ${min} to ${max}` });
-}
-
-function size(min: number, max: number) {
-  const expected = `a size such as 64MB, from ${formatSize(min)} to ${formatSize(max)}`;
-  return bounded(parseSize, { min, max, expected });
-}
-
-function duration(min: number, max: number) {
-  const expected = `a duration such as 30s, from ${formatDuration(min)} to ${formatDuration(max)}`;
-  return bounded(parseDuration, { min, max, expected });
-}
-
-/** Words, in whatever case. */
-function oneOf<const T extends readonly string[]>(values: T) {
-  return z.preprocess(plainWord, z.enum(values, { error: values.join(", ") }));
-}
-
-function plainWord(value: unknown): unknown {
-  return typeof value === "string" ? value.trim().toLowerCase() : value;
 }

@@ -1,0 +1,55 @@
+/** The checks that the declarations of settings share. An error says what was expected. */
+import * as z from "zod";
+import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+
+export const path = z.string().min(1, { error: "a path" });
+
+export const flag = z.preprocess(
+  plainWord,
+  z.union([z.boolean(), z.literal(["true", "false", "1", "0"])], { error: "true or false" }),
+).transform((value) => value === true || value === "true" || value === "1");
+
+/** A value read from text (or from a JSON number) by `parse`. */
+export function parsed<T>(parse: (text: string) => T | undefined, expected: string) {
+  return z.union([z.string(), z.number()], { error: expected }).transform((value, context): T => {
+    const result = parse(String(value));
+    if (result !== undefined) return result;
+    context.addIssue({ code: "custom", message: expected });
+    return z.NEVER;
+  });
+}
+
+function bounded(
+  parse: (text: string) => number | undefined,
+  { min, max, expected }: { min: number; max: number; expected: string },
+) {
+  const inBounds = (text: string): number | undefined => {
+    const value = parse(text);
+    return value === undefined || value < min || value > max ? undefined : value;
+  };
+  return parsed(inBounds, expected);
+}
+
+export function integer(min: number, max: number) {
+  const parse = (text: string) => (/^\d+$/.test(text) ? Number(text) : undefined);
+  return bounded(parse, { min, max, expected: `a whole number from ${min} to ${max}` });
+}
+
+export function size(min: number, max: number) {
+  const expected = `a size such as 64MB, from ${formatSize(min)} to ${formatSize(max)}`;
+  return bounded(parseSize, { min, max, expected });
+}
+
+export function duration(min: number, max: number) {
+  const expected = `a duration such as 30s, from ${formatDuration(min)} to ${formatDuration(max)}`;
+  return bounded(parseDuration, { min, max, expected });
+}
+
+/** Words, in whatever case. */
+export function oneOf<const T extends readonly string[]>(values: T) {
+  return z.preprocess(plainWord, z.enum(values, { error: values.join(", ") }));
+}
+
+function plainWord(value: unknown): unknown {
+  return typeof value === "string" ? value.trim().toLowerCase() : value;
+}
