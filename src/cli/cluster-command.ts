@@ -81,17 +81,16 @@ function tryCommand(): Command {
     .addOption(portOption("grpc", "9001"))
     .addOption(portOption("http", "8081"))
     .addOption(portOption("resp", "5481"))
+    .option("--cluster-name <name>", "As for cronosdb serve")
     .addHelpText("after", "\nNeeds nats-server. What is stored is removed at the end.")
     .exitOverride()
     .action(async (given: Readonly<Record<string, string>>) => {
       process.exitCode = await run(async () => {
         const { tryCluster } = await import("./cluster/try-cluster.ts");
-        const { grpcPort, httpPort, respPort } = given;
-        await tryCluster((line) => void process.stdout.write(`${line}\n`), {
-          grpc: Number(grpcPort),
-          http: Number(httpPort),
-          resp: Number(respPort),
-        });
+        const { grpcPort, httpPort, respPort, clusterName } = given;
+        const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
+        const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
+        await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
       });
     });
 }

@@ -45,7 +45,7 @@ export async function brokerReport(
   place: BrokerPlace,
 ): Promise<BrokerReport> {
   const { servers: addresses, shard, timeoutMs = REQUEST_MS } = place;
-  const names = [streamNameOf(shard), streamNameOf(`${shard}-lease`)];
+  const names = [shard, `${shard}-lease`].map((name) => streamNameOf(name, place));
   const [servers, streams] = await Promise.all([
     Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
     Promise.all(names.map((name) => copiesOf(connection, name, REPORT_TIMEOUTS * timeoutMs))),

@@ -45,7 +45,7 @@ export async function connectNode(
   place: NodePlace,
   warn?: (message: string) => void,
 ): Promise<NodeConnection> {
-  const { servers, shard, node, tls, timeoutMs } = place;
+  const { servers, shard, clusterName, tls, timeoutMs } = place;
   const connection = await connectNats(servers, place).catch((error: unknown) => {
     const text = isError(error) ? error.message : String(error);
     const shown = servers.map((server) => shownAddress(server));
@@ -58,18 +58,19 @@ export async function connectNode(
   });
   const replicas = Math.min(servers.length, REPLICAS_MAX);
   const open = (name: string): Promise<NatsShardStream> => {
-    return NatsShardStream.open(connection, { shard: name, replicas, timeoutMs, warn });
+    const options = { shard: name, clusterName, replicas, timeoutMs, warn };
+    return NatsShardStream.open(connection, options);
   };
   try {
     checkVersion(connection.info?.version);
     const log = await open(shard);
     const leases = await open(`${shard}-lease`);
-    const peers = new NatsPeers(connection, { shard, node, timeoutMs });
+    const peers = new NatsPeers(connection, place);
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();
     const watch = (tell: (message: string) => void) => void watchConnection(connection, tell);
     const allPeers = (name: string) => {
-      return new NatsPeers(connection, { shard: "shards", node: name, timeoutMs });
+      return new NatsPeers(connection, { ...place, shard: "shards", node: name });
     };
     const logOf = (other: number) => open(String(other));
     return { log, logMadeAt: log.madeAt, leases, peers, allPeers, logOf, report, close, watch };

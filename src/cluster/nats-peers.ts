@@ -5,21 +5,30 @@
  *   cronosdb.nodes.<shard>          news, to all
  *   cronosdb.nodes.<shard>.<node>   questions to one
  *   cronosdb.nodes.<shard>.<node>.streams   frames of streams (node-streams.ts)
+ *
+ * A cluster with a name has `cronosdb-<name>` as the first token.
  */
 import type { NatsConnection, Subscription } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
+import { prefixOf } from "../log/jetstream/cluster-name.ts";
+import type { InCluster } from "../log/jetstream/cluster-name.ts";
 import { defaultDeadlines } from "./deadlines.ts";
 import type { Peers } from "./peers.ts";
 
 /** The answer to a transfer needs answers of further nodes, so it has this many timeouts. */
 const ANSWER_TIMEOUTS = 5;
 
-export interface PeerPlace {
+export interface PeerPlace extends InCluster {
   /** Both: letters, digits, "-" and "_". */
   readonly shard: string;
   readonly node: string;
   readonly timeoutMs?: number | undefined;
+}
+
+/** The other subjects of the shard's nodes are below this one. */
+export function newsSubjectOf(place: PeerPlace): string {
+  return `${prefixOf(place)}.nodes.${place.shard}`;
 }
 
 export class NatsPeers implements Peers {
@@ -32,7 +41,7 @@ export class NatsPeers implements Peers {
   /** The connection is not closed from here. */
   constructor(connection: NatsConnection, place: PeerPlace) {
     this.#connection = connection;
-    this.#subject = `cronosdb.nodes.${place.shard}`;
+    this.#subject = newsSubjectOf(place);
     this.#node = place.node;
     this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultDeadlines.timeoutMs);
   }

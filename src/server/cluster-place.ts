@@ -5,7 +5,8 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
 /** Throws INVALID_ARGUMENT when a file for TLS cannot be used. */
 export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
-  const { servers, tls, deadlines: { timeoutMs } } = cluster;
+  const { servers, name: clusterName, tls, deadlines: { timeoutMs } } = cluster;
   if (tls !== undefined) checkClientTls(tls);
-  return { servers, tls, timeoutMs, shard: String(shard), node: config.engine.nodeId };
+  const node = config.engine.nodeId;
+  return { servers, clusterName, tls, timeoutMs, shard: String(shard), node };
 }

@@ -69,7 +69,8 @@ function unlessUnexpected(error: unknown): undefined {
 test("a node with shards is detached and backed up with whole transactions", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = [...twoShards, ...failoverFlags];
+  // With a name, which the shards, the stop and --detach must all use to find the logs.
+  const flags = [...twoShards, ...failoverFlags, "--cluster-name=bank"];
   // The first node stops without its NATS servers, and then waits for several timeouts in a row.
   const optionsOf = async (name: string) => {
     return name === "n1" ? { flags: ["--cluster-timeout=1s"] } : {};

@@ -24,7 +24,8 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   if (requireServer(t, "nats-server") === undefined) return;
   const first = await ownPortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
-  const child = spawn(process.execPath, [program, "cluster", "try", ...ports], {
+  const args = [program, "cluster", "try", "--cluster-name=demo", ...ports];
+  const child = spawn(process.execPath, args, {
     stdio: ["ignore", "pipe", "inherit"],
     env: { ...process.env, ...steadyEnvironment },
   });
@@ -42,6 +43,8 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const status = await runCommand(["cluster", "status", url]);
   assert.equal(status.code, 0, status.stderr);
   assert.match(status.stdout, /^NODE .*\nn1 .*\nn2 .*\nn3 .*\n\nn\d leads; .*\nNATS 127/);
+  const brokers = await (await fetch(`${url}/api/v1/cluster/brokers`)).text();
+  assert.match(brokers, /"cronosdb-demo-log-0"/);
   const transfer = await runCommand(["cluster", "transfer", url, "--to", "n2"]);
   assert.equal(transfer.stdout, "n2 leads\n", transfer.stderr);
   const none = await runCommand(["cluster", "transfer", url, "--to", "n9"]);

@@ -29,10 +29,11 @@ const program = process.argv[1] ?? "";
 /** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
 const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
-/** Runs until a signal to end. */
+/** Runs until a signal to end. `flags` are for each node. */
 export async function tryCluster(
   print: (line: string) => void,
   ports: FirstPorts,
+  flags: readonly string[],
 ): Promise<void> {
   const signalled = firstSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const broker = findBroker();
@@ -40,7 +41,7 @@ export async function tryCluster(
   const brokers = await LocalBrokers.start(broker, { isDetached: true });
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-try-"));
   const nodes = names.map((name, at) => {
-    return new LocalNode({ name, at, directory, servers: brokers.addresses, print, ports });
+    return new LocalNode({ name, at, directory, servers: brokers.addresses, print, ports, flags });
   });
   const killAll = (): void => nodes.forEach((node) => node.kill());
   process.once("exit", killAll);
@@ -64,6 +65,7 @@ interface NodePlan {
   readonly servers: readonly string[];
   readonly print: (line: string) => void;
   readonly ports: FirstPorts;
+  readonly flags: readonly string[];
 }
 
 /** A node that is started again when it is killed, to see it catch up. */
@@ -106,11 +108,11 @@ class LocalNode {
   }
 
   #start(): [ChildProcess, Promise<void>] {
-    const { name, at, directory, servers, print, ports } = this.#plan;
+    const { name, at, directory, servers, print, ports, flags } = this.#plan;
     const addresses = Object.entries(ports).flatMap(([port, first]) => {
       return [`--${port}-addr`, `127.0.0.1:${first + at}`];
     });
-    const place = ["--cluster", servers.join(","), "--node-id", name];
+    const place = ["--cluster", servers.join(","), "--node-id", name, ...flags];
     const args = [program, "serve", ...place, "--data-dir", join(directory, name), ...addresses];
     // In a group of its own: Ctrl-C must not end the NATS servers before the nodes.
     const node = spawn(process.execPath, args, {

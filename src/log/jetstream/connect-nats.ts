@@ -2,6 +2,8 @@
 import { connect } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
+import { inboxPrefixOf, prefixOf } from "./cluster-name.ts";
+import type { InCluster } from "./cluster-name.ts";
 import { readNatsAddress } from "./nats-address.ts";
 import { REQUEST_MS } from "./shard-stream.ts";
 
@@ -20,7 +22,7 @@ export interface NatsTls {
   readonly key?: string | undefined;
 }
 
-export interface NatsOptions {
+export interface NatsOptions extends InCluster {
   readonly tls?: NatsTls | undefined;
   /** Of a request. Default: REQUEST_MS. */
   readonly timeoutMs?: number | undefined;
@@ -75,7 +77,8 @@ export function connectNatsServer(
   return connect({ ...access, ...one, reconnect: false });
 }
 
-function accessOf(servers: readonly string[], { tls, timeoutMs = REQUEST_MS }: NatsOptions) {
+function accessOf(servers: readonly string[], options: NatsOptions) {
+  const { tls, timeoutMs = REQUEST_MS } = options;
   const addresses = servers.map((server) => {
     return readNatsAddress(server) ?? { isTls: false, user: "", password: "", place: server };
   });
@@ -85,7 +88,8 @@ function accessOf(servers: readonly string[], { tls, timeoutMs = REQUEST_MS }: N
     servers: addresses.map(({ place }) => place),
     ...(named === undefined ? {} : { user: named.user, pass: named.password }),
     ...(isTls ? { tls: fileOptions(tls) } : {}),
-    name: "cronosdb",
+    name: prefixOf(options),
+    inboxPrefix: inboxPrefixOf(options),
     timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
     // A stack trace for each request costs more than the request.
     noAsyncTraces: true,

@@ -33,10 +33,17 @@ const quietCodes: ReadonlySet<number> = new Set([404, 408]);
 /** The batch has as many bytes as were requested, or is complete. */
 const fullBatch = /maxbytes|batch completed/i;
 
+interface FeedPlace {
+  readonly stream: string;
+  readonly sequence: number;
+  /** The beginning of the subject on which the messages arrive. */
+  readonly inboxPrefix: string;
+}
+
 export class NatsMessageFeed implements MessageFeed {
   readonly #connection: NatsConnection;
   readonly #manager: JetStreamManager;
-  readonly #place: { readonly stream: string; readonly sequence: number };
+  readonly #place: FeedPlace;
   #consumer: string | undefined;
   #subscription: Subscription | undefined;
   #arrived: StreamMessage[] = [];
@@ -49,11 +56,7 @@ export class NatsMessageFeed implements MessageFeed {
   #wake: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(
-    connection: NatsConnection,
-    manager: JetStreamManager,
-    place: { readonly stream: string; readonly sequence: number },
-  ) {
+  constructor(connection: NatsConnection, manager: JetStreamManager, place: FeedPlace) {
     this.#connection = connection;
     this.#manager = manager;
     this.#place = place;
@@ -95,7 +98,7 @@ export class NatsMessageFeed implements MessageFeed {
   }
 
   async #makeConsumer(): Promise<string> {
-    const { stream, sequence } = this.#place;
+    const { stream, sequence, inboxPrefix } = this.#place;
     const { name } = await this.#manager.consumers.add(stream, {
       ack_policy: AckPolicy.None,
       deliver_policy: DeliverPolicy.StartSequence,
@@ -104,7 +107,7 @@ export class NatsMessageFeed implements MessageFeed {
       mem_storage: true,
       inactive_threshold: FORGET_MS * nsPerMs,
     });
-    this.#subscription = this.#connection.subscribe(createInbox(), {
+    this.#subscription = this.#connection.subscribe(createInbox(inboxPrefix), {
       callback: (error, message) => {
         if (error === null) this.#take(message);
         else this.#fail(error.message);

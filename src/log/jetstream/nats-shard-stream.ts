@@ -11,6 +11,8 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
+import { inboxPrefixOf } from "./cluster-name.ts";
+import type { InCluster } from "./cluster-name.ts";
 import { ensureStream } from "./ensure-stream.ts";
 import type { StreamServers } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
@@ -44,7 +46,7 @@ export interface NatsStreamOptions extends ShardStreamSettings, Pick<StreamServe
   readonly timeoutMs?: number | undefined;
 }
 
-interface OpenedStream {
+interface OpenedStream extends InCluster {
   readonly shard: string;
   readonly dataBytesMax: number;
   readonly madeAt: string;
@@ -57,16 +59,18 @@ export class NatsShardStream implements ShardStream {
   /** One that was deleted and made again is another one. */
   readonly madeAt: string;
   readonly #subject: string;
+  readonly #inboxPrefix: string;
   readonly #connection: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
   readonly #publishMsMax: number;
 
   private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {
-    this.name = streamNameOf(place.shard);
+    this.name = streamNameOf(place.shard, place);
     this.dataBytesMax = place.dataBytesMax;
     this.madeAt = place.madeAt;
-    this.#subject = subjectOf(place.shard);
+    this.#subject = subjectOf(place.shard, place);
+    this.#inboxPrefix = inboxPrefixOf(place);
     this.#connection = connection;
     this.#publisher = jetstream(connection);
     this.#manager = manager;
@@ -85,7 +89,7 @@ export class NatsShardStream implements ShardStream {
     if (payloadBytesMax === undefined) {
       throw new CronosError("UNAVAILABLE", "Cannot open a stream: NATS is not connected");
     }
-    const { shard, warn, timeoutMs = REQUEST_MS } = options;
+    const { shard, clusterName, warn, timeoutMs = REQUEST_MS } = options;
     const managerOf = (timeout: number): Promise<JetStreamManager> => {
       return jetstreamManager(connection, { timeout, checkAPI: false });
     };
@@ -93,7 +97,8 @@ export class NatsShardStream implements ShardStream {
     const madeAt = await ensureStream({ clock: new RealClock(), streams, warn }, options);
     const manager = await managerOf(timeoutMs);
     const dataBytesMax = Math.min(payloadBytesMax, PAYLOAD_BYTES_MAX) - headerBytesMax;
-    return new NatsShardStream(connection, manager, { shard, dataBytesMax, madeAt, timeoutMs });
+    const opened = { shard, clusterName, dataBytesMax, madeAt, timeoutMs };
+    return new NatsShardStream(connection, manager, opened);
   }
 
   isClosed(): boolean {
@@ -124,7 +129,7 @@ export class NatsShardStream implements ShardStream {
   }
 
   follow(sequence: number): MessageFeed {
-    const place = { stream: this.name, sequence };
+    const place = { stream: this.name, sequence, inboxPrefix: this.#inboxPrefix };
     return new NatsMessageFeed(this.#connection, this.#manager, place);
   }
 

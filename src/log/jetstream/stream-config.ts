@@ -8,30 +8,33 @@
  */
 import type { StreamConfig } from "@nats-io/jetstream";
 import { CronosError } from "../../base/errors.ts";
+import { prefixOf } from "./cluster-name.ts";
+import type { InCluster } from "./cluster-name.ts";
 
 /** JetStream's own limit. */
 const replicasMax = 5;
 
-export interface ShardStreamSettings {
+export interface ShardStreamSettings extends InCluster {
   /** Letters, digits, "-" and "_". */
   readonly shard: string;
   /** Copies of the stream, each on another server: 3 survives the loss of one. */
   readonly replicas: number;
 }
 
-export function streamNameOf(shard: string): string {
-  return `cronosdb-log-${shard}`;
+export function streamNameOf(shard: string, cluster: InCluster = {}): string {
+  return `${prefixOf(cluster)}-log-${shard}`;
 }
 
-export function subjectOf(shard: string): string {
-  return `cronosdb.log.${shard}`;
+export function subjectOf(shard: string, cluster: InCluster = {}): string {
+  return `${prefixOf(cluster)}.log.${shard}`;
 }
 
 /** Every setting that the log relies on. */
-export function requiredConfig({ shard, replicas }: ShardStreamSettings) {
+export function requiredConfig(settings: ShardStreamSettings) {
+  const { shard, replicas } = settings;
   return {
-    name: streamNameOf(shard),
-    subjects: [subjectOf(shard)],
+    name: streamNameOf(shard, settings),
+    subjects: [subjectOf(shard, settings)],
     num_replicas: replicas,
     storage: "file",
     // Nothing but a purge by the log itself may remove a message.

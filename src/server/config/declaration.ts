@@ -11,6 +11,7 @@ import { defaultEngineSettings, fsyncModes } from "../../engine/settings.ts";
 import { consoleModes } from "../../protocols/http/console/web-settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
+import { natsSettings } from "./nats-settings.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
 import { duration, flag, integer, oneOf, parsed, path, size } from "./setting-checks.ts";
@@ -226,6 +227,7 @@ export const declaration = {
     help: "NATS servers of the log that several nodes share: a:4222,b:4222,c:4222",
     check: path,
   },
+  ...natsSettings,
   "advertise-host": {
     form: "host",
     default: "auto",

@@ -48,6 +48,16 @@ test("serverConfig: files for TLS to the cluster need the cluster, and each othe
   assert.throws(() => configOf({ "cluster-tls-ca": "a" }), /given together with --cluster$/);
 });
 
+test("serverConfig: the name of a cluster needs the cluster, and fits into a subject", () => {
+  const node = { "node-id": "n1", cluster: "a" };
+  assert.equal(configOf({ ...node, "cluster-name": "staging" }).cluster?.name, "staging");
+  assert.equal(configOf({ ...node, "cluster-name": "default" }).cluster?.name, undefined);
+  for (const name of ["", "a.b", "*", "A", "x".repeat(33)]) {
+    assert.throws(() => configOf({ ...node, "cluster-name": name }), /expected lower-case/);
+  }
+  assert.throws(() => configOf({ "cluster-name": "a" }), /given together with --cluster$/);
+});
+
 test("serverConfig: limits of queries are settings", () => {
   const { engine } = configOf({ "query-timeout": "5s", "query-max-buckets": "10" });
   assert.equal(engine.queryTimeoutMs, 5_000);

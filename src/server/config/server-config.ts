@@ -6,6 +6,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Deadlines } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/settings.ts";
 import type { EngineSettings } from "../../engine/settings.ts";
+import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, shownAddress } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
@@ -67,6 +68,8 @@ export interface ServerConfig {
 /** Where the log is that the nodes of a cluster share. */
 export interface ClusterConfig {
   readonly servers: readonly string[];
+  /** Absent: the default name. */
+  readonly name?: string;
   /** Host at which clients reach this node; absent: as it listens. */
   readonly advertise?: string;
   /** Absent: the servers decide whether the connections are encrypted. */
@@ -188,11 +191,18 @@ function webConfig(
   };
 }
 
+/** The settings that need --cluster, with the values that they have without it. */
+const withoutCluster = {
+  "cluster-name": defaultClusterName,
+  "cluster-tls-ca": "off",
+  "cluster-tls-cert": "off",
+  "cluster-tls-key": "off",
+} as const satisfies Partial<SettingValues>;
+
 /** For the processes of shards: with --detach, the cluster is only asked before they start. */
 export function afterDetach(values: SettingValues): SettingValues {
   if (!values.detach) return values;
-  const files = { "cluster-tls-ca": "off", "cluster-tls-cert": "off", "cluster-tls-key": "off" };
-  return { ...values, ...files, cluster: "off" };
+  return { ...values, ...withoutCluster, cluster: "off" };
 }
 
 function publicAddress(address: string): Pick<ServerConfig, "mongoPublicAddress"> {
@@ -228,9 +238,12 @@ function backupSchedule(values: SettingValues): Pick<ServerConfig, "backups"> {
 }
 
 function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
-  const { cluster, "node-id": node, "advertise-host": advertise } = values;
+  const { cluster, "node-id": node, "advertise-host": advertise, "cluster-name": name } = values;
+  if (cluster === "off") {
+    rejectWithoutCluster(values);
+    return {};
+  }
   const tls = clusterTls(values);
-  if (cluster === "off") return {};
   const servers = cluster.split(",").map((server) => server.trim());
   if (!servers.every((server) => isNatsAddress(server))) {
     const shown = servers.map((server) => shownAddress(server)).join(",");
@@ -247,6 +260,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
   return {
     cluster: {
       servers,
+      ...(name === defaultClusterName ? {} : { name }),
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
       alignMs: values["cluster-align-timeout"],
       ...(isTls ? { tls: tls ?? {} } : {}),
@@ -255,15 +269,18 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
   };
 }
 
+function rejectWithoutCluster(values: SettingValues): void {
+  const names = Object.keys(withoutCluster) as (keyof typeof withoutCluster)[];
+  const given = names.find((name) => values[name] !== withoutCluster[name]);
+  if (given === undefined) return;
+  throw refused(given, String(values[given]), "It must be given together with --cluster");
+}
+
 /** Undefined when no file is named. */
 function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
   const names = ["cluster-tls-ca", "cluster-tls-cert", "cluster-tls-key"] as const;
   const [ca, cert, key] = names.map((name) => (values[name] === "off" ? undefined : values[name]));
-  const given = names.find((name) => values[name] !== "off");
-  if (given === undefined) return undefined;
-  if (values.cluster === "off") {
-    throw refused(given, values[given], "It must be given together with --cluster");
-  }
+  if (names.every((name) => values[name] === "off")) return undefined;
   if ((cert === undefined) !== (key === undefined)) {
     const [is, lacks] = cert === undefined ? ([names[2], names[1]] as const) : [names[1], names[2]];
     throw refused(is, values[is], `It must be given together with --${lacks}`);
