@@ -28,6 +28,7 @@ x-node: &node
   environment:
     CRONOS_REQUIREPASS: ${CRONOS_REQUIREPASS:?set the password of the user default}
     CRONOS_CLUSTER: nats1:4222,nats2:4222,nats3:4222
+    CRONOS_CLUSTER_MONITOR: http://nats1:8222,http://nats2:8222,http://nats3:8222
   networks: [default, log]
   depends_on:
     nats1: { condition: service_healthy }

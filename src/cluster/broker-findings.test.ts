@@ -4,7 +4,7 @@ import { brokerFindings, versionProblem } from "./broker-findings.ts";
 import type { BrokerServer, StreamCopies } from "./broker-findings.ts";
 
 function server(name: string, version = "2.15.1", payloadBytesMax = 8_388_608): BrokerServer {
-  return { address: `${name}:4222`, says: { name, version, payloadBytesMax } };
+  return { address: `${name}:4222`, says: { name, version, payloadBytesMax }, syncsAlways: true };
 }
 
 function stream(...copies: readonly ("current" | "behind" | "offline")[]): StreamCopies {
@@ -34,6 +34,8 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers, streams: offline }, /^NATS server c cannot be reached.*--cluster$/],
     [{ servers: [a, small, c], streams }, /^NATS server b:4222 .* 1048576 bytes.*payload: 8MB/],
     [{ servers: [a, b, server("c", "2.9.10")], streams }, /2\.9\.10 .* power.*sync_interval/],
+    [{ servers: [a, b, { ...c, syncsAlways: false }], streams }, /^NATS server c:4222 .* power/],
+    [{ servers: [a, { ...b, syncsAlways: undefined }, c], streams }, /not verified for .* b:4222:/],
   ] as const;
   for (const [facts, expected] of cases) {
     const findings = brokerFindings(facts);

@@ -15,6 +15,8 @@ export interface BrokerServer {
   readonly says: BrokerSays | undefined;
   /** Why it cannot be reached. */
   readonly problem?: string;
+  /** Whether it has `sync_interval: always`; undefined: that could not be read. */
+  readonly syncsAlways?: boolean | undefined;
 }
 
 export interface BrokerSays {
@@ -46,7 +48,8 @@ export interface BrokerFinding {
     | "late copies"
     | "small messages"
     | "server away"
-    | "late sync";
+    | "late sync"
+    | "sync not verified";
   /** One or two sentences: what is so, what follows, which setting changes it. */
   readonly text: string;
 }
@@ -60,7 +63,16 @@ const COPIES_WANTED = 3;
 const PAYLOAD_WANTED = 8_000_000;
 
 export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
-  const finders = [oldVersion, fewCopies, serversAway, lateCopies, smallMessages, lateSync];
+  const finders = [
+    oldVersion,
+    fewCopies,
+    serversAway,
+    lateCopies,
+    smallMessages,
+    lateSync,
+    syncOff,
+    syncNotVerified,
+  ];
   const findings = finders.map((find) => find(facts));
   return findings.filter((finding) => finding !== undefined);
 }
@@ -147,6 +159,37 @@ function lateSync({ servers }: BrokerFacts): BrokerFinding | undefined {
       "if most servers lose their power at once, the last ones are lost. Use version " +
       `${wanted} or newer with \`jetstream { sync_interval: always }\``,
   };
+}
+
+function syncOff({ servers }: BrokerFacts): BrokerFinding | undefined {
+  const addresses = ableToSync(servers, false);
+  if (addresses === "") return undefined;
+  return {
+    kind: "late sync",
+    text:
+      `NATS server ${addresses} acknowledges writes before they are on its disk: if most servers ` +
+      "lose their power at once, the last minutes are lost. Set " +
+      "`jetstream { sync_interval: always }` on every server",
+  };
+}
+
+function syncNotVerified({ servers }: BrokerFacts): BrokerFinding | undefined {
+  const addresses = ableToSync(servers, undefined);
+  if (addresses === "") return undefined;
+  return {
+    kind: "sync not verified",
+    text:
+      `\`sync_interval: always\` is not verified for NATS server ${addresses}: without it, a ` +
+      "power cut loses acknowledged writes. To have it checked, name the monitoring port of each " +
+      "server in --cluster-monitor",
+  };
+}
+
+/** The addresses of the servers of a version that can sync, and of which this is known. */
+function ableToSync(servers: readonly BrokerServer[], known: false | undefined): string {
+  const able = servers.filter(({ says }) => says && !isOlder(says.version, VERSION_SYNCS));
+  const chosen = able.filter(({ syncsAlways }) => syncsAlways === known);
+  return chosen.map(({ address }) => address).join(", ");
 }
 
 function isOlder(version: string, than: readonly number[]): boolean {

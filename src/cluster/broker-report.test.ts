@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { patient } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
+import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { connectNode } from "./connect-node.ts";
 
@@ -10,14 +11,16 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
-  const { addresses, serverNames } = cluster;
-  const place = { ...patient, servers: addresses, shard: "s", node: "n" };
+  const { addresses, serverNames, monitors } = cluster;
+  const place = { ...patient, servers: addresses, monitors, shard: "s", node: "n" };
   const connection = await connectNode(place);
   t.after(() => connection.close());
   const { servers, streams, findings } = await connection.report();
   assert.deepEqual(servers.map(({ address }) => address), addresses);
   assert.deepEqual(servers.map(({ says }) => says?.name), serverNames);
   assert.deepEqual(servers.map(({ says }) => says?.payloadBytesMax), Array(3).fill(8_388_608));
+  const syncs = servers.map(({ says }) => says?.version.startsWith("2.9.") === false);
+  assert.deepEqual(servers.map(({ syncsAlways }) => syncsAlways), syncs);
   assert.deepEqual(streams.map(({ stream }) => stream), ["cronosdb-log-s", "cronosdb-log-s-lease"]);
   for (const { copies, wanted } of streams) {
     assert.equal(wanted, 3);
@@ -38,4 +41,25 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   const [away] = after.findings;
   assert.equal(away?.kind, "server away");
   assert.ok(away.text.includes(`${addresses[1] ?? ""} (connection refused)`), away.text);
+});
+
+test("brokerReport() never takes sync_interval for granted", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const broker = await startBroker(t, { program });
+  const cases = [
+    [[broker.monitor], false, /acknowledges writes before they are on its disk/],
+    [[], undefined, /not verified/],
+    [[`${broker.monitor}/elsewhere`], undefined, /not verified/],
+  ] as const;
+  for (const [monitors, syncsAlways, expected] of cases) {
+    const place = { ...patient, servers: [broker.address], monitors, shard: "s", node: "n" };
+    const connection = await connectNode(place);
+    t.after(() => connection.close());
+    const { servers: [server], findings } = await connection.report();
+    assert.equal(server?.syncsAlways, syncsAlways);
+    // An old version cannot sync, whatever its settings are.
+    const isOld = findings.some(({ text }) => text.includes("2.15 or newer"));
+    if (!isOld) assert.match(findings.at(-1)?.text ?? "", expected);
+  }
 });

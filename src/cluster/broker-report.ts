@@ -3,8 +3,8 @@
  * the streams, and what is wrong or weak about them (broker-findings.ts). For the log at the start
  * of a node, and for whoever shows the state of a cluster.
  *
- * Each server is asked for itself, since limits may differ. What no client can see: whether a
- * server syncs each write (`sync_interval`); only servers of new versions can.
+ * Each server is asked for itself, since limits may differ. Whether it syncs each write
+ * (`sync_interval`) is known only if its monitoring port is named.
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -22,6 +22,7 @@ import type {
   StreamCopies,
   StreamCopy,
 } from "./broker-findings.ts";
+import { readMonitor } from "./broker-monitor.ts";
 
 /** Nothing is asked again here, so a request has this many times the timeout. */
 const REPORT_TIMEOUTS = 5;
@@ -37,6 +38,8 @@ export interface BrokerPlace extends NatsOptions {
   readonly servers: readonly string[];
   /** Name of the log. */
   readonly shard: string;
+  /** URLs of the servers' monitoring ports, in any order. */
+  readonly monitors?: readonly string[] | undefined;
 }
 
 /** Asks over `connection`, and each server over one of its own. Rejects without an answer. */
@@ -44,12 +47,18 @@ export async function brokerReport(
   connection: NatsConnection,
   place: BrokerPlace,
 ): Promise<BrokerReport> {
-  const { servers: addresses, shard, timeoutMs = REQUEST_MS } = place;
+  const { servers: addresses, shard, monitors = [], timeoutMs = REQUEST_MS } = place;
+  const waitMs = REPORT_TIMEOUTS * timeoutMs;
   const names = [shard, `${shard}-lease`].map((name) => streamNameOf(name, place));
-  const [servers, streams] = await Promise.all([
+  const [asked, streams, monitored] = await Promise.all([
     Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
-    Promise.all(names.map((name) => copiesOf(connection, name, REPORT_TIMEOUTS * timeoutMs))),
+    Promise.all(names.map((name) => copiesOf(connection, name, waitMs))),
+    Promise.all(monitors.map((url) => readMonitor(url, waitMs))),
   ]);
+  const servers = asked.map((server): BrokerServer => {
+    const seen = monitored.find((each) => each?.name === server.says?.name);
+    return { ...server, syncsAlways: seen?.syncsAlways };
+  });
   return { servers, streams, findings: brokerFindings({ servers, streams }) };
 }
 

@@ -5,8 +5,8 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
 /** Throws INVALID_ARGUMENT when a file for TLS cannot be used. */
 export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
-  const { servers, name: clusterName, tls, deadlines: { timeoutMs } } = cluster;
+  const { servers, name: clusterName, monitors, tls, deadlines: { timeoutMs } } = cluster;
   if (tls !== undefined) checkClientTls(tls);
   const node = config.engine.nodeId;
-  return { servers, clusterName, tls, timeoutMs, shard: String(shard), node };
+  return { servers, clusterName, monitors, tls, timeoutMs, shard: String(shard), node };
 }

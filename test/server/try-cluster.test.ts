@@ -45,6 +45,7 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   assert.match(status.stdout, /^NODE .*\nn1 .*\nn2 .*\nn3 .*\n\nn\d leads; .*\nNATS 127/);
   const brokers = await (await fetch(`${url}/api/v1/cluster/brokers`)).text();
   assert.match(brokers, /"cronosdb-demo-log-0"/);
+  assert.doesNotMatch(status.stdout, /not verified/);
   const transfer = await runCommand(["cluster", "transfer", url, "--to", "n2"]);
   assert.equal(transfer.stdout, "n2 leads\n", transfer.stderr);
   const none = await runCommand(["cluster", "transfer", url, "--to", "n9"]);

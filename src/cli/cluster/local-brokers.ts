@@ -4,15 +4,17 @@
  * so that it can be killed (SIGKILL, as a crash of the process) and started again on what it had
  * stored.
  *
- * Sizes are small, but `max_payload` is what docs/formats/jetstream.md asks for (8 MB).
+ * The configuration is that of a real cluster (nats-config.ts), with small limits of storage.
  */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
+import { natsConfig } from "./nats-config.ts";
 import { ownPort } from "./own-port.ts";
 
 const serverCount = 3;
@@ -95,8 +97,9 @@ export class LocalBrokers {
   }
 
   static async #startOnce(program: string, options: BrokerOptions): Promise<LocalBrokers> {
+    const version = await natsVersion(program);
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
-    const plans = await planServers(directory, options);
+    const plans = await planServers(directory, version, options);
     const cluster = new LocalBrokers(program, directory, plans);
     try {
       for (const plan of plans) cluster.#spawn(plan);
@@ -116,6 +119,11 @@ export class LocalBrokers {
   /** Addresses for a client, all servers. */
   get addresses(): string[] {
     return this.#plans.map((plan) => `127.0.0.1:${plan.clientPort}`);
+  }
+
+  /** For --cluster-monitor. */
+  get monitors(): string[] {
+    return this.#plans.map((plan) => `http://127.0.0.1:${plan.monitorPort}`);
   }
 
   /** What a server has logged. */
@@ -175,8 +183,15 @@ export class LocalBrokers {
   }
 }
 
+/** "2.15.1"; "" if the program does not say. */
+export async function natsVersion(program: string): Promise<string> {
+  const { stdout } = await promisify(execFile)(program, ["--version"]);
+  return /v(\d\S*)/.exec(stdout)?.[1] ?? "";
+}
+
 async function planServers(
   directory: string,
+  version: string,
   { access, between, isDetached = false }: BrokerOptions,
 ): Promise<ServerPlan[]> {
   const ports = await Promise.all(Array.from({ length: serverCount * 3 }, ownPort));
@@ -193,28 +208,37 @@ async function planServers(
     });
   }
   for (const plan of plans) {
-    await mkdir(join(directory, plan.name));
-    const routes = await routesText(plan, plans, between);
-    const text = configText(plan, routes, join(directory, plan.name));
-    await writeFile(plan.configPath, text + accessText(access));
+    const storeDirectory = join(directory, plan.name);
+    await mkdir(storeDirectory);
+    const place = {
+      name: `"${plan.name}"`,
+      listen: `127.0.0.1:${plan.clientPort}`,
+      monitor: `127.0.0.1:${plan.monitorPort}`,
+      routeListen: `127.0.0.1:${plan.routePort}`,
+      routes: await routesOf(plan, plans, between),
+      storeDirectory,
+      jetstream: ["max_memory_store: 64MB", "max_file_store: 2GB"],
+      cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
+    };
+    const log = `log_file: "${storeDirectory}/server.log"\n`;
+    await writeFile(plan.configPath, natsConfig(place, version) + log + accessText(access));
   }
   return plans;
 }
 
-/** The settings that tell a server where the others are. */
-async function routesText(
+/** The addresses at which a server reaches the others. */
+async function routesOf(
   { name }: ServerPlan,
   plans: readonly ServerPlan[],
   between: BrokerRoutes | undefined,
-): Promise<string> {
+): Promise<string[]> {
   const routes: string[] = [];
   for (const other of plans) {
     const address = `127.0.0.1:${other.routePort}`;
     const isPlain = between === undefined || other.name === name;
-    routes.push(`"nats://${isPlain ? address : await between.route(name, other.name, address)}"`);
+    routes.push(isPlain ? address : await between.route(name, other.name, address));
   }
-  const told = between && `, no_advertise: true, advertise: "${between.advertised}"`;
-  return `routes: [${routes.join(", ")}]${told ?? ""}`;
+  return routes;
 }
 
 function accessText(access: BrokerOptions["access"]): string {
@@ -230,17 +254,6 @@ function accessText(access: BrokerOptions["access"]): string {
   }
   const { ca, cert, key } = access;
   return `tls { ca_file: "${ca}", cert_file: "${cert}", key_file: "${key}", verify: true }\n`;
-}
-
-function configText(plan: ServerPlan, routes: string, storeDirectory: string): string {
-  return `server_name: "${plan.name}"
-listen: "127.0.0.1:${plan.clientPort}"
-http: "127.0.0.1:${plan.monitorPort}"
-max_payload: 8MB
-log_file: "${storeDirectory}/server.log"
-jetstream { store_dir: "${storeDirectory}", max_memory_store: 64MB, max_file_store: 2GB }
-cluster { name: "cronosdb-test", listen: "127.0.0.1:${plan.routePort}", ${routes} }
-`;
 }
 
 /** A healthy server has a leader for JetStream and is current with every stream it holds. */

@@ -40,9 +40,14 @@ export async function tryCluster(
   print("Starting three NATS servers and three nodes …");
   const brokers = await LocalBrokers.start(broker, { isDetached: true });
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-try-"));
-  const nodes = names.map((name, at) => {
-    return new LocalNode({ name, at, directory, servers: brokers.addresses, print, ports, flags });
-  });
+  const plan = {
+    directory,
+    servers: brokers.addresses,
+    print,
+    ports,
+    flags: [...flags, `--cluster-monitor=${brokers.monitors.join(",")}`],
+  };
+  const nodes = names.map((name, at) => new LocalNode({ ...plan, name, at }));
   const killAll = (): void => nodes.forEach((node) => node.kill());
   process.once("exit", killAll);
   try {

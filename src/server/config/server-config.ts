@@ -70,6 +70,8 @@ export interface ClusterConfig {
   readonly servers: readonly string[];
   /** Absent: the default name. */
   readonly name?: string;
+  /** URLs of the monitoring ports of the NATS servers. */
+  readonly monitors?: readonly string[];
   /** Host at which clients reach this node; absent: as it listens. */
   readonly advertise?: string;
   /** Absent: the servers decide whether the connections are encrypted. */
@@ -194,6 +196,7 @@ function webConfig(
 /** The settings that need --cluster, with the values that they have without it. */
 const withoutCluster = {
   "cluster-name": defaultClusterName,
+  "cluster-monitor": "off",
   "cluster-tls-ca": "off",
   "cluster-tls-cert": "off",
   "cluster-tls-key": "off",
@@ -261,12 +264,18 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     cluster: {
       servers,
       ...(name === defaultClusterName ? {} : { name }),
+      ...clusterMonitors(values["cluster-monitor"]),
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
       alignMs: values["cluster-align-timeout"],
       ...(isTls ? { tls: tls ?? {} } : {}),
       ...(advertise === "auto" ? {} : { advertise }),
     },
   };
+}
+
+function clusterMonitors(urls: string): Pick<ClusterConfig, "monitors"> {
+  if (urls === "off") return {};
+  return { monitors: urls.split(",").map((url) => url.trim().replace(/\/$/, "")) };
 }
 
 function rejectWithoutCluster(values: SettingValues): void {

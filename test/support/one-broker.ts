@@ -1,0 +1,55 @@
+/** One nats-server without a cluster, for tests of its settings. It ends with the test. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { freePort } from "./real-server.ts";
+import { until } from "./until.ts";
+
+export interface OneBroker {
+  readonly address: string;
+  readonly monitor: string;
+  log(): string;
+  /** Replaces the settings that it was started with; resolves when they apply. */
+  reload(settings: string): Promise<void>;
+}
+
+export interface OneBrokerOptions {
+  readonly program: string;
+  /** Lines of its configuration. */
+  readonly settings?: string;
+  /** Default: 127.0.0.1. */
+  readonly host?: string;
+}
+
+export async function startBroker(t: TestContext, options: OneBrokerOptions): Promise<OneBroker> {
+  const { program, settings = "", host = "127.0.0.1" } = options;
+  const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
+  const [address, monitor] = [`${host}:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const path = join(directory, "nats.conf");
+  const own = `server_name: one, listen: "${address}", http: "${monitor}", max_payload: 8MB
+jetstream { store_dir: "${directory}" }\n`;
+  await writeFile(path, own + settings);
+  const child = spawn(program, ["-c", path], { stdio: ["ignore", "ignore", "pipe"] });
+  const exit = once(child, "exit");
+  t.after(async () => {
+    child.kill("SIGKILL");
+    await exit;
+    await rm(directory, { recursive: true, force: true });
+  });
+  let log = "";
+  child.stderr.on("data", (chunk: Buffer) => (log += String(chunk)));
+  const logged = async (text: string, from: number): Promise<void> => {
+    await until(() => child.exitCode !== null || log.includes(text, from), { explain: () => log });
+    if (child.exitCode !== null) throw new Error(`nats-server has ended: ${log}`);
+  };
+  await logged("Server is ready", 0);
+  const reload = async (changed: string): Promise<void> => {
+    await writeFile(path, own + changed);
+    child.kill("SIGHUP");
+    await logged("Reloaded server configuration", log.length);
+  };
+  return { address, monitor: `http://${monitor}`, log: () => log, reload };
+}
