@@ -34,6 +34,8 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers, streams: offline }, /^NATS server c cannot be reached.*--cluster$/],
     [{ servers: [a, small, c], streams }, /^NATS server b:4222 .* 1048576 bytes.*payload: 8MB/],
     [{ servers: [a, b, server("c", "2.9.10")], streams }, /2\.9\.10 .* power.*sync_interval/],
+    [{ servers: [a, server("b", "2.9.25"), c], streams }, /^UNSAFE: .* lose .* partition.*https:/],
+    [{ servers: [a, b, server("c", "2.11.0")], streams }, /^nats-server 2\.11\.0 .* power/],
     [{ servers: [a, b, { ...c, syncsAlways: false }], streams }, /^NATS server c:4222 .* power/],
     [{ servers: [a, { ...b, syncsAlways: undefined }, c], streams }, /not verified for .* b:4222:/],
   ] as const;

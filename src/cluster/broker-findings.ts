@@ -44,6 +44,7 @@ export interface StreamCopy {
 export interface BrokerFinding {
   readonly kind:
     | "old version"
+    | "unsafe version"
     | "few copies"
     | "late copies"
     | "small messages"
@@ -56,15 +57,20 @@ export interface BrokerFinding {
 
 /** Oldest version with all that the log uses. */
 const VERSION_MIN = [2, 9];
+/** On 2.9.10, tests with network partitions lost an acknowledged write and stopped elections. */
+const VERSION_AFTER_UNSAFE = [2, 10];
 /** Oldest one that can have a record on disk before it acknowledges it. */
 const VERSION_SYNCS = [2, 15];
 const COPIES_WANTED = 3;
 /** The most that is used. An operation writes half of it at most. */
 const PAYLOAD_WANTED = 8_000_000;
 
+export const natsDownloads = "https://github.com/nats-io/nats-server/releases";
+
 export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
   const finders = [
     oldVersion,
+    unsafeVersion,
     fewCopies,
     serversAway,
     lateCopies,
@@ -82,6 +88,23 @@ export function versionProblem(version: string): string | undefined {
   if (!isOlder(version, VERSION_MIN)) return undefined;
   const wanted = VERSION_MIN.join(".");
   return `nats-server ${version} is too old for the log: install ${wanted} or newer everywhere`;
+}
+
+/** The risk of a version that works, but must not keep real data; undefined for other versions. */
+export function versionRisk(version: string): string | undefined {
+  if (isOlder(version, VERSION_MIN) || !isOlder(version, VERSION_AFTER_UNSAFE)) return undefined;
+  return (
+    `UNSAFE: nats-server ${version} can lose acknowledged writes in a network partition or a ` +
+    "power cut, leave the nodes with different data, and keep them from electing a leader. " +
+    `Install ${VERSION_SYNCS.join(".")} or newer from ${natsDownloads}, and set ` +
+    "`jetstream { sync_interval: always }`"
+  );
+}
+
+function unsafeVersion({ servers }: BrokerFacts): BrokerFinding | undefined {
+  const risks = servers.map(({ says }) => says && versionRisk(says.version));
+  const text = risks.find((risk) => risk !== undefined);
+  return text === undefined ? undefined : { kind: "unsafe version", text };
 }
 
 function oldVersion({ servers }: BrokerFacts): BrokerFinding | undefined {
@@ -149,7 +172,9 @@ function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
 }
 
 function lateSync({ servers }: BrokerFacts): BrokerFinding | undefined {
-  const old = servers.find(({ says }) => says && isOlder(says.version, VERSION_SYNCS));
+  const old = servers.find(({ says }) => {
+    return says && isOlder(says.version, VERSION_SYNCS) && versionRisk(says.version) === undefined;
+  });
   if (old === undefined) return undefined;
   const wanted = VERSION_SYNCS.join(".");
   return {

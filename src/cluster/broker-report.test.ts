@@ -28,7 +28,8 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   }
   // Copies of a new stream may need a moment.
   const others = findings.filter(({ kind }) => kind !== "late sync" && kind !== "late copies");
-  assert.deepEqual(others, []);
+  const ofVersion = syncs.includes(false) ? ["unsafe version"] : [];
+  assert.deepEqual(others.map(({ kind }) => kind), ofVersion);
 
   const madeAt = connection.logMadeAt;
   await cluster.kill("n2");
@@ -38,7 +39,7 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   assert.equal(again.logMadeAt, madeAt);
   const after = await again.report();
   assert.equal(after.servers[1]?.says, undefined);
-  const [away] = after.findings;
+  const away = after.findings[ofVersion.length];
   assert.equal(away?.kind, "server away");
   assert.ok(away.text.includes(`${addresses[1] ?? ""} (connection refused)`), away.text);
 });

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { natsVersion } from "../../src/cli/cluster/local-brokers.ts";
 import { ownPortRange } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { steadyEnvironment } from "../support/cluster-deadlines.ts";
@@ -21,7 +22,8 @@ async function rolesAt(url: string): Promise<string[] | undefined> {
 }
 
 test("cronosdb cluster try runs three nodes, until it is interrupted", async (t) => {
-  if (requireServer(t, "nats-server") === undefined) return;
+  const broker = requireServer(t, "nats-server");
+  if (broker === undefined) return;
   const first = await ownPortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
   const args = [program, "cluster", "try", "--cluster-name=demo", ...ports];
@@ -46,6 +48,10 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const brokers = await (await fetch(`${url}/api/v1/cluster/brokers`)).text();
   assert.match(brokers, /"cronosdb-demo-log-0"/);
   assert.doesNotMatch(status.stdout, /not verified/);
+  const isUnsafe = (await natsVersion(broker)).startsWith("2.9.");
+  for (const output of [lines.join("\n"), status.stdout]) {
+    assert.equal(/^UNSAFE: nats-server/m.test(output), isUnsafe, output);
+  }
   const transfer = await runCommand(["cluster", "transfer", url, "--to", "n2"]);
   assert.equal(transfer.stdout, "n2 leads\n", transfer.stderr);
   const none = await runCommand(["cluster", "transfer", url, "--to", "n9"]);

@@ -12,8 +12,9 @@ import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
+import { natsDownloads, versionRisk } from "../../cluster/broker-findings.ts";
 import { firstSignal } from "../../server/first-signal.ts";
-import { LocalBrokers } from "./local-brokers.ts";
+import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
 /** Ports of the first node; the others have the next ones. */
@@ -37,6 +38,8 @@ export async function tryCluster(
 ): Promise<void> {
   const signalled = firstSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const broker = findBroker();
+  const risk = versionRisk(await natsVersion(broker));
+  if (risk !== undefined) print(`${risk}. This version is enough to try the cluster.`);
   print("Starting three NATS servers and three nodes …");
   const brokers = await LocalBrokers.start(broker, { isDetached: true });
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-try-"));
@@ -188,7 +191,6 @@ function findBroker(): string {
   }
   throw new CronosError(
     "NOT_FOUND",
-    "nats-server is not installed. On Debian and Ubuntu: sudo apt install nats-server. " +
-      "Elsewhere: https://docs.nats.io/running-a-nats-service/introduction/installation",
+    `nats-server is not installed. Download it from ${natsDownloads} and put it on the PATH`,
   );
 }
