@@ -17,7 +17,7 @@ import type { LogIndex } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
 import { hasDiverged } from "../log/jetstream/own-history.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
-import { sleep, within } from "../log/jetstream/sleep.ts";
+import { within } from "../log/jetstream/sleep.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import type { Timer } from "../ports/clock.ts";
 import { Follower } from "../shard/follower.ts";
@@ -26,9 +26,11 @@ import { FollowServers, noRows } from "./follow-servers.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
+import { copyFromOthers } from "./copy-from-others.ts";
 import { defaultDeadlines } from "./deadlines.ts";
 import { Divergence } from "./divergence.ts";
 import { findSuccessor } from "./find-successor.ts";
+import { untilReady, untilTakenOver } from "./hand-over-waits.ts";
 import { NodeRows } from "./node-rows.ts";
 import { nodeViews } from "./node-views.ts";
 import { LeaderLease } from "./leader-lease.ts";
@@ -46,17 +48,11 @@ import { turnMs } from "./whose-turn.ts";
 const TICK_MS = 400;
 /** Calls about the lease that are not answered yet. */
 const ASKING_MAX = 5;
-/** How long a node that joins waits for others before that is an error. */
-const HEAR_TICKS = 25;
 /** Pause after an error, and between attempts of a leader with a full disk to hand over. */
 const RETRY_MS = 500;
 const LEAVE_AGAIN_MS = 10_000;
 /** How long a leader that is closed in order waits for appends in doubt. */
 const CLOSE_MS_MAX = 10_000;
-const READY_LOOK_MS = 10;
-/** How long a transfer may take, with the answers to requests in progress. */
-const TRANSFER_MS_MAX = 30_000;
-const TRANSFER_LOOK_MS = 50;
 
 export class ClusterNode {
   readonly #options: ClusterNodeOptions;
@@ -241,14 +237,8 @@ export class ClusterNode {
     const next = await (leader === name
       ? this.#handOver(to)
       : askNode(peers, leader, { kind: "transfer", to }));
-    if (!isAwaited) return next;
-    const until = clock.monotonic() + TRANSFER_MS_MAX;
-    while (this.#lease.claim.node !== next || this.#lease.isGiven) {
-      if (clock.monotonic() > until || this.#isClosed) {
-        throw new CronosError("UNAVAILABLE", `Node ${next} has not taken over`);
-      }
-      await sleep(clock, TRANSFER_LOOK_MS);
-    }
+    const isClosed = (): boolean => this.#isClosed;
+    if (isAwaited) await untilTakenOver(next, { clock, isClosed, lease: this.#lease });
     return next;
   }
 
@@ -280,19 +270,14 @@ export class ClusterNode {
 
   async #ready(index: number): Promise<void> {
     const { clock, name } = this.#options;
-    const until = clock.monotonic() + this.#timeoutMs;
-    while (!this.#mayLead || this.index < index) {
-      if (this.#isClosed) throw new CronosError("UNAVAILABLE", `Node ${name} is stopping`);
-      if (clock.monotonic() > until) {
-        const restS = Math.ceil(this.#backOff.leftMs / 1_000);
-        const state =
-          restS > 0
-            ? `it has just failed to take over, and may try again in ${restS} s`
-            : `it is ${this.#role}, at record ${this.index} of ${index}`;
-        throw new CronosError("UNAVAILABLE", `Node ${name} cannot lead now: ${state}`);
-      }
-      await sleep(clock, READY_LOOK_MS);
-    }
+    const obstacle = (): string | undefined => {
+      if (this.#mayLead && this.index >= index) return undefined;
+      const restS = Math.ceil(this.#backOff.leftMs / 1_000);
+      if (restS > 0) return `it has just failed to take over, and may try again in ${restS} s`;
+      return `it is ${this.#role}, at record ${this.index} of ${index}`;
+    };
+    const isClosed = (): boolean => this.#isClosed;
+    await untilReady({ clock, name, timeoutMs: this.#timeoutMs, obstacle, isClosed });
     // A takeover would have to wait for it.
     await this.#follower?.idle();
   }
@@ -340,24 +325,8 @@ export class ClusterNode {
 
   async #copy(): Promise<void> {
     this.#become("joining");
-    // Others tell of themselves at each tick.
-    for (let waits = 0; this.#nodeWithRows === undefined && waits < HEAR_TICKS; waits++) {
-      await this.#pause(TICK_MS);
-      if (this.#isClosed) return;
-    }
-    await this.#rows.copy({
-      newestIndex: () => this.#members.newestIndex,
-      next: () => {
-        if (this.#isClosed) throw new CronosError("CLOSED", "Node is closing");
-        const other = this.#nodeWithRows;
-        if (other === undefined) throw new CronosError("UNAVAILABLE", "No other node has the rows");
-        return other;
-      },
-    });
-  }
-
-  get #nodeWithRows(): string | undefined {
-    return this.#members.live.find(({ isJoining }) => !isJoining)?.node;
+    const [tick, isClosed] = [() => this.#pause(TICK_MS), () => this.#isClosed];
+    await copyFromOthers(this.#rows, { members: this.#members, tick, isClosed });
   }
 
   async #follow(): Promise<void> {

@@ -1,0 +1,47 @@
+/** What the nodes wait for during a hand-over. Both waits throw UNAVAILABLE. */
+import { CronosError } from "../base/errors.ts";
+import { sleep } from "../log/jetstream/sleep.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { LeaderLease } from "./leader-lease.ts";
+
+const READY_LOOK_MS = 10;
+/** How long a transfer may take, with the answers to requests in progress. */
+const TRANSFER_MS_MAX = 30_000;
+const TRANSFER_LOOK_MS = 50;
+
+interface WaitingNode {
+  readonly clock: Clock;
+  isClosed(): boolean;
+}
+
+export async function untilTakenOver(
+  next: string,
+  { clock, isClosed, lease }: WaitingNode & { readonly lease: LeaderLease },
+): Promise<void> {
+  const until = clock.monotonic() + TRANSFER_MS_MAX;
+  while (lease.claim.node !== next || lease.isGiven) {
+    if (clock.monotonic() > until || isClosed()) {
+      throw new CronosError("UNAVAILABLE", `Node ${next} has not taken over`);
+    }
+    await sleep(clock, TRANSFER_LOOK_MS);
+  }
+}
+
+interface Successor extends WaitingNode {
+  readonly name: string;
+  readonly timeoutMs: number;
+  /** Why it cannot lead now; undefined: it can. */
+  obstacle(): string | undefined;
+}
+
+export async function untilReady(node: Successor): Promise<void> {
+  const { clock, name } = node;
+  const until = clock.monotonic() + node.timeoutMs;
+  for (let state = node.obstacle(); state !== undefined; state = node.obstacle()) {
+    if (node.isClosed()) throw new CronosError("UNAVAILABLE", `Node ${name} is stopping`);
+    if (clock.monotonic() > until) {
+      throw new CronosError("UNAVAILABLE", `Node ${name} cannot lead now: ${state}`);
+    }
+    await sleep(clock, READY_LOOK_MS);
+  }
+}
