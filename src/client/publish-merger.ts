@@ -89,7 +89,7 @@ export class PublishMerger {
     } catch (error) {
       if (isUnimplemented(error)) this.#unsupportedUntil = this.#clock.monotonic() + UNSUPPORTED_MS;
       // The refusal may concern only some events, or only their sum. Their ids make this safe.
-      if (isCronosError(error) && !isServerLost(error)) return this.#sendEach(batch);
+      if (!appliesToAll(error)) return this.#sendEach(batch);
       for (const { reject } of publishes) reject(error);
     }
   }
@@ -104,6 +104,11 @@ export class PublishMerger {
   #call<Answer>(rpc: string, request: Buffer): Promise<Answer> {
     return this.#calls.call("EventService", rpc, request, { isRepeatable: true });
   }
+}
+
+/** Whether the error of a merged call is also the error of each of its publishes. */
+function appliesToAll(error: unknown): boolean {
+  return !isCronosError(error) || isServerLost(error) || error.details["outcome"] === "unknown";
 }
 
 function isUnimplemented(error: unknown): boolean {

@@ -168,3 +168,46 @@ test("a transaction whose connection is dropped names the server", async (t) => 
   const done = db.transact(async (tx) => void (await tx.keys().get("the key")), { tries: 1 });
   await assert.rejects(done, { code: "UNAVAILABLE", message: new RegExp(relay.address) });
 });
+
+test("writes that close() gives up have an unknown outcome, also merged ones", async (t) => {
+  // The relay is closed first, or the server would wait for its silent connection.
+  const relay = await TcpRelay.to(t, "");
+  relay.moveTo(Promise.resolve((await serveDatabase(t)).address));
+  const db = await connect(relay.address);
+  t.mock.method(process, "emitWarning", () => {});
+  await db.keys.set("n", "1");
+  relay.vanish();
+  const unknown = { code: "CLOSED", message: /^Outcome of /, details: { outcome: "unknown" } };
+  const writes = [
+    ...["a", "b", "c"].map((id) => db.events.publish({ ...event, id })),
+    db.keys.increment("n"),
+  ];
+  await Promise.all([
+    ...writes.map((write) => assert.rejects(write, unknown)),
+    assert.rejects(db.keys.get("n"), { code: "CLOSED", details: {} }),
+    db.close({ timeoutMs: 0 }),
+  ]);
+  await assert.rejects(db.events.publish(event), { code: "CLOSED", details: {} });
+});
+
+test("a sent publish that waits for a retry has an unknown outcome at close()", async (t) => {
+  const { listener, events } = await serveFakeEvents(t);
+  const relay = await TcpRelay.to(t, listener.address);
+  const db = await connect(relay.address);
+  t.mock.method(process, "emitWarning", () => {});
+  const [reached, isReached] = newPromise();
+  const { publish } = events;
+  let hasRun = false;
+  events.publish = (...args) => {
+    hasRun = true;
+    isReached();
+    return publish.apply(events, args);
+  };
+  relay.cutWhen(() => hasRun);
+  const unknown = { code: "CLOSED", details: { outcome: "unknown" } };
+  const rejected = assert.rejects(db.events.publish(event), unknown);
+  await reached;
+  relay.refuse();
+  await db.close({ timeoutMs: 0 });
+  await rejected;
+});

@@ -223,6 +223,7 @@ export class RemoteCalls {
     let mayHaveRun = false;
     for (;;) {
       signal?.throwIfAborted();
+      if (mayHaveRun && channel.isClosed) throw closedWithoutAnswer(name, channel.address);
       const { client, address } = channel;
       const asked = { method, request, metadata: withTrace(this.#metadata), signal };
       const outcome = await callOnce(client.getChannel() as EnvelopeChannel, asked);
@@ -237,8 +238,10 @@ export class RemoteCalls {
       const error = errorOfStatus(failure);
       const isSafe = isRepeatable || !wasSent || isRefusal(error, service, name);
       const isLost = error.code === "UNAVAILABLE";
-      const isUnanswered = isLost && wasSent && error.details["wasRun"] !== false;
+      const isDropped = channel.isClosed && ended.code === status.CANCELLED;
+      const isUnanswered = (isLost || isDropped) && wasSent && error.details["wasRun"] !== false;
       mayHaveRun ||= isUnanswered && !isReading(service, name, request);
+      if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
       if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
       throw isLost && (mayHaveRun || !isSafe) ? unknownOutcome(name, failure) : error;
     }
@@ -377,6 +380,11 @@ function hasPeer(call: { getPeer(): string }, client: Client): boolean {
 function unknownOutcome(name: string, failure: ServiceError): CronosError {
   failure.details = `Outcome of ${name} is not known: ${failure.details}`;
   return errorOfStatus(failure, { outcome: "unknown" });
+}
+
+function closedWithoutAnswer(name: string, address: string): CronosError {
+  const message = `Outcome of ${name} is not known: the connection to ${address} was closed`;
+  return new CronosError("CLOSED", message, { details: { outcome: "unknown" } });
 }
 
 function asIs(bytes: Buffer): Buffer {

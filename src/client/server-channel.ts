@@ -62,6 +62,10 @@ export class ServerChannel {
     return must(this.#options.addresses[this.#at]);
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** For the next call. Throws CLOSED after close(). */
   get client(): Client {
     if (this.#isClosed) throw new CronosError("CLOSED", `Connection to ${this.address} is closed`);
