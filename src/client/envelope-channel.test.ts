@@ -78,3 +78,25 @@ test("a message that is too large for the server fails its call only", async (t)
   await changed;
   assert.deepEqual(streams(), ["Exchange"]);
 });
+
+test("a large request is not overtaken by later calls", async (t) => {
+  const { remote, events } = await serveDatabase(t);
+  const streams = watchStreams(t);
+  const large = Buffer.alloc(3 * 1024 * 1024);
+  const job = { topic: "t", at: 4e12, meta: { partition_key: "ann" } };
+  const receipts = await Promise.all(
+    ["x", large, "x"].map((payload, at) => events.publish({ ...job, id: `id-${at}`, payload })),
+  );
+  assert.deepEqual(
+    receipts.map(({ offset }) => offset),
+    [0, 1, 2],
+  );
+  const replace = (payload: Buffer | string) => {
+    return events.publish({ ...job, id: "y", payload }, { replace: true });
+  };
+  await Promise.all([replace(large), replace("newest")]);
+  assert.equal((await events.get("t", "y"))?.payload.length, "newest".length);
+  const tooLarge = remote.keys.set("key", Buffer.alloc(64 * 1024 * 1024));
+  await Promise.all([assert.rejects(tooLarge, /larger than max/), remote.keys.set("key", "x")]);
+  assert.deepEqual(streams(), ["Exchange"]);
+});

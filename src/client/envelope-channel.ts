@@ -37,13 +37,13 @@ export class EnvelopeChannel extends Channel {
       // The server has asked to make no more calls over the connection of this exchange.
       if (this.#exchange?.isAccepted === true) this.#exchange.retire();
     }
-    if (this.#isUnsupported || bulk.test(path)) return this.plainCall(path);
+    if (this.#isUnsupported || bulk.test(path)) return this.#plainCall(path);
     if (this.#exchange?.isOpen !== true) {
       const { clock, exchanges } = this.#options;
       this.#exchange = new Exchange({
         clock,
         onEnded: (ended) => exchanges.delete(ended),
-        plainCall: (each) => this.plainCall(each),
+        plainCall: (each) => this.#plainCall(each),
         onUnsupported: () => (this.#isUnsupported = true),
       });
       exchanges.add(this.#exchange);
@@ -52,7 +52,7 @@ export class EnvelopeChannel extends Channel {
   }
 
   /** A call with an HTTP/2 stream of its own. */
-  plainCall(path: string): Call {
+  #plainCall(path: string): Call {
     return super.createCall(path, Infinity, undefined, null, undefined);
   }
 

@@ -8,9 +8,6 @@ import { toCronosError } from "../base/errors.ts";
 import type { Method } from "../protocols/grpc/messages/proto-file.ts";
 import type { EnvelopeChannel } from "./envelope-channel.ts";
 
-/** A larger request gets its own stream, so that small calls can overtake it. */
-const ENVELOPED_BYTES_MAX = 1024 * 1024;
-
 export interface UnaryRequest {
   readonly method: Method;
   /** A Buffer is encoded already. */
@@ -27,8 +24,7 @@ export type Outcome =
 export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise<Outcome> {
   const { method, request, metadata, signal } = asked;
   const bytes = Buffer.isBuffer(request) ? request : method.requestSerialize(request);
-  const isLarge = bytes.length > ENVELOPED_BYTES_MAX;
-  const call = isLarge ? channel.plainCall(method.path) : channel.createCall(method.path);
+  const call = channel.createCall(method.path);
   const abort = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
   signal?.addEventListener("abort", abort, { once: true });
   return new Promise((resolve) => {
