@@ -72,6 +72,12 @@ test("a refused batch is sent again as single calls, but not to a lost server", 
   assert.deepEqual(lost.sent, ["Publish 0", "PublishEach 1,2"]);
 });
 
+test("a batch that the user may not publish is not sent again", async () => {
+  const denied = merging(new CronosError("PERMISSION_DENIED", "Not this topic"));
+  await assert.rejects(denied.publish(["a", "a", "a"]), { code: "PERMISSION_DENIED" });
+  assert.deepEqual(denied.sent, ["Publish 0", "PublishEach 1,2"]);
+});
+
 test("concurrent publishes have the same results and errors as in one process", async (t) => {
   const { events } = await serveDatabase(t);
   const { database: local } = await serveDatabase(t);

@@ -108,7 +108,9 @@ export class PublishMerger {
 
 /** Whether the error of a merged call is also the error of each of its publishes. */
 function appliesToAll(error: unknown): boolean {
-  return !isCronosError(error) || isServerLost(error) || error.details["outcome"] === "unknown";
+  if (!isCronosError(error) || isServerLost(error)) return true;
+  // Rights apply to the topic, and single calls would count against the user's rates again.
+  return error.code === "PERMISSION_DENIED" || error.details["outcome"] === "unknown";
 }
 
 function isUnimplemented(error: unknown): boolean {
