@@ -12,7 +12,11 @@ test("healthText() says why a group is behind", () => {
     [{}, [5, 10, 0], "caught up in 2m"],
     [{ members: [{ credits: 0 }] }, [0, 0, 0], "workers are full"],
     [{ nextStartAt: 7_200_000 }, [5, 10, 0], "rate used up, next start in 2h"],
-    [{ nextStartAt: 7_200_000, memberCount: 0 }, [0, 0, 0], "no workers"],
+    [
+      { nextStartAt: 7_200_000, memberCount: 0 },
+      [0, 0, 0],
+      "no workers; rate used up, next start in 2h",
+    ],
     [{ nextStartAt: 7_200_000, waiting: 0 }, [0, 0, 0], ""],
   ] as const;
   for (const [more, [fired, acknowledged, failed], expected] of cases) {

@@ -36,11 +36,13 @@ export function healthText({ answer, pace }: GroupRow, now = Date.now()): string
     return "every answer is an error";
   }
   if (waiting === 0) return "";
+  const reasons: string[] = [];
   // Those that take events with EVENT.TAKE are no members while they work.
-  if (memberCount === 0 && out === 0 && !pace?.acknowledged) return "no workers";
+  if (memberCount === 0 && out === 0 && !pace?.acknowledged) reasons.push("no workers");
   if (nextStartAt !== undefined) {
-    return `rate used up, next start in ${spanText(nextStartAt - now)}`;
+    reasons.push(`rate used up, next start in ${spanText(nextStartAt - now)}`);
   }
+  if (reasons.length > 0) return reasons.join("; ");
   const gain = pace === undefined ? 0 : pace.acknowledged - pace.fired;
   if (gain > 0) return `caught up in ${spanText((waiting / gain) * 1000)}`;
   if (gain < 0) return `grows by ${rateText(-gain)}`;
