@@ -33,6 +33,8 @@ export interface AccessRequest extends RequestedCommand {
   /** It names no topic and changes all. */
   readonly changesAllTopics?: boolean;
   readonly keys: readonly string[];
+  /** Key patterns also apply to topics; only error messages distinguish them. */
+  readonly keysAreTopics?: boolean;
   /** Whether the keys and ranges are read, and whether they are changed. */
   readonly reads: boolean;
   readonly writes: boolean;
@@ -58,4 +60,9 @@ export interface Denial {
   readonly object: string;
   /** What would be allowed. */
   readonly hint?: string;
+}
+
+/** What an error message calls the object of a denial of this request. */
+export function deniedKind({ reason }: Denial, request: AccessRequest): Denial["reason"] | "topic" {
+  return reason === "key" && request.keysAreTopics === true ? "topic" : reason;
 }

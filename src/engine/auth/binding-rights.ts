@@ -2,6 +2,7 @@
  * Bindings of topics to buckets run in the name of the user who made them, for as long as that user
  * may do the same: subscribe to the topic, and write to the bucket.
  */
+import { deniedKind } from "./access-request.ts";
 import type { AccessRequest } from "./access-request.ts";
 import { bucketRequest } from "./bucket-requests.ts";
 import { consumerRequests } from "./guarded-events.ts";
@@ -51,7 +52,7 @@ export function workRefusal(
     const denial = account.access.denial(request);
     if (denial === undefined) continue;
     const object = Buffer.from(denial.object, "latin1").toString("utf8");
-    return `${shown} may not use ${denial.reason} ${object}`;
+    return `${shown} may not use ${deniedKind(denial, request)} ${object}`;
   }
   return undefined;
 }

@@ -4,6 +4,7 @@
  * password.
  */
 import { CronosError } from "../../base/errors.ts";
+import { deniedKind } from "./access-request.ts";
 import type { AccessRequest, Denial } from "./access-request.ts";
 import { authorize } from "./authorize.ts";
 import { loginTokenIn, userOfToken } from "./login-header.ts";
@@ -69,19 +70,18 @@ export function authenticateHeader(users: Users, header?: string, client?: strin
 /** Throws PERMISSION_DENIED if the account may not do that. */
 export function requireAccess(account: Account, request: AccessRequest): void {
   const denial = authorize(account, request);
-  if (denial !== undefined) refuseAccess(account, denial);
+  if (denial !== undefined) refuseAccess(account, denial, deniedKind(denial, request));
 }
 
-/** Notes the denial and throws PERMISSION_DENIED, with what to do instead if there is a way. */
-export function refuseAccess(account: Account, denial: Denial, instead?: string): never {
+/** Notes the denial and throws PERMISSION_DENIED, with its hint. `kind` names its object. */
+export function refuseAccess(account: Account, denial: Denial, kind: string): never {
   account.refused(denial);
   const { reason, object, hint } = denial;
   const text = (latin1: string): string => Buffer.from(latin1, "latin1").toString("utf8");
-  const advice = instead ?? (hint === undefined ? undefined : text(hint));
-  const way = advice === undefined ? "" : `: ${advice}`;
+  const way = hint === undefined ? "" : `: ${text(hint)}`;
   throw new CronosError(
     "PERMISSION_DENIED",
-    `User ${text(account.name)} may not use ${reason} ${text(object)}${way}`,
+    `User ${text(account.name)} may not use ${kind} ${text(object)}${way}`,
     { details: { reason } },
   );
 }

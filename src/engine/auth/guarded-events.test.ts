@@ -110,7 +110,7 @@ test("guardedEvents: what would change all topics needs all of them, or one by n
   const { engine, events } = await eventsOfAnn(t, "~mail* %R~* +@all");
   await assert.rejects(events.runRetention({ maxAgeMs: 0 }), {
     code: "PERMISSION_DENIED",
-    message: "User ann may not use key *: name a topic",
+    message: "User ann may not use topic *: name a topic",
   });
   await assert.rejects(events.runRetention({ topic: "secret" }), denied);
   assert.equal((await events.runRetention({ topic: "mail" })).eventsRemoved, 0);
@@ -192,7 +192,7 @@ test("guardedEvents: a selector gives nothing that it does not name", async (t) 
   await engine.users.change("ann", ["(+get ~*)"], names);
   const wait = engine.events.takeEncoded({ topic: "secret", group: "g", count: 1, waitMs: 1e6 });
   const id = (await wait.taken)[0]?.deliveryId ?? "";
-  await assert.rejects(events.settleEncoded(id, { ok: true }), /may not use key secret/);
+  await assert.rejects(events.settleEncoded(id, { ok: true }), /may not use topic secret/);
   await engine.users.change("ann", ["(+event.ack %R~secret)"], names);
   await events.settleEncoded(id, { ok: true });
 });

@@ -83,7 +83,8 @@ export function requireEvents(user: EventsUser, call: EventsCall): void {
   // Its events are passed on as they are stored.
   const topic = name === "replayEncoded" ? ruleOf(name, args).topics(args)[0] : undefined;
   if (topic === undefined || showsPayloads(account.access, name, topic)) return;
-  refuseAccess(account, { reason: "command", object: request.command }, "it needs +@payloads");
+  const hint = "it needs +@payloads";
+  refuseAccess(account, { reason: "command", object: request.command, hint }, "command");
 }
 
 /**
@@ -148,6 +149,7 @@ export function requestFor(
     includes: (does?.(args) ?? []).map((each) => ruleOf(each, [])),
     changesAllTopics: isForAll === true && keys.length === 0,
     keys,
+    keysAreTopics: true,
     reads: !writes,
     writes,
     channels: [],

@@ -141,7 +141,7 @@ test("events wait while the host or the user is not allowed", async (t) => {
   await rules("ann", "resetkeys");
   await db.advance(100);
   await publish("a");
-  assert.match(String(status()), /^stopped: .*ann.* may not use key t$/);
+  assert.match(String(status()), /^stopped: .*ann.* may not use topic t$/);
   await rules("ann", "~t");
   webhooks.start(Object.assign(receiver, { host: "b.example" }));
   await publish("b");
