@@ -71,7 +71,7 @@ test("publish() refuses a delay that is none, and one beside a time", async (t) 
     ['{"in": -1}', /^Event in must be a whole number of ms from 0 to \d+: got -1$/],
     ['{"in": 0.5}', /got 0\.5$/],
     ['{"in": "5"}', /^Event in must be .* got 5$/],
-    ['{"in": 5, "at": 5}', /^Event in must be absent beside at: got 5$/],
+    ['{"in": 5, "at": 5}', /^Event has both "at" and "in": pass either a time or a delay$/],
     ['{"in": null}', /^Event in must be .* got null$/],
     ['{"at": null}', /^Event at must be an integer of Unix milliseconds: got null$/],
     ['{"in": 0, "delayMs": 60000}', /^Invalid event\.delayMs 60000: .* did you mean in\?$/],

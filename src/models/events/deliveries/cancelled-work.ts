@@ -37,7 +37,7 @@ export class CancelledWork {
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic());
   }
 
-  /** Keeps the slot for `ms`. After a restart, countAgain() then tells the limiter. */
+  /** Keeps the slot for `ms`. After a restart, countAgain() adds it to the limiter's counts. */
   keep(delivery: Delivery, ms: number): void {
     this.#all.set(delivery, { wake: () => this.end(delivery) });
     if (delivery.knownId !== undefined) this.#byId.set(delivery.knownId, delivery);

@@ -172,7 +172,11 @@ export function timedEvent(event: EventFields | DelayedFields, now: number): Eve
   if (typeof event !== "object" || event === null) return event;
   if (event.in === undefined && event.at !== undefined) return event;
   const { in: delayMs = 0, at, ...rest } = event;
-  if (at !== undefined) refuse("in", "absent beside at", delayMs);
+  if (at !== undefined) {
+    const message = 'Event has both "at" and "in": pass either a time or a delay';
+    const details = { field: "in", value: shownValue(delayMs), expected: 'either "at" or "in"' };
+    throw new CronosError("INVALID_ARGUMENT", message, { details });
+  }
   if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > DELAY_MS_MAX) {
     refuse("in", `a whole number of ms from 0 to ${DELAY_MS_MAX}`, delayMs);
   }
@@ -211,9 +215,13 @@ function isNumber(value: unknown): value is number | bigint {
 }
 
 function refuse(field: string, expected: string, value: unknown): never {
-  const isObject = typeof value === "object" && value !== null;
-  const shown = isObject ? "object" : String(value).slice(0, SHOWN_MAX);
+  const shown = shownValue(value);
   throw new CronosError("INVALID_ARGUMENT", `Event ${field} must be ${expected}: got ${shown}`, {
     details: { field, value: shown, expected },
   });
+}
+
+function shownValue(value: unknown): string {
+  const isObject = typeof value === "object" && value !== null;
+  return isObject ? "object" : String(value).slice(0, SHOWN_MAX);
 }
