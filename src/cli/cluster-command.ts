@@ -17,6 +17,7 @@ export function clusterCommand(): Command {
     .addCommand(tryCommand())
     .addCommand(statusCommand())
     .addCommand(transferCommand())
+    .addCommand(verifyCommand())
     .addCommand(addCommand())
     .addCommand(drainCommand())
     .addCommand(moveCommand())
@@ -133,6 +134,22 @@ function transferCommand(): Command {
       process.exitCode = await run(async () => {
         const { transferLeadership } = await import("./cluster/remote-cluster.ts");
         process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
+      });
+    });
+}
+
+function verifyCommand(): Command {
+  return new Command("verify")
+    .description("Check that all nodes have the same rows; the cluster goes on serving")
+    .argument("[url]", "HTTP interface of any node")
+    .addHelpText("after", urlHelp)
+    .exitOverride()
+    .action(async (url: string | undefined) => {
+      process.exitCode = await run(async () => {
+        const { verifyCluster } = await import("./cluster/remote-cluster.ts");
+        const { text, isEqual } = await verifyCluster(urlOf(url));
+        process.stdout.write(`${text}\n`);
+        if (!isEqual) throw new Error("The nodes are not known to be equal");
       });
     });
 }

@@ -40,6 +40,7 @@ import { encodeNews, Members } from "./members.ts";
 import type { ClusterNodeOptions, Leader } from "./node-options.ts";
 import { answerRequest, askNode, requestOf } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
+import { ReplicaCheck } from "./replica-check.ts";
 import { pageOf } from "./row-pages.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
 import { turnMs } from "./whose-turn.ts";
@@ -55,6 +56,7 @@ const LEAVE_AGAIN_MS = 10_000;
 const CLOSE_MS_MAX = 10_000;
 
 export class ClusterNode {
+  readonly check: ReplicaCheck;
   readonly #options: ClusterNodeOptions;
   readonly #timeoutMs: number;
   readonly #lease: LeaderLease;
@@ -100,10 +102,18 @@ export class ClusterNode {
     this.#backOff = new TakeoverBackOff(clock);
     this.#rows = rows;
     this.#divergence = new Divergence(options, rows, this.#members);
+    this.check = new ReplicaCheck({
+      ...options,
+      members: this.#members,
+      timeoutMs: this.#timeoutMs,
+      rows: () => (this.answers ? this.#leader?.durableRows?.() : undefined),
+      followed: () => (rows.isChecked && rows.isWhole ? this.#follower : undefined),
+      leader: () => this.leader,
+    });
     peers.onNews((news) => this.#members.hear(news));
     peers.onQuestion(async (question) => {
       const request = requestOf(question);
-      if (request) return answerRequest(() => this.#answer(request));
+      if (request) return answerRequest(() => this.check.answer(request) ?? this.#answer(request));
       this.#assertCopyable();
       return pageOf(base, question, rows.history.newest);
     });
@@ -171,7 +181,8 @@ export class ClusterNode {
     const own: NodeView = { name, role, index, recordsBehind, lagMs, addresses, isFull };
     const nodes = nodeViews(own, this.#members, this.leader);
     const { ageMs, claim: { epoch } } = this.#lease;
-    return { node: name, leader: this.leader, epoch, leaseAgeMs: Math.round(ageMs), nodes };
+    const about = { leaseAgeMs: Math.round(ageMs), differing: this.check.differing };
+    return { node: name, leader: this.leader, epoch, ...about, nodes };
   }
 
   get #shownRole(): NodeView["role"] {
@@ -264,7 +275,7 @@ export class ClusterNode {
     if (request.kind === "index") return String(this.index);
     if (request.kind === "transfer") return this.#handOver(request.to);
     if (request.kind === "lead") await this.#runForLeader();
-    else await this.#ready(request.index);
+    else if (request.kind === "ready") await this.#ready(request.index);
     return this.#options.name;
   }
 
@@ -349,7 +360,11 @@ export class ClusterNode {
     const from = logIndex(replica.index + 1);
     const source = new StreamFollower({ stream, clock, from, history, onFound });
     this.#follower = follower;
-    this.#interrupt = () => source.close();
+    const { gate } = this.check;
+    this.#interrupt = () => {
+      source.close();
+      gate.open();
+    };
     try {
       // Who closes it has its reason; the loop of the node finds out.
       while (!source.isClosed) {
@@ -357,7 +372,9 @@ export class ClusterNode {
         const records = await source.next().catch((error: unknown) => this.#notInLog(error));
         for (const record of records) {
           await follower.room();
+          for (let held; (held = gate.before(record.index)); ) await held;
           follower.apply(record);
+          gate.applied();
           this.#epochSeen = Math.max(this.#epochSeen, record.epoch);
         }
       }
@@ -468,6 +485,7 @@ export class ClusterNode {
       this.#leaveToOthers();
       this.#tellOthers();
       this.#persist();
+      this.check.tick();
       await this.#rows.forgetCopy();
     });
     if (this.#role === "stopped" || (this.#isClosed && this.#log === undefined)) return;
@@ -515,7 +533,7 @@ export class ClusterNode {
     // All of the log is needed until it is known from where on.
     const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#shownRole, lagMs, addresses, isFull: this.#disk.isFull };
-    const is = { isJoining, leads: this.#leads };
+    const is = { isJoining, leads: this.#leads, differing: this.check.differing };
     peers.tell(encodeNews({ node: name, index, applied, ...is, ...about }));
   }
 

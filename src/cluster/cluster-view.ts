@@ -36,6 +36,8 @@ export interface ClusterView {
   /** Counts the leaders so far, and when the lease was last seen renewed. */
   readonly epoch: number;
   readonly leaseAgeMs: number;
+  /** Nodes whose rows are not those of the others. Earlier releases do not say it. */
+  readonly differing?: readonly string[];
   /** By name. */
   readonly nodes: readonly NodeView[];
 }

@@ -31,6 +31,8 @@ export interface News {
   readonly addresses?: ClientAddresses;
   /** Its disk is. */
   readonly isFull?: boolean;
+  /** The nodes whose rows it knows to differ: see replica-check.ts. */
+  readonly differing?: readonly string[];
 }
 
 interface Member extends News {

@@ -14,6 +14,7 @@ import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Peers } from "./peers.ts";
+import type { DurableRows } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
 
 /** What serves while the node leads. */
@@ -22,6 +23,8 @@ export interface Leader {
   prepare?(): Promise<void>;
   /** Writes the rows that are in memory to the base tree. */
   flush?(): Promise<void>;
+  /** For the comparison of replicas. */
+  durableRows?(): DurableRows | undefined;
   /** Ends it, with the shard and the log; the replica's base tree stays open. */
   close(): Promise<void>;
 }

@@ -5,6 +5,7 @@
  *   lead       the lease was given to the node
  *   transfer   sent to the leader: another node is to lead
  *   index      which is its newest record?
+ *   hold, hash sent to followers, and `compare` to the leader: see replica-check.ts
  *   present    has another process this name already?
  *
  * A question is u32 0, where that for a page has the size of the page, and JSON. So is the answer,
@@ -19,10 +20,13 @@ export type NodeRequest =
   | { readonly kind: "lead" }
   | { readonly kind: "index" }
   | { readonly kind: "present" }
+  | { readonly kind: "hold" }
+  | { readonly kind: "hash"; readonly index: number; readonly start: string }
+  | { readonly kind: "compare"; readonly start: string }
   | { readonly kind: "transfer"; readonly to?: string | undefined };
 
 interface Answer {
-  /** Name of the node that answers, or that will lead; or the index. */
+  /** Name of the node that answers, or that will lead; or what was asked for. */
   readonly node?: string;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }

@@ -18,6 +18,7 @@ function twoShards() {
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
+    check: { differing: [], compare: () => assert.fail("Nothing is compared") },
     transfer: (to) => Promise.reject(new CronosError("INVALID_ARGUMENT", `No node ${to}`)),
     holdLog: (after = 0) => {
       const log = { wholeFrom: after, newest: 9, release: () => void held.delete(log) };

@@ -1,10 +1,12 @@
 /**
  * The process of one shard on one node, as those of all shards know it: it is on the roster, has
- * links while it leads, and answers two questions.
+ * links while it leads, and answers these questions.
  *
  *   transfer   let another node lead
+ *   compare    compare a range of the shard's rows on all nodes
  *   hold       keep the log for a backup that this node makes; to be asked again and again
  */
+import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -13,6 +15,7 @@ import type { ClusterNode } from "./cluster-node.ts";
 import { LeaderNetwork } from "./leader-network.ts";
 import type { HeldLog } from "./log-holds.ts";
 import type { Peers } from "./peers.ts";
+import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
 import { peerName, Roster } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
 
@@ -22,12 +25,14 @@ const HOLD_MS = 30_000;
 type Question =
   | { readonly kind: "transfer"; readonly to: string }
   | { readonly kind: "hold"; readonly id: string; readonly after?: number | undefined }
+  | { readonly kind: "compare"; readonly start: string }
   | { readonly kind: "release"; readonly id: string };
 
 type Held = Pick<HeldLog, "wholeFrom" | "newest">;
 
 interface Answer {
   readonly held?: Held;
+  readonly compared?: RangeComparison;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }
 
@@ -37,7 +42,7 @@ export interface ReplicaParts {
   readonly node: Pick<
     ClusterNode,
     "role" | "epoch" | "index" | "holdsLease" | "transfer" | "holdLog"
-  >;
+  > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
   /** Those of all shards. */
   readonly peers: Peers;
   readonly clock: Clock;
@@ -55,7 +60,9 @@ export class ReplicaProcess {
     const { shard, name, node, peers, clock } = parts;
     const own = (): ShardReplica => {
       const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
-      return { shard, node: name, role, epoch: node.epoch, index: node.index };
+      const { differing } = node.check;
+      const replica = { shard, node: name, role, epoch: node.epoch, index: node.index };
+      return differing.length === 0 ? replica : { ...replica, differing };
     };
     this.#parts = parts;
     this.roster = new Roster(peers, clock, own);
@@ -93,6 +100,12 @@ export class ReplicaProcess {
     return { ...held, release };
   }
 
+  /** As ReplicaCheck.compare(), for any shard. */
+  async compare(shard: number, start: string): Promise<RangeComparison> {
+    const answer = await this.#ask({ shard, node: this.#parts.name }, { kind: "compare", start });
+    return must(answer.compared);
+  }
+
   /** The node is about to stop: no shard is to be given to it. */
   stopping(): void {
     this.#isStopping = true;
@@ -121,6 +134,7 @@ export class ReplicaProcess {
     const { node, clock } = this.#parts;
     const question = JSON.parse(bytes.toString()) as Question;
     if (question.kind === "transfer") await node.transfer(question.to, false);
+    if (question.kind === "compare") return { compared: await node.check.compare(question.start) };
     if (question.kind === "release") this.#release(question.id);
     if (question.kind !== "hold") return {};
     const { id, after } = question;

@@ -19,6 +19,8 @@ export interface ShardReplica {
   readonly epoch: number;
   /** The newest record that it has. */
   readonly index: number;
+  /** Nodes whose rows of this shard differ, as far as it knows. */
+  readonly differing?: readonly string[];
 }
 
 /** Its name among the peers. */

@@ -486,6 +486,11 @@ export class Engine implements Database, StatsSource {
     await this.#shard.flush();
   }
 
+  /** The rows as of the newest durable record, to be read in this turn. */
+  get durableRows(): { readonly index: number; readonly view: Shard["durable"] } {
+    return { index: this.#shard.durableIndex, view: this.#shard.durable };
+  }
+
   /** Writes the rows that are in memory to the base tree. */
   flush(): Promise<void> {
     return this.#shard.flush();

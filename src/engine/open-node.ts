@@ -29,6 +29,8 @@ import { catchUp } from "../cluster/catch-up.ts";
 import { ReplicaProcess } from "../cluster/replica-process.ts";
 import { peerName } from "../cluster/roster.ts";
 import { META } from "../cluster/slot-map.ts";
+import { verifyReplicas } from "../cluster/verify-replicas.ts";
+import type { Verification } from "../cluster/verify-replicas.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -81,6 +83,8 @@ export interface OpenNode {
   readonly view: ClusterView;
   /** See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
+  /** See verifyReplicas(). */
+  verify(after?: string): Promise<Verification>;
   /** See catchUp(). */
   catchUp(): Promise<boolean>;
   /** See ClusterNode.holdLog(). */
@@ -183,6 +187,16 @@ function opened(
     report: () => connection.report(),
     catchUp: () => catchUp(node, { peers: connection.peers, clock, timeoutMs }),
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
+    verify: (after) => {
+      const { process } = rest;
+      const shards = process?.roster.replicas.map(({ shard }) => shard) ?? [];
+      const nodes = node.view.nodes.map(({ name }) => name);
+      const compare = (shard: number, start: string) => {
+        return process?.compare(shard, start) ?? node.check.compare(start);
+      };
+      const shardCount = Math.max(0, ...shards) + 1;
+      return verifyReplicas({ clock, shardCount, nodes, compare }, after);
+    },
     holdLog: (after) => node.holdLog(after),
     holdLogOf: async (shard, after) => {
       const stream = await connection.logOf(shard);
@@ -192,7 +206,9 @@ function opened(
       return node.leader;
     },
     get view() {
-      return node.view;
+      const { view } = node;
+      const all = [view, ...(rest.process?.roster.replicas ?? [])];
+      return { ...view, differing: [...new Set(all.flatMap((each) => each.differing ?? []))] };
     },
   };
 }
@@ -249,6 +265,7 @@ async function leadOn(
   return {
     prepare: async () => engine?.prepareStart(),
     flush: async () => engine?.flush(),
+    durableRows: () => engine?.durableRows,
     close: () => leader.close(),
   };
 }

@@ -169,6 +169,7 @@ export class ClusterServer {
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to, false),
         brokers: async () => (await this.#node).report(),
+        verify: async (after) => (await this.#node).verify(after),
         backups: this.#backups,
       },
       openEngine: async (_, reports) => {
@@ -202,6 +203,7 @@ export class ClusterServer {
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),
+        verify: async (after) => (await this.#node).verify(after),
         backups: this.#backups,
         notReady: () => this.#divergence() ?? this.#unfollowedShard(),
         leader: (name) => this.#routes.to(name, { refresh, showAll, hasRows: !isEmpty }, isPartial),

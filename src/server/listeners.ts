@@ -233,6 +233,7 @@ function backend(context: ListenContext): HttpBackend {
     ...(cluster === undefined ? {} : { cluster }),
     ...(brokers === undefined ? {} : { brokers }),
     ...(transfer === undefined ? {} : { transfer }),
+    verify: context.verify,
     events: engine.events,
     eventsOf: (namespace) => engine.eventsOf(namespace),
     users: engine.users,

@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../base/errors.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Verification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin-api.ts";
 import type { KeyOperations } from "../engine/auth/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/auth/series-access.ts";
@@ -148,6 +149,7 @@ export interface ListenContext {
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
+  readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** With several shards. */
   readonly routing?: RespRouting | undefined;
@@ -216,6 +218,7 @@ export interface ServedNode {
   readonly cluster: () => ClusterView;
   /** Lets another node lead, and resolves with its name. */
   transfer?(to?: string): Promise<string>;
+  verify?(after?: string): Promise<Verification>;
   brokers?(): Promise<BrokerReport>;
   /** They are the node's: they go on when its role changes. */
   readonly backups?: ServerBackups;
@@ -358,6 +361,7 @@ export class Server {
         leader: node?.leader?.(name),
         cluster: node?.cluster,
         transfer: node?.transfer,
+        verify: node?.verify,
         brokers: node?.brokers,
       };
       const start = listeners[name](address, { ...context, ...ports });

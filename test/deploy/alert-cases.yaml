@@ -261,6 +261,21 @@ tests:
             exp_annotations:
               summary: "bad hears fewer nodes than before"
               description: "cronosdb cluster status shows which one is gone."
+  - name: ReplicasDiffer
+    interval: 1m
+    input_series:
+      - series: 'cronosdb_cluster_nodes_differing{job="cronosdb-bad", instance="bad"}'
+        values: "0x20 1x19"
+      - series: 'cronosdb_cluster_nodes_differing{job="cronosdb-good", instance="good"}'
+        values: "0x40"
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: CronosDBReplicasDiffer
+        exp_alerts:
+          - exp_labels: { severity: critical, job: cronosdb-bad }
+            exp_annotations:
+              summary: "The nodes of cronosdb-bad do not all have the same data"
+              description: "cronosdb cluster status names the node. See Emergencies in docs/cluster.md."
   - name: FollowerBehind
     interval: 1m
     input_series:

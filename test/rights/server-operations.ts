@@ -126,6 +126,7 @@ const channels: readonly Operation[] = [
 const server: readonly Operation[] = [
   { does: "ask how much there is", needs: "@read", http: ["GET /api/v1/stats"] },
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
+  { does: "compare the nodes", needs: "@admin", http: ["POST /api/v1/cluster/verify"] },
   { does: "see the settings", needs: "@admin", http: ["GET /api/v1/server"] },
   { does: "see the shards", needs: "@admin", http: ["GET /api/v1/shards"] },
   {

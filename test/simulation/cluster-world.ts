@@ -102,6 +102,7 @@ export class Machine {
         }
         return {
           flush: () => engine.flush(),
+          durableRows: () => engine.durableRows,
           close: async () => {
             if (this.engine === engine) this.engine = undefined;
             await engine.close();
@@ -134,6 +135,12 @@ export class Machine {
     const view = this.engine === undefined ? this.node?.snapshot() : store?.snapshot(store.mark());
     assert.ok(view !== undefined, `${this.name} has rows`);
     return view;
+  }
+
+  /** Changes a row on the disk of a stopped machine, as a bug or a bad restore would. */
+  async changeRow(key: string, value: string): Promise<void> {
+    const tree = openMemoryTree(this.#storage);
+    await tree.write([{ kind: "put", key, value: Buffer.from(value) }], tree.appliedIndex);
   }
 
   loseDisk(): void {

@@ -3,6 +3,7 @@ import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { httpTarget, reasonOf, shownTarget as shown } from "../http-target.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
+import type { Verification } from "../../cluster/verify-replicas.ts";
 
 const ANSWER_MS_MAX = 30_000;
 
@@ -38,17 +39,41 @@ export async function transferLeadership(url: string, to: string | undefined): P
   return String((answer as { readonly leader?: unknown }).leader);
 }
 
+/** Compares all rows of all nodes. Resolves with what to show, and whether they are equal. */
+export async function verifyCluster(url: string): Promise<{ text: string; isEqual: boolean }> {
+  const headers = { "content-type": "application/json" };
+  const problems = new Set<string>();
+  let rows = 0;
+  let after: string | undefined;
+  do {
+    const request = { method: "POST", body: JSON.stringify({ after }), headers };
+    const step = (await ask(url, "/api/v1/cluster/verify", request)) as Verification;
+    for (const node of step.differing) problems.add(`${node}: its rows differ from the others'`);
+    for (const node of step.notCompared) problems.add(`${node}: not all rows could be compared`);
+    rows += step.rows;
+    after = step.next;
+  } while (after !== undefined);
+  if (problems.size > 0) return { text: [...problems].sort().join("\n"), isEqual: false };
+  return { text: `All nodes have the same ${rows} rows`, isEqual: true };
+}
+
 const columns = ["NODE", "ROLE", "RECORD", "BEHIND", "LAG", "GRPC", "HTTP", "RESP"];
 
 /** A table, one line per node; then the NATS servers. */
-export function shownCluster({ nodes, leader, leaseAgeMs, brokers }: ClusterStatus): string {
+export function shownCluster(status: ClusterStatus): string {
+  const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
   const lease = leader === undefined ? "No node leads" : `${leader} leads`;
   const servers = brokers.servers.map(({ address, version, problem = "" }) => {
     return `NATS ${address}  ${version ?? problem}`;
   });
   const renewed = `${lease}; the lease was renewed ${leaseAgeMs} ms ago`;
   const table = tableOf([columns, ...nodes.map(rowOf)]);
-  return [table, "", renewed, ...servers, ...brokers.findings].join("\n");
+  const diverged = nodes.filter(({ role }) => role === "diverged");
+  const alarms = [
+    ...differing.map((name) => `${name} has other rows than the other nodes`),
+    ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
+  ].map((text) => `ALARM: ${text}; see Emergencies in docs/cluster.md`);
+  return [table, "", ...alarms, renewed, ...servers, ...brokers.findings].join("\n");
 }
 
 /** The first row has the titles. */

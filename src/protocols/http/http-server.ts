@@ -356,7 +356,7 @@ function guarded(
 ): HttpBackend {
   const backend: HttpBackend = { ...given, caller: { account, namespace } };
   if (account === undefined || account.access.isUnrestricted) return backend;
-  const { stats, backup } = backend;
+  const { stats, backup, verify } = backend;
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
   const encoded = guardedEvents(backend.encoded, whose);
@@ -383,6 +383,12 @@ function guarded(
       requireAccess(account, adminRequest("failover"));
       return backend.transfer?.(to) ?? "";
     },
+    ...(verify && {
+      verify: async (after) => {
+        requireAccess(account, adminRequest("failover"));
+        return verify(after);
+      },
+    }),
     ...(backup && {
       backup: async (since) => {
         requireAccess(account, adminRequest("bgsave"));

@@ -9,6 +9,7 @@ import type { Readable } from "node:stream";
 import type { KeyOperations } from "../../engine/auth/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
+import type { Verification } from "../../cluster/verify-replicas.ts";
 import type { SeriesAccess } from "../../engine/auth/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/auth/series-principal.ts";
 import type { Login } from "../../engine/auth/logins.ts";
@@ -88,6 +89,8 @@ export interface HttpBackend {
   cluster?(): ClusterView;
   /** Lets another node lead, and resolves with its name; absent: there is none. */
   transfer?(to?: string): Promise<string>;
+  /** Compares the rows of the nodes; absent: there is only one. */
+  readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
   /** With several shards. */
   readonly shards?: Pick<ShardControl, "status" | "change"> | undefined;
   /** The NATS servers that keep the log; absent: there are none. */

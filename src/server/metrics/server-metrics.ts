@@ -92,6 +92,13 @@ export const clusterGauges: Readonly<
     help: "Records that other nodes have and this one has not",
     value: (view) => ownNode(view)?.recordsBehind ?? 0,
   },
+  cronosdb_cluster_nodes_differing: {
+    help: "Nodes whose rows differ from those of the others, or that have diverged from the log",
+    value: ({ nodes, differing = [] }) => {
+      const diverged = nodes.filter(({ role }) => role === "diverged").map(({ name }) => name);
+      return new Set([...differing, ...diverged]).size;
+    },
+  },
   cronosdb_cluster_lag_seconds: {
     help: "How long this node has not had all records that others have",
     value: (view) => (ownNode(view)?.lagMs ?? 0) / 1_000,

@@ -176,6 +176,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
   ["getStats getCluster getClusterBrokers", figures],
+  ["verifyReplicas", admin("failover")],
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
   ["getBackup", admin("bgsave")],
   ["getServer getShards", ({ allows }) => allows(serverRequest())],

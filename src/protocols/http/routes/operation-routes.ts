@@ -138,6 +138,7 @@ const cluster = route({
           leader: optional(string({ description: "Absent while no node leads" })),
           epoch: integer({ description: "Larger with each new leader" }),
           leaseAgeMs: integer({ description: "Since the leader was seen to renew its lease" }),
+          differing: optional(array(string({ description: "A node whose rows differ" }))),
           nodes: array(
             object({
               name: string(),
@@ -219,6 +220,33 @@ const transfer = route({
       throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
     }
     return ok({ leader: await backend.transfer(body.to) });
+  },
+});
+
+const verify = route({
+  method: "POST",
+  path: "/api/v1/cluster/verify",
+  name: "verifyReplicas",
+  tag: "Operation",
+  summary: "Compare the rows of all nodes",
+  body: object({ after: optional(string({ description: "`next` of the answer before" })) }),
+  isBodyOptional: true,
+  responses: {
+    200: json(
+      "What was found in about a second; `next` is absent at the end",
+      object({
+        rows: integer(),
+        differing: array(string()),
+        notCompared: array(string()),
+        next: optional(string()),
+      }),
+    ),
+  },
+  async handle({ body }, backend) {
+    if (backend.verify === undefined) {
+      throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
+    }
+    return ok(await backend.verify(body.after));
   },
 });
 
@@ -334,6 +362,7 @@ export const operationRoutes: readonly Route[] = [
   cluster,
   brokers,
   transfer,
+  verify,
   scheduler,
   retention,
   backup,

@@ -1,0 +1,74 @@
+/**
+ * Stops a follower at a record for a moment, so that its rows can be compared with the leader's.
+ *
+ *   open ── hold() ──> held where it is ── readAt(index) ──> runs up to there, is read ──> open
+ *
+ * It opens by itself after a time: the leader may be gone.
+ */
+import { CronosError } from "../base/errors.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
+
+export class ApplyGate {
+  readonly #clock: Clock;
+  readonly #holdMs: number;
+  readonly #index: () => number;
+  #limit = Infinity;
+  #timer: Timer | undefined;
+  #wakeFollower: (() => void) | undefined;
+  /** Called at the limit, or with false when the gate opens before. */
+  #reader: ((isThere: boolean) => void) | undefined;
+
+  /** `index` gives the newest record that the follower has applied. */
+  constructor(clock: Clock, holdMs: number, index: () => number) {
+    this.#clock = clock;
+    this.#holdMs = holdMs;
+    this.#index = index;
+  }
+
+  /** Returns the record at which the follower stays. */
+  hold(): number {
+    this.open();
+    this.#limit = this.#index();
+    this.#timer = this.#clock.after(this.#holdMs, () => this.open());
+    return this.#limit;
+  }
+
+  /** Runs `read` when the follower is exactly at this record. Throws UNAVAILABLE. */
+  readAt<T>(index: number, read: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const reader = (isThere: boolean): void => {
+        try {
+          if (!isThere) throw new CronosError("UNAVAILABLE", `It is not at record ${index}`);
+          resolve(read());
+        } catch (error) {
+          reject(error);
+        }
+      };
+      if (this.#timer === undefined || this.#reader !== undefined) return reader(false);
+      this.#reader = reader;
+      this.#limit = index;
+      this.#wakeFollower?.();
+      return this.applied();
+    });
+  }
+
+  /** The follower must not apply this record while it gets a promise. */
+  before(index: number): Promise<void> | undefined {
+    if (index <= this.#limit) return undefined;
+    return new Promise((resolve) => (this.#wakeFollower = resolve));
+  }
+
+  /** To be called after each record. */
+  applied(): void {
+    if (this.#reader !== undefined && this.#index() >= this.#limit) this.open();
+  }
+
+  open(): void {
+    const [reader, isThere] = [this.#reader, this.#index() === this.#limit];
+    this.#timer?.cancel();
+    this.#timer = this.#reader = undefined;
+    this.#limit = Infinity;
+    reader?.(isThere);
+    this.#wakeFollower?.();
+  }
+}

@@ -1,0 +1,62 @@
+/** A step of `cronosdb cluster verify`: compares the ranges of all shards for about a second. */
+import { CronosError } from "../base/errors.ts";
+import type { Key } from "../base/key.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { RangeComparison } from "./replica-check.ts";
+
+const STEP_MS = 1_000;
+/** A busy node may miss a range. */
+const TRIES_MAX = 3;
+
+export interface Verification {
+  readonly rows: number;
+  /** Names of nodes; with several shards also the shard, as in "n2, shard 1". */
+  readonly differing: readonly string[];
+  readonly notCompared: readonly string[];
+  /** To be passed as `after`; absent at the end. */
+  readonly next?: string;
+}
+
+export interface VerifyParts {
+  readonly clock: Clock;
+  readonly shardCount: number;
+  /** All that should have the rows. */
+  readonly nodes: readonly string[];
+  readonly compare: (shard: number, start: Key) => Promise<RangeComparison>;
+}
+
+/** Throws INVALID_ARGUMENT, UNAVAILABLE. */
+export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<Verification> {
+  const { clock, shardCount, nodes, compare } = parts;
+  const until = clock.monotonic() + STEP_MS;
+  const [differing, notCompared] = [new Set<string>(), new Set<string>()];
+  let { shard, start } = placeOf(after);
+  let rows = 0;
+  const named = (node: string): string => (shardCount > 1 ? `${node}, shard ${shard}` : node);
+  while (shard < shardCount && clock.monotonic() < until) {
+    let missing = nodes.filter((node) => !notCompared.has(named(node)));
+    let found: RangeComparison;
+    let tries = 0;
+    do {
+      found = await compare(shard, start);
+      const compared = new Set([...found.equal, ...found.differing]);
+      missing = missing.filter((node) => !compared.has(node));
+      for (const node of found.differing) differing.add(named(node));
+    } while (missing.length > 0 && ++tries < TRIES_MAX);
+    for (const node of missing) notCompared.add(named(node));
+    rows += found.rows;
+    [shard, start] = found.next === undefined ? [shard + 1, ""] : [shard, found.next];
+  }
+  const result = { rows, differing: [...differing], notCompared: [...notCompared] };
+  if (shard >= shardCount) return result;
+  return { ...result, next: `${shard}:${Buffer.from(start, "latin1").toString("hex")}` };
+}
+
+function placeOf(token: string): { shard: number; start: Key } {
+  const [, shard, hex] = /^(\d{1,5}):((?:[0-9a-f]{2}){0,4096})$/.exec(token) ?? [];
+  if (hex !== undefined) {
+    return { shard: Number(shard), start: Buffer.from(hex, "hex").toString("latin1") };
+  }
+  const got = JSON.stringify(token.slice(0, 40));
+  throw new CronosError("INVALID_ARGUMENT", `after must be the next of an answer: got ${got}`);
+}
