@@ -1,5 +1,4 @@
 /** What a node of a cluster needs of NATS: the streams of log and lease, the way to the others. */
-import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { versionProblem } from "./broker-findings.ts";
@@ -10,8 +9,11 @@ import type { NatsTls } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { checkPermissions } from "./check-permissions.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import type { Peers } from "./peers.ts";
+import { watchConnection } from "./watch-connection.ts";
 
 /** Copies of each stream, if there are as many servers. */
 const REPLICAS_MAX = 3;
@@ -22,6 +24,8 @@ const REPLICAS_MAX = 3;
  */
 export interface NodePlace extends BrokerPlace {
   readonly node: string;
+  /** The caller only reads the logs, so it does not need all permissions of a node. */
+  readonly isReader?: boolean;
 }
 
 export interface NodeConnection {
@@ -33,7 +37,7 @@ export interface NodeConnection {
   /** With several shards: the way to the processes of all, and the log of another one. */
   allPeers(name: string): Peers;
   logOf(shard: number): Promise<ShardStream>;
-  /** Tells when the connection is lost, and when it is there again. */
+  /** Reports when the connection is lost and when it is back, and errors of the servers. */
   watch(tell: (message: string) => void): void;
   /** What the NATS servers are like now. Rejects without an answer. */
   report(): Promise<BrokerReport>;
@@ -63,12 +67,15 @@ export async function connectNode(
   };
   try {
     checkVersion(connection.info?.version);
+    if (place.isReader !== true) await checkPermissions(connection, place, warn);
     const log = await open(shard);
     const leases = await open(`${shard}-lease`);
     const peers = new NatsPeers(connection, place);
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();
-    const watch = (tell: (message: string) => void) => void watchConnection(connection, tell);
+    const watch = (tell: (message: string) => void) => {
+      void watchConnection(connection, new RealClock(), tell);
+    };
     const allPeers = (name: string) => {
       return new NatsPeers(connection, { ...place, shard: "shards", node: name });
     };
@@ -77,17 +84,6 @@ export async function connectNode(
   } catch (error) {
     await connection.close();
     throw error;
-  }
-}
-
-async function watchConnection(
-  connection: NatsConnection,
-  tell: (message: string) => void,
-): Promise<void> {
-  for await (const { type } of connection.status()) {
-    const server = connection.getServer();
-    if (type === "disconnect") tell("Connection to the NATS servers is lost: connecting again");
-    if (type === "reconnect") tell(`Connected to the NATS servers again: ${server}`);
   }
 }
 

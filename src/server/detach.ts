@@ -44,7 +44,9 @@ function optionsOf(config: ServerConfig, { clock, log }: Parts) {
     random: new RealRandom(),
     memtableBytesMax: engine.memtableBytes,
     openStore: (directory: string) => openFileTree(disk, directory, { warn }),
-    connect: cluster && ((shard: number) => connectNode(clusterPlace(config, cluster, shard))),
+    connect: cluster && ((shard: number) => {
+      return connectNode({ ...clusterPlace(config, cluster, shard), isReader: true });
+    }),
     info: (message: string) => log.info({}, message),
     warn,
   };

@@ -25,7 +25,8 @@ export async function startNode(
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   const server = await starting;
-  await server.logged(`Node is ${role}`, "ever");
+  // It is ready as a follower already, and its takeover closes the connections.
+  if (role === "leading") await server.logged("Node is leading", "ever");
   const client = await RespConnection.open(server.respPort);
   t.after(() => client.close());
   return { server, client };

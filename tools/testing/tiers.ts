@@ -52,6 +52,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/cli/transfer/import-bullmq.test.ts",
     "src/cli/transfer/run-export.test.ts",
     "src/cluster/broker-report.test.ts",
+    "src/cluster/check-permissions.test.ts",
     "src/cluster/nats-peers.test.ts",
     "src/engine/shards/gather-shards.test.ts",
     "src/log/jetstream/connect-nats.test.ts",

@@ -43,6 +43,8 @@ export async function connectNats(
   return connect({
     ...accessOf(servers, options),
     maxReconnectAttempts: -1,
+    // By default the client gives up when its login is refused twice, as during a change of users.
+    ignoreAuthErrorAbort: true,
     reconnectTimeWait: 250,
     // An unreachable server is detected after 2 of these.
     pingInterval: 3_000,

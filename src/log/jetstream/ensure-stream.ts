@@ -5,6 +5,7 @@
  */
 import { JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
 import type { StreamAPI, StreamInfo } from "@nats-io/jetstream";
+import { PermissionViolationError } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -51,7 +52,8 @@ export async function ensureStream(
     const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
     throw new CronosError("UNAVAILABLE", text, {
       cause: error,
-      details: { stream: required.name, replicas: settings.replicas },
+      // Another attempt would not help with a permission.
+      details: { stream: required.name, replicas: settings.replicas, mayPass: !isDenied(error) },
     });
   });
   checkConfig(config, required);
@@ -112,6 +114,12 @@ function adviceFor(error: unknown): string {
     ? "add a `jetstream` block to the configuration of every server"
     : error instanceof JetStreamApiError && advice.get(error.code);
   return text ? `: ${text}` : "";
+}
+
+function isDenied(error: unknown): boolean {
+  // The client wraps some errors of a request in others.
+  const cause = isError(error) ? error.cause : undefined;
+  return [error, cause].some((each) => each instanceof PermissionViolationError);
 }
 
 function hasCode(error: unknown, code: number): boolean {

@@ -1,0 +1,18 @@
+/** The NATS permissions that docs/security.md lists. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "../../src/base/assert.ts";
+import { projectRoot } from "../../tools/source-tree.ts";
+
+export function documentedPermissions(): string {
+  const page = readFileSync(join(projectRoot, "docs/security.md"), "utf8");
+  return must(/^permissions \{[^`]*^\}/m.exec(page)?.[0], "docs/security.md lists permissions");
+}
+
+/** Settings of a server with these users and their permissions. The password is "secret". */
+export function usersWith(permissions: Readonly<Record<string, string>>): string {
+  const users = Object.entries(permissions).map(([user, text]) => {
+    return `{ user: "${user}", password: "secret"\n${text}\n}`;
+  });
+  return `authorization { users: [\n${users.join("\n")}\n] }\n`;
+}
