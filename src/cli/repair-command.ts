@@ -20,7 +20,8 @@ export function repairCommand(): Command {
     });
 }
 
-async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
+/** Without `acceptLoss`, repairs that lose data are only reported. */
+export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
   const [{ repairData }, node, { openFileTree }, verify, rebuild, ports] = await Promise.all([
     import("./repair/repair-data.ts"),
     import("./repair/repair-node.ts"),
@@ -39,9 +40,13 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   const openStore = (directory: string) => openFileTree(disk, directory, { warn });
   const store = { verifyStore: verify.verifyLmdbTree, rebuildStore: rebuild.rebuildLmdbTree };
   const parts = { disk, clock, random, openStore, ...store };
+  const run = (await node.isNodeWithShards(disk, dataDir)) ? node.repairNode : repairData;
+  return run(dataDir, parts, { acceptLoss });
+}
+
+async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   try {
-    const run = (await node.isNodeWithShards(disk, dataDir)) ? node.repairNode : repairData;
-    const report = await run(dataDir, parts, { acceptLoss });
+    const report = await repairDirectory(dataDir, acceptLoss);
     process.stdout.write(reportText(report, acceptLoss));
     return report.lost.length > 0 && !acceptLoss ? exitCodes.fault : exitCodes.ok;
   } catch (error) {

@@ -1,45 +1,30 @@
 /** `cronosdb serve`: its flags are the rows of the declaration of settings. */
 import { Command } from "commander";
 import { settingNames } from "../server/config/declaration.ts";
-import type { SettingName, SettingValues } from "../server/config/declaration.ts";
+import type { SettingValues } from "../server/config/declaration.ts";
 import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
 import { readSettings, readSettingsAgain } from "../server/config/read-settings.ts";
+import type { SettingSources } from "../server/config/read-settings.ts";
 import { runServer, tellStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
-import { flagOption } from "./flag-option.ts";
 import type { Launch } from "./launch.ts";
+import { addSettingFlags } from "./setting-flags.ts";
 import { welcome } from "./welcome.ts";
 import { shardVariable } from "../server/processes/messages.ts";
 
 export function serveCommand(launch: Launch | undefined): Command {
   const command = new Command("serve")
     .description("Run a server until SIGTERM or SIGINT")
-    .option("--config <file>", "JSON file with any of these settings (CRONOS_CONFIG)")
-    .addHelpText("after", "\nA flag overrides its variable, a variable overrides the file.")
     .exitOverride();
-  const optionNames = new Map<string, SettingName>();
-  for (const name of settingNames) {
-    const option = flagOption(name);
-    optionNames.set(option.attributeName(), name);
-    command.addOption(option);
-  }
+  const sourcesOf = addSettingFlags(command, settingNames);
   return command.action(async (options: Readonly<Record<string, unknown>>) => {
-    const { config: file, ...given } = options;
-    const flags = Object.fromEntries(
-      Object.entries(given).map(([key, value]) => [optionNames.get(key) ?? key, value]),
-    );
-    process.exit(await serve(flags, typeof file === "string" ? file : undefined, launch));
+    process.exit(await serve(sourcesOf(options), launch));
   });
 }
 
-async function serve(
-  flags: Record<string, unknown>,
-  file: string | undefined,
-  launch: Launch | undefined,
-): Promise<number> {
+async function serve(sources: SettingSources, launch: Launch | undefined): Promise<number> {
   const { consoleFolder, onStarted = () => {} } = launch ?? {};
   try {
-    const sources = { flags, environment: process.env, ...(file === undefined ? {} : { file }) };
     const read = (): SettingValues => readSettingsAgain(sources).values;
     const loadParts = async () => {
       return { ...(await import("../server/server-parts.ts")).serverParts(), consoleFolder };
