@@ -95,7 +95,8 @@ export class ClusterNode {
     this.#options = options;
     const { base, clock, name, peers } = options;
     this.#timeoutMs = (options.deadlines ?? defaultDeadlines).timeoutMs;
-    this.#lease = new LeaderLease({ ...options, stream: options.leases, node: name });
+    const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);
+    this.#lease = new LeaderLease({ ...options, stream: options.leases, node: name, databaseId });
     this.#members = new Members(clock, name, this.#timeoutMs);
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);

@@ -47,6 +47,8 @@ export interface Claim {
   readonly process: string;
   readonly epoch: Epoch;
   readonly holdMs: number;
+  /** The id of the database; absent in its first seconds, and in claims of earlier releases. */
+  readonly database?: string | undefined;
 }
 
 /** A claim as it was found, in the order of `sequence`. */
@@ -62,6 +64,8 @@ export interface LeaderLeaseOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly node: string;
+  /** Of the node's rows; undefined while it is not known. */
+  readonly databaseId?: (() => string | undefined) | undefined;
   readonly deadlines?: Deadlines | undefined;
 }
 
@@ -222,8 +226,9 @@ export class LeaderLease implements Leadership {
   }
 
   /** Tells whether the claim is known to be stored. */
-  async #publish(claim: Claim): Promise<boolean> {
-    const { stream } = this.#options;
+  async #publish(given: Claim): Promise<boolean> {
+    const { stream, databaseId } = this.#options;
+    const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
     // The condition on the sequence would say nothing about the claim before.
     if (this.#shortSince !== undefined) return false;
     const sequence = this.#seen.sequence + 1;
@@ -253,5 +258,6 @@ function claimOf(data: Buffer): Claim {
     process: String(claim.process),
     epoch: epoch(Number(claim.epoch)),
     holdMs: Number(claim.holdMs) || OLD_HOLD_MS,
+    ...(typeof claim.database === "string" && { database: claim.database }),
   };
 }

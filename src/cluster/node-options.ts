@@ -9,7 +9,7 @@ import type { DiskSpace } from "../shard/disk-reserve.ts";
 import type { FollowedRows } from "../shard/following-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeadingParts } from "../shard/shard-options.ts";
-import type { BaseTree } from "../store/base-tree.ts";
+import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
 import type { Deadlines } from "./deadlines.ts";
@@ -37,6 +37,8 @@ export interface ClusterNodeOptions {
   readonly log: ShardStream;
   /** The stream of the lease (leader-lease.ts). */
   readonly leases: ShardStream;
+  /** For the claims of the lease. */
+  readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;
   readonly deadlines?: Deadlines | undefined;
   /** Stays open when the node is closed. */

@@ -11,13 +11,17 @@
  */
 import type { Deadlines } from "../cluster/deadlines.ts";
 import { historyFile } from "../cluster/history.ts";
+import { LeaderLease } from "../cluster/leader-lease.ts";
 import { moveLog } from "../cluster/move-log.ts";
 import { isSameLog, nodeFile } from "../cluster/node-file.ts";
 import type { StoppedAt } from "../cluster/node-file.ts";
+import { META } from "../cluster/slot-map.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { incompleteError } from "../base/incomplete.ts";
+import { isPassing } from "../log/jetstream/fetch-message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import { sleep } from "../log/jetstream/sleep.ts";
 import { removeLog } from "../log/segments/begin-log.ts";
 import { findLogDirectory, openLogDirectory } from "../log/segments/log-directory.ts";
 import { openSegmentLog } from "../log/segments/segment-log.ts";
@@ -26,7 +30,13 @@ import type { Disk } from "../ports/disk.ts";
 import type { Random } from "../ports/random.ts";
 import { openReplica } from "../shard/replica.ts";
 import { replay } from "../shard/replay.ts";
-import type { BaseTree } from "../store/base-tree.ts";
+import type { BaseTree, ReadView } from "../store/base-tree.ts";
+import { databaseId } from "./database-id.ts";
+import { readIdentity } from "./shards/rows.ts";
+
+/** The servers may be electing a leader for the stream of the lease. */
+const LOOK_MS_MAX = 30_000;
+const LOOK_AGAIN_MS = 250;
 
 export interface EnterOptions {
   readonly disk: Disk;
@@ -38,6 +48,7 @@ export interface EnterOptions {
   readonly leases: ShardStream;
   /** When the stream of the log was made. */
   readonly logMadeAt: string;
+  readonly databaseId?: () => string | undefined;
   readonly node: string;
   readonly deadlines?: Deadlines | undefined;
   readonly info: (message: string) => void;
@@ -49,7 +60,8 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
   const file = nodeFile(disk, path);
   if ((await findLogDirectory(disk, path)) === undefined) {
     const before = await file.read();
-    if (base.appliedIndex > 0 && before !== undefined && !isSameLog(before.log, logMadeAt)) {
+    const isOtherLog = before !== undefined && !isSameLog(before.log, logMadeAt);
+    if (base.appliedIndex > 0 && (isOtherLog || (await isOtherDatabase(options)))) {
       throw otherLog(path, options.log.name);
     }
     if (base.appliedIndex > 0 && before === undefined) await refuseWithoutLog(disk, path);
@@ -65,6 +77,33 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
   // Which handlers of the last process had events: nobody will ask.
   if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
   info(`The database in ${path} is that of the cluster now, with all of its ${head} records`);
+}
+
+/** Undefined while the rows do not have it yet, or cannot be read. */
+export function databaseIdOf(rows: ReadView, shard: number): string | undefined {
+  try {
+    return shard === META ? databaseId(rows) : readIdentity(rows)?.database;
+  } catch {
+    // The lease must be renewed all the same. Whoever needs the row reports the error.
+    return undefined;
+  }
+}
+
+/** Streams that were made at the same time may still be those of another cluster. */
+async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
+  const own = options.databaseId?.();
+  if (own === undefined) return false;
+  const lease = new LeaderLease({ ...options, stream: options.leases });
+  const until = options.clock.monotonic() + LOOK_MS_MAX;
+  for (;;) {
+    try {
+      await lease.look();
+      return (lease.claim.database ?? own) !== own;
+    } catch (error) {
+      if (!isPassing(error) || options.clock.monotonic() > until) throw error;
+      await sleep(options.clock, LOOK_AGAIN_MS);
+    }
+  }
 }
 
 /** Earlier releases, and the alignment of shards, write rows without the file `history`. */
@@ -115,9 +154,10 @@ async function moveOwnLog(path: string, options: EnterOptions): Promise<number> 
 function otherLog(path: string, stream: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
-    `Directory ${path} belongs to another log than stream ${stream} of this cluster, which was ` +
-      "made later. To join the cluster, start the node with an empty --data-dir. To go on with " +
-      "this directory's database, open it alone with --detach",
+    `Directory ${path} belongs to another log than stream ${stream}. Check --cluster and ` +
+      "--cluster-name. If the NATS servers have lost the log, this directory may be the last " +
+      "copy: keep it, and see `cronosdb cluster rebuild`. If the cluster has been rebuilt from " +
+      "another node, give this one a new --data-dir",
     { details: { path, stream } },
   );
 }

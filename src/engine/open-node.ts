@@ -41,7 +41,7 @@ import type { BaseTree } from "../store/base-tree.ts";
 import { inDirectory } from "./data-directory.ts";
 import { Engine } from "./engine.ts";
 import type { EngineParts } from "./engine.ts";
-import { enterCluster } from "./enter-cluster.ts";
+import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
 import { settleRows } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { setAside } from "./set-aside.ts";
@@ -127,7 +127,9 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     }
     const random = new RealRandom();
     const memtableBytesMax = settings.memtableBytes;
+    const shard = Number(place.shard);
     await enterCluster(path, {
+      databaseId: () => databaseIdOf(base, shard),
       ...connection,
       disk,
       clock,
@@ -147,6 +149,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       ...connection,
       ...databases(options, { base, disk: space, random }),
       name: place.node,
+      databaseIdOf: (rows) => databaseIdOf(rows, shard),
       random,
       base,
       copyPlace: copyPlaceFile(disk, path),
