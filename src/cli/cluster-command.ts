@@ -2,8 +2,11 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
+import { settingNames } from "../server/config/declaration.ts";
+import { readSettings } from "../server/config/read-settings.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { ShardAction } from "./cluster/remote-shards.ts";
+import { addSettingFlags } from "./setting-flags.ts";
 
 const anyNode = "http://127.0.0.1:8080";
 const urlHelp = `
@@ -18,6 +21,7 @@ export function clusterCommand(): Command {
     .addCommand(statusCommand())
     .addCommand(transferCommand())
     .addCommand(verifyCommand())
+    .addCommand(rebuildCommand())
     .addCommand(addCommand())
     .addCommand(drainCommand())
     .addCommand(moveCommand())
@@ -152,6 +156,23 @@ function verifyCommand(): Command {
         if (!isEqual) throw new Error("The nodes are not known to be equal");
       });
     });
+}
+
+function rebuildCommand(): Command {
+  const command = new Command("rebuild")
+    .description("Make one node's data directory the database, after the NATS servers lost the log")
+    .option("--yes", "Remove what is left of the log, and accept the loss of newer records")
+    .exitOverride();
+  const names = settingNames.filter((name) => /^(?:data-dir|node-id|cluster)/.test(name));
+  const sourcesOf = addSettingFlags(command, names);
+  return command.action(async ({ yes, ...options }: Readonly<Record<string, unknown>>) => {
+    process.exitCode = await run(async () => {
+      const { serverConfig } = await import("../server/config/server-config.ts");
+      const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
+      const config = serverConfig(readSettings(sourcesOf(options)).values);
+      process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
+    });
+  });
 }
 
 function urlOf(given: string | undefined): string {

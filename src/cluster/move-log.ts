@@ -166,8 +166,8 @@ function otherDatabase({ name }: ShardStream): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The cluster has another database already, in stream ${name}. To join it, start this node ` +
-      "with an empty --data-dir. To replace it with this directory's, stop all nodes, delete " +
-      `the streams ${name} and ${name}-lease, and start this node first`,
+      "with an empty --data-dir. To replace it with this directory's, stop all nodes and " +
+      "run `cronosdb cluster rebuild`",
     { details: { stream: name } },
   );
 }

@@ -77,6 +77,9 @@ test("shards are spread over the nodes, handed over, and outlive a node", async 
     await (node.name === shards[0]?.leader ? checkData(node) : checkOldReads(node, cluster.nats));
   }
 
+  const verified = await runCommand(["cluster", "verify", first.url("")]);
+  assert.match(verified.stdout, /^All nodes have the same \d+ rows/, verified.stderr);
+
   const { folder, start, connect } = shardedServers(t);
   const backup = await runCommand(["backup", first.url(""), join(folder, "backup")]);
   assert.equal(backup.code, 0, backup.stderr);

@@ -14,6 +14,8 @@ export interface OneBroker {
   log(): string;
   /** Replaces the settings that it was started with; resolves when they apply. */
   reload(settings: string): Promise<void>;
+  /** `meanwhile` gets the directory of its streams while it is stopped. */
+  restart(meanwhile: (store: string) => Promise<void>): Promise<void>;
 }
 
 export interface OneBrokerOptions {
@@ -32,15 +34,18 @@ export async function startBroker(t: TestContext, options: OneBrokerOptions): Pr
   const own = `server_name: one, listen: "${address}", http: "${monitor}", max_payload: 8MB
 jetstream { store_dir: "${directory}" }\n`;
   await writeFile(path, own + settings);
-  const child = spawn(program, ["-c", path], { stdio: ["ignore", "ignore", "pipe"] });
-  const exit = once(child, "exit");
+  let log = "";
+  const start = () => {
+    const started = spawn(program, ["-c", path], { stdio: ["ignore", "ignore", "pipe"] });
+    started.stderr.on("data", (chunk: Buffer) => (log += String(chunk)));
+    return [started, once(started, "exit")] as const;
+  };
+  let [child, exit] = start();
   t.after(async () => {
     child.kill("SIGKILL");
     await exit;
     await rm(directory, { recursive: true, force: true });
   });
-  let log = "";
-  child.stderr.on("data", (chunk: Buffer) => (log += String(chunk)));
   const logged = async (text: string, from: number): Promise<void> => {
     await until(() => child.exitCode !== null || log.includes(text, from), { explain: () => log });
     if (child.exitCode !== null) throw new Error(`nats-server has ended: ${log}`);
@@ -51,5 +56,12 @@ jetstream { store_dir: "${directory}" }\n`;
     child.kill("SIGHUP");
     await logged("Reloaded server configuration", log.length);
   };
-  return { address, monitor: `http://${monitor}`, log: () => log, reload };
+  const restart: OneBroker["restart"] = async (meanwhile) => {
+    child.kill("SIGTERM");
+    await exit;
+    await meanwhile(join(directory, "jetstream"));
+    [child, exit] = start();
+    await logged("Server is ready", log.length);
+  };
+  return { address, monitor: `http://${monitor}`, log: () => log, reload, restart };
 }

@@ -46,6 +46,7 @@ export const tierByPath: ByPath<Tier> = {
   ...all([
     "src/cli/bench/shard-loads.test.ts",
     "src/cli/cluster/local-brokers.test.ts",
+    "src/cli/cluster/rebuild-cluster.test.ts",
     "src/cli/transfer/bullmq-queue.test.ts",
     "src/cli/transfer/export-bullmq.test.ts",
     "src/cli/transfer/export-redis.test.ts",
@@ -85,6 +86,7 @@ export const ownProcessByPath: ByPath<boolean> = {
   "": false,
   ...all([
     "bench/",
+    "src/cli/cluster/rebuild-cluster.test.ts",
     "src/server/processes/supervisor.test.ts",
     "test/console/",
     "test/contracts/jetstream-log.test.ts",

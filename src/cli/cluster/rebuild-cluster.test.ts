@@ -1,0 +1,116 @@
+/** The steps under "Emergencies" in docs/cluster.md, with a real broker that loses its files. */
+import assert from "node:assert/strict";
+import { cp, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { steadyFlags } from "../../../test/support/cluster-deadlines.ts";
+import { startBroker } from "../../../test/support/one-broker.ts";
+import { requireServer } from "../../../test/support/real-server.ts";
+import { RespConnection } from "../../../test/support/resp-connection.ts";
+import { runCommand, ServerProcess } from "../../../test/support/server-process.ts";
+import { until } from "../../../test/support/until.ts";
+
+async function oneBroker(t: TestContext, program: string) {
+  const broker = await startBroker(t, { program });
+  const root = await mkdtemp(join(tmpdir(), "cronosdb-rebuild-"));
+  const servers: ServerProcess[] = [];
+  t.after(async () => {
+    await Promise.all(servers.map((server) => server.stop("SIGKILL")));
+    await rm(root, { recursive: true, force: true });
+  });
+  const at = (name: string): string => join(root, name);
+  const flags = (node: string) => ["--cluster", broker.address, "--node-id", node];
+  const serve = async (directory: string, given: readonly string[] = []) => {
+    servers.push(await ServerProcess.start(at(directory), given));
+    return servers.at(-1) as ServerProcess;
+  };
+  const start = async (node: string, role: string, directory = node) => {
+    const server = await serve(directory, [...flags(node), ...steadyFlags]);
+    await server.logged(`Node is ${role}`, "ever");
+    return server;
+  };
+  const command = (words: string, node: string, ...more: string[]) => {
+    return runCommand([...words.split(" "), "--data-dir", at(node), ...flags(node), ...more]);
+  };
+  return { broker, at, serve, start, command };
+}
+
+async function check(server: ServerProcess, command: string, expected: string): Promise<void> {
+  const client = await RespConnection.open(server.respPort);
+  await client.check(command, `${expected}\r\n`).finally(() => client.close());
+}
+
+const remove = (path: string) => rm(path, { recursive: true });
+
+test("a node with records that the broker has lost keeps them, and is copied again", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const { broker, at, serve, start, command } = await oneBroker(t, program);
+  let n2 = await start("n2", "leading");
+  await check(n2, "SET kept 1", "+OK");
+  await n2.stop();
+  await cp(at("n2"), at("n1"), { recursive: true });
+  await broker.restart((store) => cp(store, at("older"), { recursive: true }));
+  n2 = await start("n2", "leading");
+  await check(n2, "SET lost 1", "+OK");
+  await n2.stop();
+  await broker.restart(async (store) => {
+    await remove(store);
+    await cp(at("older"), store, { recursive: true });
+  });
+
+  const n1 = await start("n1", "leading");
+  await check(n1, "SET new 1", "+OK");
+  const refused = await command("cluster rebuild", "n2", "--yes");
+  assert.match(refused.stderr, /A node leads the cluster: stop all nodes first/);
+  n2 = await start("n2", "diverged");
+  await n2.logged("the NATS servers have lost writes. The node keeps its rows in", "ever");
+  await until(async () => {
+    const view = await (await fetch(n1.url("/api/v1/cluster"))).text();
+    return view.includes('"role":"following"');
+  });
+  const verified = await runCommand(["cluster", "verify", n2.url("")]);
+  assert.match(verified.stdout, /^All nodes have the same \d+ rows\n$/, verified.stderr);
+  await n1.stop();
+  await n2.logged("Node is leading", "ever");
+  await check(n2, "EXISTS kept new", ":2");
+  await check(n2, "EXISTS lost", ":0");
+
+  const [aside = ""] = (await readdir(at("n2"))).filter((name) => name.startsWith("diverged-"));
+  assert.equal((await runCommand(["repair", "--yes", at(`n2/${aside}`)])).code, 0);
+  await check(await serve(`n2/${aside}`), "EXISTS kept lost new", ":2");
+});
+
+test("a killed node is the last copy of a lost log, and rebuilds the cluster", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const { broker, at, start, command } = await oneBroker(t, program);
+  const first = await start("n1", "leading");
+  await check(first, "SET key 1", "+OK");
+  // The file is written before each flush, so the second change shows that the first has ended.
+  const history = () => readFile(at("n1/history"), "utf8").catch(() => "");
+  for (const key of ["second", "third"]) {
+    const before = await history();
+    await check(first, `SET ${key} 1`, "+OK");
+    await until(async () => (await history()) !== before);
+  }
+  await first.stop("SIGKILL");
+  assert.match((await command("cluster rebuild", "n1")).stderr, /have all records.*as usual/);
+  await broker.restart(remove);
+
+  // Within a minute, so the time of the streams does not show that they are new.
+  const other = await start("n2", "leading");
+  await other.stop();
+  await assert.rejects(start("n1", "diverged"), /another log .* may be the last copy: keep it/);
+
+  const foreseen = await command("cluster rebuild", "n1");
+  assert.match(foreseen.stdout, /^WOULD BE LOST Stream cronosdb-log-0$/m, foreseen.stderr);
+  const rebuilt = await command("cluster rebuild", "n1", "--yes");
+  assert.match(rebuilt.stdout, /Start this node first/, rebuilt.stderr);
+  const n1 = await start("n1", "leading");
+  await check(n1, "EXISTS key", ":1");
+  const n2 = await start("n2", "following", "n2-new");
+  await until(async () => (await runCommand(["cluster", "verify", n2.url("")])).code === 0);
+});

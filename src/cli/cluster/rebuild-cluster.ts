@@ -1,0 +1,72 @@
+/**
+ * `cronosdb cluster rebuild`: makes the directory of one node the database of its cluster, when the
+ * NATS servers have lost the log or its newest records.
+ *
+ *   streams removed ──> directory stands alone ──> its next start moves the log to the servers
+ *
+ * It can be run again after an interruption.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { connectNode } from "../../cluster/connect-node.ts";
+import type { NodeConnection } from "../../cluster/connect-node.ts";
+import { historyFile } from "../../cluster/history.ts";
+import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
+import { removeStreams } from "../../cluster/remove-streams.ts";
+import { shardDirectory, shardsOfNode } from "../../engine/shards/directories.ts";
+import { hasRecord } from "../../log/jetstream/own-history.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
+import { clusterPlace } from "../../server/cluster-place.ts";
+import type { ServerConfig } from "../../server/config/server-config.ts";
+import { repairDirectory } from "../repair-command.ts";
+
+const [disk, clock] = [new RealDisk(), new RealClock()];
+
+/** Resolves with the lines to show. Without `isConfirmed` nothing is changed. */
+export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean) {
+  const { cluster, dataDir } = config;
+  if (cluster === undefined) throw refused("--cluster must name the NATS servers");
+  const placeOf = (shard: number) => ({ ...clusterPlace(config, cluster, shard), isReader: true });
+  // Fails if the directory is in use, or has no database.
+  const { lost } = await repairDirectory(dataDir, false);
+  const meta = await connectNode(placeOf(0));
+  await refuseLeader(meta, cluster.deadlines.leaseMs).finally(() => meta.close());
+  const whole = [];
+  for (const shard of await shardsOfNode(disk, dataDir)) {
+    const connection = await connectNode(placeOf(shard));
+    const path = shardDirectory(dataDir, shard);
+    whole.push(await hasRecordsOf(path, connection).finally(() => connection.close()));
+  }
+  if (whole.length > 0 && !whole.includes(false)) {
+    throw refused(`The NATS servers have all records of ${dataDir}: start the node as usual`);
+  }
+  const streams = await removeStreams(placeOf(0), !isConfirmed);
+  if (!isConfirmed) {
+    const losses = [...lost, ...streams.map((name) => `Stream ${name}`)];
+    return [...losses.map((loss) => `WOULD BE LOST ${loss}`), "Nothing was changed: add --yes"];
+  }
+  const report = await repairDirectory(dataDir, true);
+  return [
+    ...streams.map((name) => `REMOVED Stream ${name}`),
+    ...report.lost.map((loss) => `LOST ${loss}`),
+    "Start this node first, as usual. Then start the others with new, empty data directories",
+  ];
+}
+
+async function refuseLeader({ leases }: NodeConnection, leaseMs: number): Promise<void> {
+  const before = await leases.state();
+  await sleep(clock, leaseMs);
+  if ((await leases.state()).lastSequence === before.lastSequence) return;
+  throw refused("A node leads the cluster: stop all nodes first");
+}
+
+async function hasRecordsOf(path: string, { log, logMadeAt }: NodeConnection): Promise<boolean> {
+  const [node, newest] = [await nodeFile(disk, path).read(), await historyFile(disk, path).read()];
+  if (node === undefined || !isSameLog(node.log, logMadeAt)) return false;
+  return newest === undefined || hasRecord(log, clock, newest);
+}
+
+function refused(reason: string): CronosError {
+  return new CronosError("INVALID_ARGUMENT", `Cannot rebuild the cluster. ${reason}`);
+}

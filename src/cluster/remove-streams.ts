@@ -1,0 +1,45 @@
+/** Removes the streams of a cluster whose log is lost or incomplete, before it is rebuilt. */
+import { JetStreamApiCodes, JetStreamApiError, jetstreamManager } from "@nats-io/jetstream";
+import type { StreamAPI } from "@nats-io/jetstream";
+import { CronosError } from "../base/errors.ts";
+import { connectNats } from "../log/jetstream/connect-nats.ts";
+import { streamNameOf } from "../log/jetstream/stream-config.ts";
+import type { NodePlace } from "./connect-node.ts";
+import { SHARDS_MAX } from "./slot-map.ts";
+
+/** Servers take a moment to remove the files of a long log. */
+const REQUEST_MS = 30_000;
+
+/**
+ * Resolves with the names of the streams that ever had a message, of all shards. They are removed
+ * unless `isDryRun`. Throws UNAVAILABLE.
+ */
+export async function removeStreams(place: NodePlace, isDryRun: boolean): Promise<string[]> {
+  const connection = await connectNats(place.servers, place);
+  try {
+    const { streams } = await jetstreamManager(connection, { timeout: REQUEST_MS });
+    const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {
+      return [`${shard}`, `${shard}-lease`].map((name) => streamNameOf(name, place));
+    });
+    const used: string[] = [];
+    for (const name of names.flat()) if (await isUsed(streams, name)) used.push(name);
+    if (!isDryRun) for (const name of used) await streams.delete(name);
+    return used;
+  } catch (error) {
+    const text = `Cannot remove the streams of the cluster: ${String(error)}`;
+    throw new CronosError("UNAVAILABLE", text, { cause: error });
+  } finally {
+    await connection.close();
+  }
+}
+
+async function isUsed(streams: StreamAPI, name: string): Promise<boolean> {
+  try {
+    return (await streams.info(name)).state.last_seq > 0;
+  } catch (error) {
+    const isMissing =
+      error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound;
+    if (isMissing) return false;
+    throw error;
+  }
+}
