@@ -54,7 +54,8 @@ export async function connectNode(
     const text = isError(error) ? error.message : String(error);
     const shown = servers.map((server) => shownAddress(server));
     const advice = tls === undefined ? "" : tlsAdvice(text, tls);
-    const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${advice}`;
+    const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
+    const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;
     // Another attempt would not help with a certificate or a password.
     const mayPass = advice === "" && !/authori[sz]ation|authentication/i.test(text);
     const details = { servers: shown, mayPass };
@@ -92,8 +93,28 @@ function tlsAdvice(problem: string, { cert }: NatsTls): string {
   if (/self.signed|unable to|local issuer/i.test(problem)) {
     return ". The certificates that sign those of the servers are named with --cluster-tls-ca";
   }
+  if (/is not for this address|altnames/.test(problem)) {
+    return ". Name each server in --cluster as its certificate does";
+  }
   return cert === undefined && /alert|timeout/i.test(problem)
     ? ". If the servers ask for a certificate, name it with --cluster-tls-cert"
+    : "";
+}
+
+function loginAdvice(problem: string): string {
+  return /authorization violation/i.test(problem)
+    ? ". Check the password or token in --cluster, or --cluster-creds or --cluster-nkey"
+    : "";
+}
+
+/** If the two sides disagree, each waits for the other, or TLS gets plain text. */
+function handshakeAdvice(problem: string, tls: NatsTls | undefined): string {
+  if (tls?.isFirst === true) {
+    const isPlain = /wrong version number|packet length too long/.test(problem);
+    return isPlain ? ". --cluster-tls-first needs servers with `handshake_first`" : "";
+  }
+  return tls !== undefined && /timeout|undefined error/i.test(problem)
+    ? ". If the servers have `handshake_first`, add --cluster-tls-first"
     : "";
 }
 

@@ -104,6 +104,7 @@ function timeOf(at: number): Buffer {
 
 function hostName(host: string): Buffer {
   if (isIP(host) === 4) return der(0x87, Buffer.from(host.split(".").map(Number)));
+  if (host === "::1") return der(0x87, hex("1".padStart(32, "0")));
   return der(0x82, Buffer.from(host));
 }
 

@@ -1,10 +1,14 @@
 /** The settings that the log needs of its connection to NATS. */
-import { connect } from "@nats-io/transport-node";
-import type { NatsConnection } from "@nats-io/transport-node";
+import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
+import type { PeerCertificate } from "node:tls";
+import { connect, jwtAuthenticator, nkeyAuthenticator } from "@nats-io/transport-node";
+import type { ConnectionOptions, NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { inboxPrefixOf, prefixOf } from "./cluster-name.ts";
 import type { InCluster } from "./cluster-name.ts";
-import { readNatsAddress } from "./nats-address.ts";
+import { readNatsAddress, shownAddress } from "./nats-address.ts";
 import { REQUEST_MS } from "./shard-stream.ts";
 
 /** A handshake has so many times the timeout: a server that hangs must not delay the next one. */
@@ -20,18 +24,30 @@ export interface NatsTls {
   /** The certificate that this client shows, and its key. */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
+  /** The servers have `handshake_first`: they send nothing before the TLS handshake. */
+  readonly isFirst?: boolean | undefined;
+}
+
+/** The secret key of a NATS user. */
+export interface NatsCredentials {
+  readonly seed: string;
+  /** From a creds file; absent: the servers know the public key. */
+  readonly jwt?: string | undefined;
 }
 
 export interface NatsOptions extends InCluster {
   readonly tls?: NatsTls | undefined;
+  /** Called for each connection, so that they can be renewed. It must not throw. */
+  readonly credentials?: (() => NatsCredentials) | undefined;
   /** Of a request. Default: REQUEST_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
 /**
- * Connects to a NATS cluster. `servers` are addresses of any of its servers, `host:port` or
- * `nats://user:password@host:port`; the others are learnt. One user is for all of them. With `tls`,
- * or when one of them begins with tls://, no server is spoken to without encryption.
+ * Connects to a NATS cluster. `servers` are addresses of any of its servers, `host:port`,
+ * `nats://user:password@host:port` or `nats://token@host:port`; the others are learnt. One login is
+ * for all of them. With `tls`, or when one of them begins with tls://, no server is spoken to
+ * without encryption.
  * The connection heals itself for as long as it is not closed: appends wait for it, so it must
  * never give up on its own. One connection can serve many shards.
  */
@@ -80,16 +96,17 @@ export function connectNatsServer(
 }
 
 function accessOf(servers: readonly string[], options: NatsOptions) {
-  const { tls, timeoutMs = REQUEST_MS } = options;
-  const addresses = servers.map((server) => {
-    return readNatsAddress(server) ?? { isTls: false, user: "", password: "", place: server };
-  });
-  const named = addresses.find(({ user }) => user !== "");
-  const isTls = tls !== undefined || addresses.some((address) => address.isTls);
+  const { tls, credentials, timeoutMs = REQUEST_MS } = options;
+  const addresses = servers.map((server) => readNatsAddress(server));
+  const named = addresses.find((address) => address?.user);
+  const token = addresses.find((address) => address?.token)?.token;
+  const isTls = tls !== undefined || addresses.some((address) => address?.isTls);
   return {
-    servers: addresses.map(({ place }) => place),
+    servers: servers.map((server, at) => addresses[at]?.place ?? shownAddress(server)),
     ...(named === undefined ? {} : { user: named.user, pass: named.password }),
-    ...(isTls ? { tls: fileOptions(tls) } : {}),
+    ...(token === undefined ? {} : { token }),
+    ...(credentials === undefined ? {} : { authenticator: authenticatorOf(credentials) }),
+    ...(isTls ? tlsOptions(tls) : {}),
     name: prefixOf(options),
     inboxPrefix: inboxPrefixOf(options),
     timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
@@ -98,7 +115,41 @@ function accessOf(servers: readonly string[], options: NatsOptions) {
   };
 }
 
-function fileOptions({ ca, cert, key }: NatsTls = {}) {
+function authenticatorOf(credentials: () => NatsCredentials) {
+  return (nonce?: string) => {
+    const { seed, jwt } = credentials();
+    const bytes = Buffer.from(seed);
+    return (jwt === undefined ? nkeyAuthenticator(bytes) : jwtAuthenticator(jwt, bytes))(nonce);
+  };
+}
+
+/**
+ * The client does not tell TLS which IP address it connects to, so Node would compare the
+ * certificate with "localhost". The client's hook for choosing a server shows the address.
+ */
+function tlsOptions(tls: NatsTls = {}): Pick<ConnectionOptions, "tls" | "reconnectToServer"> {
+  let host = "";
+  const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
+    const problem = checkServerIdentity(name, certificate);
+    // The name still counts: servers that were learnt by address have that of a configured one,
+    // and earlier releases accepted only "localhost" for an address.
+    if (problem === undefined || isIP(host) === 0) return problem;
+    if (new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
+    const names = certificate.subjectaltname ?? "no address";
+    return new Error(`the certificate of ${host} is not for this address, but for ${names}`);
+  };
+  // The client passes on to Node what it does not know itself.
+  const passed = { checkServerIdentity: checkIdentity, handshakeFirst: tls.isFirst === true };
+  return {
+    tls: { ...fileOptions(tls), ...passed },
+    reconnectToServer: ([next]) => {
+      host = next?.hostname ?? "";
+      return null;
+    },
+  };
+}
+
+function fileOptions({ ca, cert, key }: NatsTls) {
   return {
     ...(ca === undefined ? {} : { caFile: ca }),
     ...(cert === undefined ? {} : { certFile: cert }),

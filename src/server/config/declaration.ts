@@ -29,6 +29,8 @@ export interface Setting {
   readonly check: z.ZodType;
   /** The value must not appear in messages. */
   readonly isSecret?: boolean;
+  /** An invalid value must not appear in messages. */
+  readonly mayHaveSecret?: boolean;
   /** Its flag may stand without a value, and means this one then. */
   readonly unnamed?: string;
   /**
@@ -226,6 +228,7 @@ export const declaration = {
     default: "off",
     help: "NATS servers of the log that several nodes share: a:4222,b:4222,c:4222",
     check: path,
+    mayHaveSecret: true,
   },
   ...natsSettings,
   "advertise-host": {

@@ -1,10 +1,15 @@
 /** The settings for the NATS account of a cluster: a part of declaration.ts. */
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
+import { flag, path } from "./setting-checks.ts";
 
 const expectedName = "lower-case letters, digits, '_' and '-', at most 32, a letter or digit first";
 const expectedUrls = "off, or URLs such as http://a:8222, separated by commas";
 const url = String.raw`https?://[^\s,@?#]+`;
+/** A path is shown in messages, so it must not be the key itself. */
+const keyFile = path.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {
+  error: "the path of a file, not its content",
+});
 
 export const natsSettings = {
   "cluster-name": {
@@ -13,6 +18,26 @@ export const natsSettings = {
     help: "Name of the cluster; clusters on one NATS account need different names",
     check: z.string({ error: expectedName }).regex(clusterNamePattern, { error: expectedName }),
   },
+  "cluster-creds": {
+    form: "file",
+    default: "off",
+    help: "Creds file of the NATS user, with its JWT and seed",
+    check: keyFile,
+    mayHaveSecret: true,
+  },
+  "cluster-nkey": {
+    form: "file",
+    default: "off",
+    help: "File with the nkey seed of the NATS user",
+    check: keyFile,
+    mayHaveSecret: true,
+  },
+  "cluster-tls-first": {
+    form: "",
+    default: "false",
+    help: "Begin connections to NATS with the TLS handshake, for servers with handshake_first",
+    check: flag,
+  },
   "cluster-monitor": {
     form: "urls",
     default: "off",
@@ -20,5 +45,6 @@ export const natsSettings = {
     check: z
       .string({ error: expectedUrls })
       .regex(new RegExp(`^(?:off|${url}(?:, *${url})*)$`), { error: expectedUrls }),
+    mayHaveSecret: true,
   },
 } as const;

@@ -154,8 +154,8 @@ function layer(
     const result = declaration[name].check.safeParse(value);
     if (!result.success) {
       const expected = result.error.issues[0]?.message ?? "";
-      const { isSecret = false }: Setting = declaration[name];
-      throw isSecret ? invalidSecret(place, expected) : invalid(place, value, expected);
+      const { isSecret = false, mayHaveSecret = isSecret }: Setting = declaration[name];
+      throw mayHaveSecret ? invalidSecret(place, expected) : invalid(place, value, expected);
     }
     values[name] = result.data;
   }

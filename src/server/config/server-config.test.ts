@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { readSettings } from "./read-settings.ts";
 import { serverConfig } from "./server-config.ts";
 
@@ -56,6 +57,27 @@ test("serverConfig: the name of a cluster needs the cluster, and fits into a sub
     assert.throws(() => configOf({ ...node, "cluster-name": name }), /expected lower-case/);
   }
   assert.throws(() => configOf({ "cluster-name": "a" }), /given together with --cluster$/);
+});
+
+test("serverConfig: errors in the settings of a cluster show no secret", () => {
+  const seed = `SUSECRET${"A".repeat(50)}`;
+  const cases = [
+    { cluster: "nats://me:secret/secret@a" },
+    { cluster: "nats://me:secret,secret@a,b" },
+    { cluster: "nats://secret,secret@a" },
+    { cluster: "secret@a" },
+    { cluster: ["nats://me:secret@a"] as unknown as string },
+    { cluster: "a", "cluster-nkey": seed },
+    { cluster: "a", "cluster-creds": `-----\n${seed}\n-----` },
+    { cluster: "a", "cluster-monitor": "http://me:secret@a:8222" },
+  ];
+  for (const given of cases) {
+    assert.throws(() => configOf({ "node-id": "n1", ...given }), (error) => {
+      assert.match(String(error), /(?:Refused|Invalid) --cluster/);
+      assert.doesNotMatch(inspect(error), /:secret|secret[@/,]|SUSECRET/);
+      return true;
+    });
+  }
 });
 
 test("serverConfig: limits of queries are settings", () => {

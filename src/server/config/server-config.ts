@@ -7,7 +7,7 @@ import type { Deadlines } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/settings.ts";
 import type { EngineSettings } from "../../engine/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
-import { isNatsAddress, shownAddress } from "../../log/jetstream/nats-address.ts";
+import { isNatsAddress, shownAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
 import { declaration } from "./declaration.ts";
@@ -15,6 +15,7 @@ import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import { formatListenAddress, isLoopback } from "./listen-address.ts";
 import type { AllowedHost } from "./allowed-hosts.ts";
+import type { CredentialsFile } from "./read-credentials.ts";
 import type { Processes, ShardPorts } from "./shard-settings.ts";
 
 export interface ServerConfig {
@@ -75,7 +76,8 @@ export interface ClusterConfig {
   /** Host at which clients reach this node; absent: as it listens. */
   readonly advertise?: string;
   /** Absent: the servers decide whether the connections are encrypted. */
-  readonly tls?: ClientTlsFiles;
+  readonly tls?: ClientTlsFiles & { readonly isFirst?: boolean };
+  readonly credentials?: CredentialsFile;
   readonly deadlines: Deadlines;
   /** How long a node with several shards reads the logs when it stops. */
   readonly alignMs: number;
@@ -196,7 +198,10 @@ function webConfig(
 /** The settings that need --cluster, with the values that they have without it. */
 const withoutCluster = {
   "cluster-name": defaultClusterName,
+  "cluster-creds": "off",
+  "cluster-nkey": "off",
   "cluster-monitor": "off",
+  "cluster-tls-first": false,
   "cluster-tls-ca": "off",
   "cluster-tls-cert": "off",
   "cluster-tls-key": "off",
@@ -246,11 +251,13 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     rejectWithoutCluster(values);
     return {};
   }
-  const tls = clusterTls(values);
+  const files = clusterTls(values);
+  const tls = values["cluster-tls-first"] ? { ...files, isFirst: true } : files;
   const servers = cluster.split(",").map((server) => server.trim());
   if (!servers.every((server) => isNatsAddress(server))) {
-    const shown = servers.map((server) => shownAddress(server)).join(",");
-    throw refused("cluster", shown, "It must be off or addresses as tls://a:4222,b:4222,c:4222");
+    const form = "It must be off or addresses as tls://a:4222,b:4222,c:4222";
+    const login = ", the first with user:password@ or token@ in percent-encoding after the scheme";
+    throw refused("cluster", shownAddresses(cluster), cluster.includes("@") ? form + login : form);
   }
   // Whoever takes a directory out of the cluster is not a node of it.
   const isNode = !values.detach;
@@ -264,6 +271,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     cluster: {
       servers,
       ...(name === defaultClusterName ? {} : { name }),
+      ...clusterCredentials(values),
       ...clusterMonitors(values["cluster-monitor"]),
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
       alignMs: values["cluster-align-timeout"],
@@ -271,6 +279,14 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
       ...(advertise === "auto" ? {} : { advertise }),
     },
   };
+}
+
+function clusterCredentials(values: SettingValues): Pick<ClusterConfig, "credentials"> {
+  const settings = ["cluster-creds", "cluster-nkey"] as const;
+  const [setting, other] = settings.filter((name) => values[name] !== "off");
+  if (setting === undefined) return {};
+  if (other !== undefined) throw refused(other, values[other], `--${setting} has a key already`);
+  return { credentials: { setting, path: values[setting] } };
 }
 
 function clusterMonitors(urls: string): Pick<ClusterConfig, "monitors"> {

@@ -1,6 +1,6 @@
 /** The values of settings as a user writes them, and as others may see them. */
 import { redacted } from "../../base/masked-url.ts";
-import { shownAddress } from "../../log/jetstream/nats-address.ts";
+import { shownAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
 import { declaration } from "./declaration.ts";
 import type { Setting, SettingName, SettingValues } from "./declaration.ts";
@@ -26,5 +26,5 @@ export function shownSetting(name: SettingName, values: SettingValues): string {
   const text = settingText(name, values);
   const { isSecret = false }: Setting = declaration[name];
   if (isSecret) return text === "" ? text : redacted;
-  return name === "cluster" ? text.split(",").map(shownAddress).join(",") : text;
+  return name === "cluster" ? shownAddresses(text) : text;
 }

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { writeFiles } from "../../../test/support/certificates.ts";
+import { userKey } from "../../../test/support/nats-keys.ts";
+import { credentialsReader } from "./read-credentials.ts";
+
+const { seed } = userKey();
+const jwt = "eyJhbGc.eyJzdWI.c2ln";
+
+test("credentialsReader() reads a renewed file, and keeps the last valid content", (t) => {
+  const { path } = writeFiles(t, { path: `--- JWT ---\r\n${jwt}\r\n--- SEED ---\r\n${seed}` });
+  const read = credentialsReader({ setting: "cluster-creds", path });
+  assert.deepEqual(read(), { seed, jwt });
+  writeFileSync(path, `${jwt}2\n${seed}\n`);
+  assert.deepEqual(read(), { seed, jwt: `${jwt}2` });
+  writeFileSync(path, "");
+  assert.equal(read().jwt, `${jwt}2`);
+  rmSync(path);
+  assert.equal(read().jwt, `${jwt}2`);
+  assert.throws(() => credentialsReader({ setting: "cluster-creds", path }), /ENOENT/);
+});
+
+test("credentialsReader() says what is wrong with a file, without its content", (t) => {
+  const damaged = `${seed.slice(0, 9)}${seed[9] === "A" ? "B" : "A"}${seed.slice(10)}`;
+  const cases = [
+    ["cluster-creds", seed, /with --cluster-nkey$/],
+    ["cluster-nkey", `${jwt}\n${seed}`, /with --cluster-creds$/],
+    ["cluster-nkey", seed.slice(0, -1), /expected a line with a user's seed/],
+    ["cluster-nkey", damaged, /is damaged$/],
+  ] as const;
+  for (const [setting, content, expected] of cases) {
+    const { path } = writeFiles(t, { path: content });
+    assert.throws(() => credentialsReader({ setting, path }), (error) => {
+      assert.match(String(error), expected);
+      return !inspect(error).includes(seed.slice(10, 40));
+    });
+  }
+});

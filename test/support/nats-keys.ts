@@ -1,0 +1,49 @@
+/** Keys and JWTs of NATS, as the program nsc makes them. */
+import { nkeys } from "@nats-io/transport-node";
+
+type KeyPair = ReturnType<typeof nkeys.createUser>;
+
+export interface NatsKey {
+  readonly publicKey: string;
+  readonly seed: string;
+}
+
+export function userKey(): NatsKey {
+  const pair = nkeys.createUser();
+  return { publicKey: pair.getPublicKey(), seed: Buffer.from(pair.getSeed()).toString() };
+}
+
+/** The settings of a server with an operator, and the creds file of a user with JetStream. */
+export function operatorSetup(): { readonly settings: string; readonly creds: string } {
+  const operator = nkeys.createOperator();
+  const [system, account] = [nkeys.createAccount(), nkeys.createAccount()];
+  const unlimited = { subs: -1, data: -1, payload: -1 };
+  const limits = { ...unlimited, conn: -1, disk_storage: -1, streams: -1, consumer: -1 };
+  const preload = (pair: KeyPair, claims: object): string => {
+    const key = pair.getPublicKey();
+    return `${key}: "${jwt(operator, key, { type: "account", ...claims })}"`;
+  };
+  const settings = `operator: "${jwt(operator, operator.getPublicKey(), { type: "operator" })}"
+system_account: ${system.getPublicKey()}
+resolver: MEMORY
+resolver_preload { ${preload(system, {})}, ${preload(account, { limits })} }
+`;
+  const { publicKey, seed } = userKey();
+  const creds = `-----BEGIN NATS USER JWT-----
+${jwt(account, publicKey, { type: "user", ...unlimited })}
+------END NATS USER JWT------
+
+-----BEGIN USER NKEY SEED-----
+${seed}
+------END USER NKEY SEED------
+`;
+  return { settings, creds };
+}
+
+function jwt(issuer: KeyPair, subject: string, nats: object): string {
+  const claims = { iss: issuer.getPublicKey(), sub: subject, nats: { ...nats, version: 2 } };
+  const parts = [{ typ: "JWT", alg: "ed25519-nkey" }, claims];
+  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
+  const signature = Buffer.from(issuer.sign(Buffer.from(signed.join("."))));
+  return [...signed, signature.toString("base64url")].join(".");
+}
