@@ -1,4 +1,5 @@
 /** What is wrong or weak about the NATS servers of a cluster, each with its effect and remedy. */
+import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 
 /** What a node sees of the NATS servers. */
 export interface BrokerFacts {
@@ -31,6 +32,8 @@ export interface StreamCopies {
   readonly stream: string;
   /** How many copies it should have. */
   readonly wanted: number;
+  /** Its max_bytes; undefined: it has no limit. */
+  readonly bytesMax?: number | undefined;
   /** Those that it has; the first one is the leader's, if there is one now. */
   readonly copies: readonly StreamCopy[];
 }
@@ -48,6 +51,7 @@ export interface BrokerFinding {
     | "few copies"
     | "late copies"
     | "small messages"
+    | "small log"
     | "server away"
     | "late sync"
     | "sync not verified";
@@ -75,6 +79,7 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
     serversAway,
     lateCopies,
     smallMessages,
+    smallLog,
     lateSync,
     syncOff,
     syncNotVerified,
@@ -168,6 +173,17 @@ function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
     text:
       `NATS server ${addresses} takes messages of at most ${bytes} bytes: events and values ` +
       "over half of that fail with TOO_LARGE. Set `max_payload: 8MB` on every server",
+  };
+}
+
+function smallLog({ streams: [log] }: BrokerFacts): BrokerFinding | undefined {
+  if (log?.bytesMax === undefined || log.bytesMax > LOG_HELD_BYTES_MAX) return undefined;
+  return {
+    kind: "small log",
+    text:
+      `Stream ${log.stream} is limited to ${log.bytesMax} bytes, but up to 1 GiB is kept for a ` +
+      "missing node: writes can fail with DISK_FULL then. Raise the limit with " +
+      `\`nats stream edit ${log.stream} --max-bytes 2GB\``,
   };
 }
 

@@ -93,5 +93,6 @@ async function copiesOf(
     return { server: name, state: offline ? "offline" : current ? "current" : "behind" };
   });
   const first: StreamCopy[] = leader ? [{ server: leader, state: "current" }] : [];
-  return { stream, wanted: config.num_replicas, copies: [...first, ...others] };
+  const bytesMax = config.max_bytes > 0 ? config.max_bytes : undefined;
+  return { stream, wanted: config.num_replicas, bytesMax, copies: [...first, ...others] };
 }

@@ -17,6 +17,8 @@ import { watchConnection } from "./watch-connection.ts";
 
 /** Copies of each stream, if there are as many servers. */
 const REPLICAS_MAX = 3;
+/** In an account that requires limits. A lease stream keeps less than 100 kB. */
+const LEASE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Of the servers all addresses are named, since a stream has a copy on each. Log and node have
@@ -24,6 +26,8 @@ const REPLICAS_MAX = 3;
  */
 export interface NodePlace extends BrokerPlace {
   readonly node: string;
+  /** The limit of a new log, if the account requires one. */
+  readonly logBytesMax?: number | undefined;
   /** The caller only reads the logs, so it does not need all permissions of a node. */
   readonly isReader?: boolean;
 }
@@ -62,15 +66,15 @@ export async function connectNode(
     throw new CronosError("UNAVAILABLE", problem, { cause: error, details });
   });
   const replicas = Math.min(servers.length, REPLICAS_MAX);
-  const open = (name: string): Promise<NatsShardStream> => {
-    const options = { shard: name, clusterName, replicas, timeoutMs, warn };
+  const open = (name: string, bytesMax = place.logBytesMax): Promise<NatsShardStream> => {
+    const options = { shard: name, clusterName, replicas, bytesMax, timeoutMs, warn };
     return NatsShardStream.open(connection, options);
   };
   try {
     checkVersion(connection.info?.version);
     if (place.isReader !== true) await checkPermissions(connection, place, warn);
     const log = await open(shard);
-    const leases = await open(`${shard}-lease`);
+    const leases = await open(`${shard}-lease`, LEASE_BYTES_MAX);
     const peers = new NatsPeers(connection, place);
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();

@@ -1,5 +1,6 @@
 /** Where a node finds its cluster, by the settings of the server. */
 import type { NodePlace } from "../cluster/connect-node.ts";
+import { defaultLogBytesMax } from "./config/nats-settings.ts";
 import { credentialsReader } from "./config/read-credentials.ts";
 import { checkClientTls } from "./config/read-tls.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
@@ -10,5 +11,6 @@ export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard
   if (tls !== undefined) checkClientTls(tls);
   const credentials = cluster.credentials && credentialsReader(cluster.credentials);
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };
-  return { ...access, shard: String(shard), node: config.engine.nodeId };
+  const { logBytesMax = defaultLogBytesMax } = cluster;
+  return { ...access, logBytesMax, shard: String(shard), node: config.engine.nodeId };
 }

@@ -113,3 +113,22 @@ setupTest("handshake_first", async (t, program) => {
   await store({ ...flags, "cluster-tls-first": "true" });
   await assert.rejects(store({ ...flags, "cluster-timeout": "1s" }), /add --cluster-tls-first/);
 });
+
+setupTest("an account that has max_bytes_required", async (t, program) => {
+  const account = (name: string, limits: string): string => {
+    return `${name}: { jetstream: { ${limits} }, users: [{ user: ${name}, password: p }] }`;
+  };
+  const strict = account("strict", "max_file: 200MB, max_bytes_required: true");
+  const settings = `accounts { ${strict}, ${account("free", "max_file: 200MB")} }`;
+  const { address } = await startBroker(t, { program, settings });
+  const limitsOf = ({ streams }: BrokerReport) => streams.map(({ bytesMax }) => bytesMax);
+  assert.deepEqual(limitsOf(await store({ cluster: `free:p@${address}` })), [undefined, undefined]);
+
+  const cluster = `strict:p@${address}`;
+  await assert.rejects(store({ cluster }), /lower --cluster-max-bytes/);
+  const created = await store({ cluster, "cluster-max-bytes": "64MB" });
+  assert.deepEqual(limitsOf(created), [64 * 2 ** 20, 16 * 2 ** 20]);
+  assert.ok(created.findings.some(({ kind }) => kind === "small log"));
+  // Another node finds the streams, whatever its own setting is.
+  assert.deepEqual(limitsOf(await store({ cluster })), limitsOf(created));
+});

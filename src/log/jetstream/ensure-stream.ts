@@ -17,6 +17,8 @@ import type { ShardStreamSettings } from "./stream-config.ts";
 const electingCode = 10008;
 /** Stream name already in use with a different configuration. */
 const nameInUseCode = 10058;
+/** Account requires a stream config to have max bytes set. */
+const limitRequiredCode = 10113;
 
 /** An election takes up to 10 s, and that of JetStream may be followed by that of the stream. */
 const OPEN_MS_MAX = 30_000;
@@ -37,6 +39,10 @@ export interface StreamServers {
 
 type RequiredConfig = ReturnType<typeof requiredConfig>;
 
+interface WantedStream extends Pick<ShardStreamSettings, "bytesMax"> {
+  readonly required: RequiredConfig;
+}
+
 /**
  * Creates the stream if it does not exist. Throws INVALID_ARGUMENT if it exists with settings that
  * would not keep the log, naming each, and UNAVAILABLE if it cannot be created. Resolves with the
@@ -48,7 +54,8 @@ export async function ensureStream(
 ): Promise<string> {
   checkSettings(settings);
   const required = requiredConfig(settings);
-  const { config, created } = await afterElections(servers, required).catch((error: unknown) => {
+  const wanted = { required, bytesMax: settings.bytesMax };
+  const { config, created } = await afterElections(servers, wanted).catch((error: unknown) => {
     const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
     throw new CronosError("UNAVAILABLE", text, {
       cause: error,
@@ -60,16 +67,14 @@ export async function ensureStream(
   return created;
 }
 
-async function afterElections(
-  servers: StreamServers,
-  required: RequiredConfig,
-): Promise<StreamInfo> {
+async function afterElections(servers: StreamServers, wanted: WantedStream): Promise<StreamInfo> {
+  const { required } = wanted;
   const { clock, warn } = servers;
   const until = clock.monotonic() + OPEN_MS_MAX;
   let hasWarned = false;
   for (let askMs = ASK_MS_MIN; ; askMs = Math.min(2 * askMs, ASK_MS_MAX)) {
     try {
-      return await findOrCreate(servers, required, askMs);
+      return await findOrCreate(servers, wanted, askMs);
     } catch (error) {
       const isElecting = hasCode(error, electingCode);
       const isLost = isError(error) && error.name === "TimeoutError";
@@ -83,7 +88,7 @@ async function afterElections(
 
 async function findOrCreate(
   { streams }: StreamServers,
-  required: RequiredConfig,
+  { required, bytesMax }: WantedStream,
   askMs: number,
 ): Promise<StreamInfo> {
   const find = async (): Promise<StreamInfo> => (await streams(askMs)).info(required.name);
@@ -93,7 +98,11 @@ async function findOrCreate(
     if (!hasCode(error, JetStreamApiCodes.StreamNotFound)) throw error;
   }
   try {
-    return await (await streams(CREATE_MS_MAX)).add(required);
+    const creating = await streams(CREATE_MS_MAX);
+    return await creating.add(required).catch((error: unknown) => {
+      if (bytesMax === undefined || !hasCode(error, limitRequiredCode)) throw error;
+      return creating.add({ ...required, max_bytes: bytesMax });
+    });
   } catch (error) {
     // Another process was faster; the caller checks whether its stream fits.
     if (hasCode(error, nameInUseCode)) return await find();
@@ -101,10 +110,16 @@ async function findOrCreate(
   }
 }
 
+const lessStorage =
+  "allow JetStream more storage, or lower --cluster-max-bytes if the account requires limits";
+
 /** JetStream's numbers of what an operator can change, and how. */
 const advice: ReadonlyMap<number, string> = new Map([
   [10005, "the copies need as many servers with JetStream: are all of them running?"],
   [10074, "the servers need a `cluster` block, each with the routes to the others"],
+  [10002, lessStorage],
+  [10047, lessStorage],
+  [10122, lessStorage],
 ]);
 
 function adviceFor(error: unknown): string {

@@ -19,6 +19,8 @@ export interface ShardStreamSettings extends InCluster {
   readonly shard: string;
   /** Copies of the stream, each on another server: 3 survives the loss of one. */
   readonly replicas: number;
+  /** The stream's max_bytes, if the account refuses streams without one. */
+  readonly bytesMax?: number | undefined;
 }
 
 export function streamNameOf(shard: string, cluster: InCluster = {}): string {
@@ -59,6 +61,8 @@ export function checkConfig(
   required: Partial<StreamConfig> & { readonly name: string },
 ): void {
   const actual = new Map<string, unknown>(Object.entries(config));
+  // With `discard: new` a limit refuses messages, as a full disk does, and removes none.
+  if ((config.max_bytes ?? 0) > 0) actual.set("max_bytes", required.max_bytes);
   const differing = Object.entries(required)
     .filter(([key, value]) => JSON.stringify(actual.get(key)) !== JSON.stringify(value))
     .map(([key, value]) => {

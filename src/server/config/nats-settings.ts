@@ -1,11 +1,16 @@
 /** The settings for the NATS account of a cluster: a part of declaration.ts. */
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
-import { flag, path } from "./setting-checks.ts";
+import { LOG_HELD_BYTES_MAX } from "../../shard/flusher.ts";
+import { flag, path, size } from "./setting-checks.ts";
+import { formatSize } from "./units.ts";
 
 const expectedName = "lower-case letters, digits, '_' and '-', at most 32, a letter or digit first";
 const expectedUrls = "off, or URLs such as http://a:8222, separated by commas";
 const url = String.raw`https?://[^\s,@?#]+`;
+/** Twice what the leader keeps for a missing node. */
+export const defaultLogBytesMax = 2 * LOG_HELD_BYTES_MAX;
+
 /** A path is shown in messages, so it must not be the key itself. */
 const keyFile = path.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {
   error: "the path of a file, not its content",
@@ -37,6 +42,12 @@ export const natsSettings = {
     default: "false",
     help: "Begin connections to NATS with the TLS handshake, for servers with handshake_first",
     check: flag,
+  },
+  "cluster-max-bytes": {
+    form: "size",
+    default: formatSize(defaultLogBytesMax),
+    help: "Limit of each shard's new stream, used only if the NATS account has max_bytes_required",
+    check: size(2 ** 26, 2 ** 44),
   },
   "cluster-monitor": {
     form: "urls",

@@ -15,6 +15,7 @@ import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import { formatListenAddress, isLoopback } from "./listen-address.ts";
 import type { AllowedHost } from "./allowed-hosts.ts";
+import { defaultLogBytesMax } from "./nats-settings.ts";
 import type { CredentialsFile } from "./read-credentials.ts";
 import type { Processes, ShardPorts } from "./shard-settings.ts";
 
@@ -78,6 +79,8 @@ export interface ClusterConfig {
   /** Absent: the servers decide whether the connections are encrypted. */
   readonly tls?: ClientTlsFiles & { readonly isFirst?: boolean };
   readonly credentials?: CredentialsFile;
+  /** The limit of a new log in an account that requires one; absent: the default. */
+  readonly logBytesMax?: number;
   readonly deadlines: Deadlines;
   /** How long a node with several shards reads the logs when it stops. */
   readonly alignMs: number;
@@ -200,6 +203,7 @@ const withoutCluster = {
   "cluster-name": defaultClusterName,
   "cluster-creds": "off",
   "cluster-nkey": "off",
+  "cluster-max-bytes": defaultLogBytesMax,
   "cluster-monitor": "off",
   "cluster-tls-first": false,
   "cluster-tls-ca": "off",
@@ -266,11 +270,13 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     const expected = "Each node of a cluster needs a name of its own: letters, digits, - and _";
     throw refused("node-id", node, expected);
   }
+  const logBytesMax = values["cluster-max-bytes"];
   const isTls = tls !== undefined || servers.some((server) => server.startsWith("tls://"));
   return {
     cluster: {
       servers,
       ...(name === defaultClusterName ? {} : { name }),
+      ...(logBytesMax === defaultLogBytesMax ? {} : { logBytesMax }),
       ...clusterCredentials(values),
       ...clusterMonitors(values["cluster-monitor"]),
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
