@@ -187,8 +187,9 @@ export interface Cluster { node: string; leader?: string | undefined; epoch: num
     http?: string | undefined; resp?: string | undefined } })[] }
 
 export interface ClusterBrokers { servers: readonly ({ address: string;
-    version?: string | undefined; problem?: string | undefined })[]; streams: readonly {
-    stream: string; copies: number; wanted: number }[]; findings: readonly string[] }
+    version?: string | undefined; problem?: string | undefined })[]; streams: readonly ({
+    stream: string; copies: number; wanted: number; replicas: readonly ({ server: string;
+    state: string; lastSequence?: number | undefined })[] })[]; findings: readonly string[] }
 
 export interface Server { version: string; node: string; startedAt: number; uptimeMs: number;
     addresses: Readonly<Record<string, string>>; dataDir: string; disk?: { freeBytes: number;

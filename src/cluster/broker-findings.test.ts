@@ -32,6 +32,8 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers: [a, b, server("c", "2.8.4")], streams }, /^c:4222: .* too old.* 2\.9 or newer/],
     [{ servers, streams: late }, /^NATS server c has not all records.*disk is full$/],
     [{ servers, streams: offline }, /^NATS server c cannot be reached.*--cluster$/],
+    [{ servers: [a, b, server("d")], streams: offline }, /server c, .* not in --cluster.*Replace/],
+    [{ servers: [a, b, server("d")], streams: late }, /server c, .* not in --cluster.*Replace/],
     [{ servers: [a, small, c], streams }, /^NATS server b:4222 .* 1048576 bytes.*payload: 8MB/],
     [{ servers: [a, b, server("c", "2.9.10")], streams }, /2\.9\.10 .* power.*sync_interval/],
     [{ servers: [a, server("b", "2.9.25"), c], streams }, /^UNSAFE: .* lose .* partition.*https:/],

@@ -42,6 +42,8 @@ export interface StreamCopy {
   /** Name of the server. */
   readonly server: string;
   readonly state: "current" | "behind" | "offline";
+  /** Known for the leader's copy, and for servers whose monitoring port is named. */
+  readonly lastSequence?: number;
 }
 
 export interface BrokerFinding {
@@ -53,6 +55,7 @@ export interface BrokerFinding {
     | "small messages"
     | "small log"
     | "server away"
+    | "stranded copies"
     | "late sync"
     | "sync not verified";
   /** One or two sentences: what is so, what follows, which setting changes it. */
@@ -76,6 +79,7 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
     oldVersion,
     unsafeVersion,
     fewCopies,
+    strandedCopies,
     serversAway,
     lateCopies,
     smallMessages,
@@ -135,10 +139,38 @@ function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function serversAway({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
+/**
+ * The servers whose copy is not current and that are none of those in --cluster, which all answer.
+ * NATS calls the copy of a killed server behind at first, not offline.
+ */
+function formerServers({ servers, streams }: BrokerFacts): string[] {
+  const names = servers.map(({ says }) => says?.name);
+  if (names.includes(undefined)) return [];
+  const copies = streams.flatMap((stream) => stream.copies);
+  const stale = copies.filter(({ state }) => state !== "current");
+  return [...new Set(stale.map(({ server }) => server))].filter((name) => !names.includes(name));
+}
+
+function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
+  const former = formerServers(facts).join(", ");
+  if (former === "") return undefined;
+  return {
+    kind: "stranded copies",
+    text:
+      `Streams have an outdated copy on NATS server ${former}, which is not in --cluster: when ` +
+      "one more server stops, the database does, too. Copies do not move to a server of another " +
+      'name by themselves: see "Replace a NATS server" in docs/cluster.md',
+  };
+}
+
+function serversAway(facts: BrokerFacts): BrokerFinding | undefined {
+  const { servers, streams } = facts;
+  const former = formerServers(facts);
   const away = servers.filter(({ says }) => says === undefined);
   const copies = streams.flatMap((stream) => stream.copies);
-  const offline = copies.filter(({ state }) => state === "offline");
+  const offline = copies.filter(({ server, state }) => {
+    return state === "offline" && !former.includes(server);
+  });
   const names = away.map(({ address, problem }) => `${address} (${problem ?? ""})`);
   // What is offline has no address here, so it is said only if it may not be one of those.
   if (names.length === 0) names.push(...new Set(offline.map(({ server }) => server)));
@@ -151,8 +183,10 @@ function serversAway({ servers, streams }: BrokerFacts): BrokerFinding | undefin
   };
 }
 
-function lateCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
-  const late = streams.flatMap(({ copies }) => copies.filter(({ state }) => state === "behind"));
+function lateCopies(facts: BrokerFacts): BrokerFinding | undefined {
+  const former = formerServers(facts);
+  const copies = facts.streams.flatMap((stream) => stream.copies);
+  const late = copies.filter(({ server, state }) => state === "behind" && !former.includes(server));
   if (late.length === 0) return undefined;
   const names = [...new Set(late.map(({ server }) => server))].join(", ");
   return {

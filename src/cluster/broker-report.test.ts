@@ -4,9 +4,10 @@ import { patient } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
+import { until, untilEqual } from "../../test/support/until.ts";
 import { connectNode } from "./connect-node.ts";
 
-test("brokerReport() has each server and each copy, also when one is gone", async (t) => {
+test("brokerReport() has each server and each copy, while a server is replaced", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
@@ -31,6 +32,7 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   const ofVersion = syncs.includes(false) ? ["unsafe version"] : [];
   assert.deepEqual(others.map(({ kind }) => kind), ofVersion);
 
+  assert.deepEqual(await connection.log.publish(1, 0, Buffer.from("one")), { kind: "stored" });
   const madeAt = connection.logMadeAt;
   await cluster.kill("n2");
   const again = await connectNode(place);
@@ -42,6 +44,23 @@ test("brokerReport() has each server and each copy, also when one is gone", asyn
   const away = after.findings[ofVersion.length];
   assert.equal(away?.kind, "server away");
   assert.ok(away.text.includes(`${addresses[1] ?? ""} (connection refused)`), away.text);
+
+  // The steps of "Replace a NATS server" in docs/cluster.md.
+  const append = (sequence: number) => {
+    return until(async () => {
+      await again.log.publish(sequence, 0, Buffer.from("more"));
+      return (await again.log.state().catch(() => undefined))?.lastSequence === sequence;
+    });
+  };
+  await append(2);
+  await cluster.loseDisk("n2");
+  await cluster.restart("n2");
+  await untilEqual(async () => {
+    const log = (await again.report().catch(() => undefined))?.streams[0];
+    return log?.copies.map(({ state, lastSequence }) => `${state} ${lastSequence}`);
+  }, Array(3).fill("current 2"));
+  await cluster.kill("n1");
+  await append(3);
 });
 
 test("brokerReport() never takes sync_interval for granted", async (t) => {

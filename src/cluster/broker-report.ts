@@ -22,7 +22,7 @@ import type {
   StreamCopies,
   StreamCopy,
 } from "./broker-findings.ts";
-import { readMonitor } from "./broker-monitor.ts";
+import { lastSequenceAt, readMonitor } from "./broker-monitor.ts";
 
 /** Nothing is asked again here, so a request has this many times the timeout. */
 const REPORT_TIMEOUTS = 5;
@@ -50,7 +50,7 @@ export async function brokerReport(
   const { servers: addresses, shard, monitors = [], timeoutMs = REQUEST_MS } = place;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
   const names = [shard, `${shard}-lease`].map((name) => streamNameOf(name, place));
-  const [asked, streams, monitored] = await Promise.all([
+  const [asked, listed, monitored] = await Promise.all([
     Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
     Promise.all(names.map((name) => copiesOf(connection, name, waitMs))),
     Promise.all(monitors.map((url) => readMonitor(url, waitMs))),
@@ -58,6 +58,15 @@ export async function brokerReport(
   const servers = asked.map((server): BrokerServer => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
     return { ...server, syncsAlways: seen?.syncsAlways };
+  });
+  // A stream's leader knows only its own sequence, and may call a copy current that stands still.
+  const streams = listed.map((each): StreamCopies => {
+    const copies = each.copies.map((copy): StreamCopy => {
+      const seen = monitored.find((server) => server?.name === copy.server);
+      const lastSequence = seen && lastSequenceAt(seen, each.stream);
+      return lastSequence === undefined ? copy : { ...copy, lastSequence };
+    });
+    return { ...each, copies };
   });
   return { servers, streams, findings: brokerFindings({ servers, streams }) };
 }
@@ -87,12 +96,13 @@ async function copiesOf(
   timeout: number,
 ): Promise<StreamCopies> {
   const manager = await jetstreamManager(connection, { timeout, checkAPI: false });
-  const { config, cluster } = await manager.streams.info(stream);
+  const { config, cluster, state } = await manager.streams.info(stream);
   const leader = cluster?.leader ?? connection.info?.server_name;
   const others = (cluster?.replicas ?? []).map(({ name, current, offline = false }): StreamCopy => {
     return { server: name, state: offline ? "offline" : current ? "current" : "behind" };
   });
-  const first: StreamCopy[] = leader ? [{ server: leader, state: "current" }] : [];
+  const lastSequence = state.last_seq;
+  const first: StreamCopy[] = leader ? [{ server: leader, state: "current", lastSequence }] : [];
   const bytesMax = config.max_bytes > 0 ? config.max_bytes : undefined;
   return { stream, wanted: config.num_replicas, bytesMax, copies: [...first, ...others] };
 }

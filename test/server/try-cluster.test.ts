@@ -45,8 +45,7 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const status = await runCommand(["cluster", "status", url]);
   assert.equal(status.code, 0, status.stderr);
   assert.match(status.stdout, /^NODE .*\nn1 .*\nn2 .*\nn3 .*\n\nn\d leads; .*\nNATS 127/);
-  const brokers = await (await fetch(`${url}/api/v1/cluster/brokers`)).text();
-  assert.match(brokers, /"cronosdb-demo-log-0"/);
+  assert.match(status.stdout, /^cronosdb-demo-log-0 +\d of 3 +n1 \d+.*, n2 \d+.*, n3 \d+/m);
   assert.doesNotMatch(status.stdout, /not verified/);
   const isUnsafe = (await natsVersion(broker)).startsWith("2.9.");
   for (const output of [lines.join("\n"), status.stdout]) {

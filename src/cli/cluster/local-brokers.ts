@@ -159,6 +159,11 @@ export class LocalBrokers {
     await Promise.race([waitUntilHealthy(plan), ended]);
   }
 
+  /** Removes what a killed server has stored, as if it were a new machine. */
+  async loseDisk(name: string): Promise<void> {
+    await rm(join(this.#directory, name, "jetstream"), { recursive: true });
+  }
+
   /** Ends every server and removes what they stored. */
   async stop(): Promise<void> {
     await Promise.all([...this.#running.keys()].map((name) => this.kill(name)));

@@ -63,6 +63,22 @@ test("a cluster is read with the user of the URL, and shown as a table", async (
   );
 });
 
+test("shownCluster() has the copies of each stream, and their last sequences", () => {
+  const replicas = [
+    { server: "c", state: "current", lastSequence: 136 },
+    { server: "b", state: "offline" },
+    { server: "a", state: "current", lastSequence: 135 },
+  ] as const;
+  const streams = [{ stream: "log", copies: 2, wanted: 3, replicas }];
+  const lines = shownCluster({ ...view, brokers: { ...brokers, streams } }).split("\n");
+  assert.deepEqual(lines.slice(-4), [
+    "STREAM  COPIES  LAST SEQUENCE",
+    "log     2 of 3  a 135, b ? (offline), c 136",
+    "",
+    "NATS server b:4222 cannot be reached",
+  ]);
+});
+
 test("errors name the server without its password", async (t) => {
   const { port } = await serve(t, { "/api/v1/cluster": { node: "x", nodes: [] } });
   const address = `127.0.0.1:${port}`;

@@ -2,6 +2,7 @@
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { httpTarget, reasonOf, shownTarget as shown } from "../http-target.ts";
+import type { StreamCopy } from "../../cluster/broker-findings.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
 
@@ -14,8 +15,18 @@ export interface ClusterBrokers {
     readonly version?: string;
     readonly problem?: string;
   }[];
+  readonly streams?: readonly BrokerStream[];
   /** What is weak about them. */
   readonly findings: readonly string[];
+}
+
+interface BrokerStream {
+  readonly stream: string;
+  /** How many are current. */
+  readonly copies: number;
+  readonly wanted: number;
+  /** Absent in the answer of an earlier release. */
+  readonly replicas?: readonly StreamCopy[];
 }
 
 export interface ClusterStatus extends ClusterView {
@@ -58,6 +69,7 @@ export async function verifyCluster(url: string): Promise<{ text: string; isEqua
 }
 
 const columns = ["NODE", "ROLE", "RECORD", "BEHIND", "LAG", "GRPC", "HTTP", "RESP"];
+const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 
 /** A table, one line per node; then the NATS servers. */
 export function shownCluster(status: ClusterStatus): string {
@@ -73,7 +85,18 @@ export function shownCluster(status: ClusterStatus): string {
     ...differing.map((name) => `${name} has other rows than the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
   ].map((text) => `ALARM: ${text}; see Emergencies in docs/cluster.md`);
-  return [table, "", ...alarms, renewed, ...servers, ...brokers.findings].join("\n");
+  const streams = brokers.streams?.map(streamRow) ?? [];
+  const copies = streams.length === 0 ? [] : ["", tableOf([streamColumns, ...streams]), ""];
+  const lines = [table, "", ...alarms, renewed, ...servers, ...copies, ...brokers.findings];
+  return lines.join("\n").trimEnd();
+}
+
+function streamRow({ stream, copies, wanted, replicas = [] }: BrokerStream): string[] {
+  const sorted = replicas.toSorted((a, b) => a.server.localeCompare(b.server));
+  const each = sorted.map(({ server, state, lastSequence = "?" }) => {
+    return `${server} ${lastSequence}${state === "current" ? "" : ` (${state})`}`;
+  });
+  return [stream, `${copies} of ${wanted}`, each.join(", ")];
 }
 
 /** The first row has the titles. */

@@ -182,7 +182,20 @@ const brokers = route({
               problem: optional(string()),
             }),
           ),
-          streams: array(object({ stream: string(), copies: integer(), wanted: integer() })),
+          streams: array(
+            object({
+              stream: string(),
+              copies: integer({ description: "How many are current" }),
+              wanted: integer(),
+              replicas: array(
+                object({
+                  server: string(),
+                  state: string({ description: "current, behind or offline" }),
+                  lastSequence: optional(integer({ description: "Absent if it cannot be read" })),
+                }),
+              ),
+            }),
+          ),
           findings: array(string({ description: "What is weak, its effect and its remedy" })),
         },
         { title: "ClusterBrokers" },
@@ -197,7 +210,7 @@ const brokers = route({
       }),
       streams: streams.map(({ stream, copies, wanted }) => {
         const current = copies.filter(({ state }) => state === "current");
-        return { stream, copies: current.length, wanted };
+        return { stream, copies: current.length, wanted, replicas: copies };
       }),
       findings: findings.map(({ text: finding }) => finding),
     });
