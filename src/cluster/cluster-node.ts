@@ -4,7 +4,7 @@
  *
  *   joining ──> following ── lease taken ──> taking over ──> leading
  *      ^          │   ^                           │             │
- *      ├ trimmed ─┤   └─ lease lost, or fenced, or failed, or handed over
+ *      ├ trimmed ─┤   └─ lease lost, or cut off, or fenced, or failed, or handed over
  *      └ diverged ┘ the log has lost records of this node (divergence.ts)
  *
  * The rows (a Replica) stay open all the time; a follower and what leads have them in turn. What
@@ -15,10 +15,11 @@ import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
+import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
 import { hasDiverged } from "../log/jetstream/own-history.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { within } from "../log/jetstream/sleep.ts";
-import type { Log, LogRecord } from "../log/log.ts";
+import type { LogRecord } from "../log/log.ts";
 import type { Timer } from "../ports/clock.ts";
 import { Follower } from "../shard/follower.ts";
 import { DiskWatch } from "./disk-watch.ts";
@@ -27,7 +28,8 @@ import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
 import { copyFromOthers } from "./copy-from-others.ts";
-import { defaultDeadlines } from "./deadlines.ts";
+import { CutOffWatch } from "./cut-off-watch.ts";
+import { defaultDeadlines, leaderWaitMs } from "./deadlines.ts";
 import { Divergence } from "./divergence.ts";
 import { findSuccessor } from "./find-successor.ts";
 import { untilReady, untilTakenOver } from "./hand-over-waits.ts";
@@ -66,7 +68,7 @@ export class ClusterNode {
   readonly #divergence: Divergence;
   #role: Role = "following";
   /** The log while this node leads. */
-  #log: Log | undefined;
+  #log: StreamLog | undefined;
   #leader: Leader | undefined;
   #follower: Follower | undefined;
   /** The lease was taken, and nothing came of it yet. */
@@ -87,6 +89,7 @@ export class ClusterNode {
   readonly #servers: FollowServers;
   readonly #disk: DiskWatch;
   readonly #backOff: TakeoverBackOff;
+  readonly #contact: CutOffWatch;
   /** Ends what the loop waits for. */
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
@@ -101,6 +104,7 @@ export class ClusterNode {
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);
     this.#backOff = new TakeoverBackOff(clock);
+    this.#contact = new CutOffWatch(clock, this.#members, TICK_MS);
     this.#rows = rows;
     this.#divergence = new Divergence(options, rows, this.#members);
     this.check = new ReplicaCheck({
@@ -194,8 +198,26 @@ export class ClusterNode {
 
   #tellPause(): void {
     const isPaused = this.#shownRole === "paused";
-    if (isPaused !== this.#isPaused) this.#options.onPause?.(isPaused);
+    const isNews = isPaused !== this.#isPaused && (isPaused || this.answers);
+    if (isNews) this.#options.onPause?.(isPaused);
     this.#isPaused = isPaused;
+  }
+
+  /** A leader that cannot expect to get its lease back ends, so that its clients move on. */
+  #watchContact(): void {
+    const { isCutOff: wasCutOff } = this.#contact;
+    this.#contact.look({ hasLeader: this.leader !== undefined });
+    const { isCutOff } = this.#contact;
+    if (isCutOff !== wasCutOff) this.#options.onCutOff?.(isCutOff);
+    if (this.#log === undefined || !this.#isHopeless) return;
+    this.#lease.end();
+    this.#log.abandon();
+    this.#interrupt();
+  }
+
+  get #isHopeless(): boolean {
+    const { isCutOff, leaderlessMs } = this.#contact;
+    return isCutOff || leaderlessMs >= leaderWaitMs(this.#options.deadlines);
   }
 
   /** What a follower has, which may be old; undefined while it has nothing whole. */
@@ -466,6 +488,8 @@ export class ClusterNode {
     const { clock, peers } = this.#options;
     const next = this.#next;
     this.#next = undefined;
+    // It has run out, and the attempt would only delay the start of the follower.
+    if (this.#isHopeless && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
     await this.#lease.giveBack(next);
     if (next === undefined || !wasOurs) return;
@@ -480,6 +504,7 @@ export class ClusterNode {
     // Not waited for: the lease is short, and one lost answer must not hold up the next call.
     void this.#guard(() => this.#keepLease());
     this.#tellPause();
+    this.#watchContact();
     await this.#guard(async () => {
       await this.#disk.look();
       this.#members.isFull = this.#disk.isFull;

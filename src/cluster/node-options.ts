@@ -60,6 +60,8 @@ export interface ClusterNodeOptions {
   readonly onRole?: (role: Role) => void;
   /** Told when a node that leads stops to answer without a lease, and when it goes on. */
   readonly onPause?: (isPaused: boolean) => void;
+  /** Called when the node finds that it is cut off (cut-off-watch.ts), and when that is over. */
+  readonly onCutOff?: (isCutOff: boolean) => void;
   /** Told of what went wrong; the node goes on, unless its role is "stopped" then. */
   readonly onError?: (error: CronosError) => void;
 }

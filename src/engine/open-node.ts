@@ -53,7 +53,7 @@ export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints"
 
 export interface OpenNodeOptions extends Pick<
   ClusterNodeOptions,
-  "onRole" | "onPause" | "onError" | "addresses" | "deadlines"
+  "onRole" | "onPause" | "onCutOff" | "onError" | "addresses" | "deadlines"
 > {
   readonly clock: Clock;
   readonly settings: EngineSettings;

@@ -29,6 +29,7 @@ type Follow = NonNullable<OpenNodeOptions["follow"]>;
 
 const pausedText =
   "Node answers nothing: its lease was not renewed in time. The NATS servers are away or late";
+const cutOffText = "This node is cut off from the cluster: use another node";
 
 export interface ClusterServerOptions {
   readonly config: ServerConfig;
@@ -62,6 +63,7 @@ export class ClusterServer {
   #engine: Engine | undefined;
   #isReady = false;
   #isStopping = false;
+  #isCutOff = false;
 
   private constructor(options: ClusterServerOptions, ports: NodePorts) {
     this.#options = options;
@@ -83,6 +85,7 @@ export class ClusterServer {
       node: this.#node,
       cluster: this.#cluster,
       waitMs: leaderWaitMs(options.cluster.deadlines),
+      refusal: () => (this.#isCutOff ? cutOffText : undefined),
     });
   }
 
@@ -140,6 +143,7 @@ export class ClusterServer {
       onStream: (port, stream) => this.#ports.acceptRelayed(port, stream),
       onRole: (role) => this.#hasRole(role),
       onPause: (isPaused) => log.warn({}, isPaused ? pausedText : "Node answers again"),
+      onCutOff: (isCutOff) => this.#hasContact(!isCutOff),
       onError: ({ code, message }) => {
         log[code === "CORRUPTION" ? "error" : "warn"]({ code }, message);
       },
@@ -260,6 +264,13 @@ export class ClusterServer {
     if (this.#isReady) return;
     this.#isReady = true;
     this.#options.onReady(readyLine);
+  }
+
+  #hasContact(hasContact: boolean): void {
+    this.#isCutOff = !hasContact;
+    this.#ports.letWait(hasContact);
+    const lost = "Node is cut off from the cluster: it refuses clients, so that they use another";
+    this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
   }
 
   #hasRole(role: Role): void {

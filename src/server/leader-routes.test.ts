@@ -10,11 +10,13 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const clock = new SimulatedClock();
   const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
   const node = { leader: undefined as string | undefined, streams };
+  let refusal: string | undefined;
   const routes = new LeaderRoutes({
     clock,
     node: Promise.resolve(node as unknown as OpenNode),
     cluster: () => alone,
     waitMs: leaderWaitMs(),
+    refusal: () => refusal,
   });
   const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
@@ -26,4 +28,10 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   node.leader = "n2";
   await clock.advance(100);
   assert.deepEqual(await connecting, { to: "n2", isTaken: true });
+  node.leader = undefined;
+  const movedOn = assert.rejects(route.connect({}), { code: "UNAVAILABLE", message: "Cut off" });
+  await clock.advance(1_000);
+  refusal = "Cut off";
+  await clock.advance(100);
+  await movedOn;
 });

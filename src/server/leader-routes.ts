@@ -20,6 +20,8 @@ export interface LeaderRoutesOptions {
   readonly cluster: () => ClusterView;
   /** How long a connection waits for a leader. */
   readonly waitMs: number;
+  /** Why it is of no use to wait for one at this node, if so. */
+  readonly refusal: () => string | undefined;
 }
 
 export class LeaderRoutes {
@@ -27,13 +29,15 @@ export class LeaderRoutes {
   readonly #node: Promise<OpenNode>;
   readonly #cluster: () => ClusterView;
   readonly #waitMs: number;
+  readonly #refusal: () => string | undefined;
   #isWatching = false;
 
-  constructor({ clock, node, cluster, waitMs }: LeaderRoutesOptions) {
+  constructor({ clock, node, cluster, waitMs, refusal }: LeaderRoutesOptions) {
     this.#clock = clock;
     this.#node = node;
     this.#cluster = cluster;
     this.#waitMs = waitMs;
+    this.#refusal = refusal;
   }
 
   to(
@@ -64,6 +68,8 @@ export class LeaderRoutes {
         const stream = node.streams.open(node.leader, { port, ends });
         if (await stream.isTaken) return stream;
       }
+      const refusal = node.leader === undefined ? this.#refusal() : undefined;
+      if (refusal !== undefined) throw new CronosError("UNAVAILABLE", refusal);
       // Nothing of the client was sent yet, so it can be tried again.
       await new Promise<void>((resolve) => void this.#clock.after(LOOK_MS, resolve));
     }

@@ -54,6 +54,18 @@ test("connections wait for a server, and those of other nodes for one that leads
   await ports.close();
 });
 
+test("connections do not wait at a node that is cut off", async () => {
+  const ports = await NodePorts.open(config, new SimulatedClock());
+  const [before, during, after] = [relayed(), relayed(), relayed()];
+  ports.acceptRelayed("http", before);
+  ports.letWait(false);
+  ports.acceptRelayed("http", during);
+  ports.letWait(true);
+  ports.acceptRelayed("http", after);
+  assert.deepEqual([before.destroyed, during.destroyed, after.destroyed], [true, true, false]);
+  await ports.close();
+});
+
 test("a connection that nobody takes is closed after a while", async (t) => {
   const clock = new SimulatedClock();
   const timers = t.mock.method(clock, "after").mock;

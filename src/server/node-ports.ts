@@ -5,7 +5,8 @@
  *   client ──> port ───────┬──> the server of now
  *   another node ──────────┴──> the same, if it leads
  *
- * Connections that nobody can take yet wait: at a failover a client needs to connect only once.
+ * Connections that nobody can take yet wait: at a failover a client needs to connect only once. On
+ * a node that is cut off they are closed instead, so that the client tries another node.
  */
 import { leaderWaitMs } from "../cluster/deadlines.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -82,6 +83,11 @@ export class NodePorts {
     return port !== undefined;
   }
 
+  /** While it is false, connections that no server can take are closed at once. */
+  letWait(mayWait: boolean): void {
+    for (const port of this.#ports.values()) port.letWait(mayWait);
+  }
+
   /** Accepts nothing more; resolves when all connections are closed. */
   async close(): Promise<void> {
     await Promise.all([...this.#ports.values()].map((port) => port.close()));
@@ -101,6 +107,7 @@ class NodePort {
   readonly #waiting = new Set<Waiting>();
   readonly #sockets = new Set<ClientSocket>();
   #isClosed = false;
+  #mayWait = true;
 
   constructor(clock: Clock, waitMs: number) {
     this.#clock = clock;
@@ -152,10 +159,16 @@ class NodePort {
     });
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
+  letWait(mayWait: boolean): void {
+    this.#mayWait = mayWait;
+    if (mayWait) return;
     for (const waiting of this.#waiting) waiting.refuse();
     this.#waiting.clear();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.letWait(false);
     await this.#opened?.close();
   }
 
@@ -183,7 +196,7 @@ class NodePort {
   }
 
   #wait(waiting: Waiting): void {
-    if (this.#isClosed || this.#waiting.size >= WAITING_MAX) {
+    if (this.#isClosed || !this.#mayWait || this.#waiting.size >= WAITING_MAX) {
       waiting.refuse();
       return;
     }

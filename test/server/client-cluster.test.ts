@@ -1,21 +1,77 @@
 /** A client of a real cluster: three server processes on three nats-servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { MongoClient } from "mongodb";
+import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/index.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
-import { requireServer } from "../support/real-server.ts";
+import type { NodeProcess } from "../support/node-process.ts";
+import { freePort, requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
+import { TcpRelay } from "../support/tcp-relay.ts";
+import { until } from "../support/until.ts";
 
 /** The publisher is faster than the worker, and only this far ahead of it. */
 const BACKLOG_MAX = 20;
 
-test("a client of a cluster goes on when its leader is killed or paused", async (t) => {
+/** For one node: relays to the brokers, and the addresses with which it uses them. */
+async function relaysTo(t: TestContext, addresses: readonly string[]) {
+  const relays: TcpRelay[] = [];
+  const servers: string[] = [];
+  for (const address of addresses) {
+    const [user = "", place = ""] = address.split("@");
+    const relay = await TcpRelay.to(t, place);
+    // Otherwise the node would learn the brokers' own addresses.
+    relay.hide("connect_urls");
+    relays.push(relay);
+    servers.push(`${user}@${relay.address}`);
+  }
+  return { relays, servers };
+}
+
+/** Cuts the leader off while calls are in progress: those to it alone fail, `write` succeeds. */
+async function cutOff(
+  leader: NodeProcess,
+  relays: readonly TcpRelay[],
+  write: () => Promise<unknown>,
+): Promise<void> {
+  const [blocked, writing] = [await leader.connect(), await leader.connect()];
+  blocked.ask("PING", "EVENT.TAKE quiet GROUP g BLOCK 0");
+  await blocked.expect("+PONG\r\n");
+  for (const relay of relays) relay.vanish();
+  writing.ask("SET k v");
+  const create = () => fetch(leader.url("/query?q=CREATE+DATABASE+d"), { method: "POST" });
+  const [answer] = await Promise.all([create(), write()]);
+  assert.match(await answer.text(), /Outcome .* is not known/);
+  await Promise.all([blocked.closed, writing.closed]);
+  assert.match(writing.received, /^-TRYAGAIN Outcome .* is not known/);
+  const refused = await until(() => create().catch(() => undefined));
+  assert.equal(refused.status, 503);
+  assert.match(await refused.text(), /cut off from the cluster/);
+}
+
+test("clients of a cluster go on when its leader is killed, paused or cut off", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
-  const cluster = await ServerCluster.start(nats, { flags: failoverFlags });
-  t.after(() => cluster.close());
+  const ways = new Map<string, readonly TcpRelay[]>();
+  const mongoAddresses: string[] = [];
+  const cluster = await ServerCluster.start(nats, {
+    flags: failoverFlags,
+    optionsOf: async (name) => {
+      const { relays, servers } = await relaysTo(t, nats.addresses);
+      ways.set(name, relays);
+      mongoAddresses.push(`127.0.0.1:${await freePort()}`);
+      return { servers, flags: [`--mongo-addr=${mongoAddresses.at(-1)}`] };
+    },
+  });
+  const mongo = new MongoClient(`mongodb://${mongoAddresses.join(",")}/?replicaSet=rs0`);
+  t.after(async () => {
+    await mongo.close();
+    await cluster.close();
+  });
   const first = await cluster.settled();
   const db = await connect(cluster.nodes.map(({ ready }) => ready.grpc));
   const over = new AbortController();
@@ -47,10 +103,21 @@ test("a client of a cluster goes on when its leader is killed or paused", async 
   const second = await cluster.leader();
   await goOn();
   second.signal("SIGSTOP");
-  await cluster.leader(second);
+  const third = await cluster.leader(second);
   await goOn();
   second.signal("SIGCONT");
   await goOn();
+
+  await cluster.until(() => second.role === "following");
+  const items = mongo.db("shop").collection<{ _id: number }>("items");
+  await items.insertOne({ _id: 1 });
+  await cutOff(third, must(ways.get(third.name)), () => items.insertOne({ _id: 2 }));
+  await goOn();
+  const { at: ledAt } = must((await cluster.leader(third)).roles.at(-1));
+  t.diagnostic(`All clients worked ${Math.round(performance.now() - ledAt)} ms after the takeover`);
+  assert.equal(await items.countDocuments(), 2);
+  // Now, because the relays end first: it would look for a server until its timeout.
+  await mongo.close();
   over.abort();
   await publishing;
   await cluster.until(() => handled.size === published.length);

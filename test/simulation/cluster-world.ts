@@ -51,6 +51,8 @@ export class Machine {
   /** What serves while it leads, and the rows that it has. */
   engine: Engine | undefined;
   replica: Replica | undefined;
+  /** Its node has found that it is cut off. */
+  refusesClients = false;
 
   constructor(world: ClusterWorld, name: string, offsetMs: number) {
     this.name = name;
@@ -63,6 +65,7 @@ export class Machine {
     const { time, random, network, log, leases, errors } = this.#world;
     const clock = new NodeClock(time, this.#offsetMs);
     this.clock = clock;
+    this.refusesClients = false;
     const faults = ordinary;
     this.#connections = [log, leases].map((stream) => stream.connect({ clock, random, faults }));
     const [toLog, toLeases] = this.#connections as [
@@ -109,6 +112,7 @@ export class Machine {
           },
         };
       },
+      onCutOff: (isCutOff) => void (this.refusesClients = isCutOff),
       onError: (error) => errors.push(`${this.name}: ${error.code} ${error.message}`),
     });
   }

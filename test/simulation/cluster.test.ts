@@ -138,6 +138,62 @@ test("the same node goes on after an election of the servers, or with late renew
   assert.deepEqual(world.errors, []);
 });
 
+const partitions: Readonly<Record<string, (machine: Machine, isOn: boolean) => void>> = {
+  "is cut off": (machine, isOn) => void (machine.isCutOff = isOn),
+  "only hears the other nodes": (machine, isOn) => void (machine.hasServers = !isOn),
+};
+
+for (const [name, cut] of Object.entries(partitions)) {
+  test(`a leader that ${name} fails its calls soon after another node leads`, async () => {
+    const world = await ClusterWorld.start();
+    const old = await world.when(() => world.leader);
+    await world.time.advance(1_000);
+    const { keys, events } = must(old.engine);
+    const subscription = events.subscribe({ topic: "t", group: "g" });
+    const taking = subscription[Symbol.asyncIterator]().next();
+    await world.time.advance(500);
+    cut(old, true);
+    const failure = { code: "UNAVAILABLE", message: /Outcome .* is not known/ };
+    const writing = assert.rejects(keys.set("k", "v"), failure);
+    await world.when(() => world.leader !== old && world.leader);
+    await world.until(Promise.all([writing, taking]), 2_500);
+    await world.when(() => old.node?.role === "following", 100);
+    assert.deepEqual(world.machines.filter((each) => each.refusesClients), [old]);
+    cut(old, false);
+    await world.when(() => !old.refusesClients, 3_000);
+    await world.assertEqual();
+    assert.deepEqual(world.errors, []);
+  });
+}
+
+test("a follower refuses clients while it is cut off, but not after a stall", async () => {
+  const world = await ClusterWorld.start();
+  const leader = await world.when(() => world.leader);
+  const follower = must(world.machines.find((machine) => machine !== leader));
+  await world.time.advance(1_000);
+  follower.clock.pause();
+  await world.time.advance(10_000);
+  follower.clock.resume();
+  await world.time.advance(1);
+  assert.equal(follower.refusesClients, false);
+  await world.time.advance(1_000);
+  follower.isCutOff = true;
+  await world.when(() => follower.refusesClients, 4_500);
+});
+
+test("a leader fails its calls when the servers stay away, and leads again later", async () => {
+  const world = await ClusterWorld.start();
+  const leader = await world.when(() => world.leader);
+  await world.time.advance(1_000);
+  for (const machine of world.machines) machine.hasServers = false;
+  await world.until(assert.rejects(must(leader.engine).keys.set("k", "v"), notLeading), 17_500);
+  assert.ok(world.machines.every((machine) => !machine.refusesClients));
+  for (const machine of world.machines) machine.hasServers = true;
+  await world.when(() => world.leader, 2_000);
+  await world.assertEqual();
+  assert.deepEqual(world.errors, []);
+});
+
 test("another node leads when any is asked to have it so, and requests are answered", async () => {
   const world = await ClusterWorld.start();
   let written = 0;

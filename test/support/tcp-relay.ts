@@ -14,6 +14,7 @@ export class TcpRelay {
   #port = 0;
   #hasVanished = false;
   #isCut: (passing: Buffer) => boolean = () => false;
+  #hidden: string | undefined;
 
   private constructor(target: string) {
     this.#target = target;
@@ -64,8 +65,14 @@ export class TcpRelay {
     this.#isCut = isCut;
   }
 
+  /** The client gets this word with "X" as its first letter, so it does not recognize it. */
+  hide(word: string): void {
+    this.#hidden = word;
+  }
+
   async #relay(client: Socket): Promise<void> {
     this.#add(client);
+    if (this.#hasVanished) return void client.resume();
     const [host = "", port = ""] = (await this.#target).split(":");
     const server = connect(Number(port), host);
     this.#add(server);
@@ -77,6 +84,10 @@ export class TcpRelay {
     client.pipe(server);
     client.on("data", cut);
     server.on("data", cut);
+    server.on("data", (passing: Buffer) => {
+      const at = this.#hidden === undefined ? -1 : passing.indexOf(this.#hidden);
+      if (at >= 0) passing.write("X", at);
+    });
     server.pipe(client);
     server.on("close", () => {
       if (!this.#hasVanished) client.destroy();

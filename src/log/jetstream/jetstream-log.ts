@@ -75,8 +75,13 @@ export interface StreamLogOptions extends Pick<JetstreamLogOptions, "epoch" | "c
   readonly history?: OwnHistory;
 }
 
+export interface StreamLog extends Log {
+  /** Closes it at once: appends in progress fail with an unknown outcome. */
+  abandon(): void;
+}
+
 /** Takes the stream over. Throws FENCED, CORRUPTION, UNAVAILABLE. */
-export async function openStreamLog(options: StreamLogOptions): Promise<Log> {
+export async function openStreamLog(options: StreamLogOptions): Promise<StreamLog> {
   const { clock, history } = options;
   const stream = knownMessages(options.stream);
   const writer = options.random.bytes(writerIdBytes);
@@ -95,7 +100,7 @@ export async function openStreamLog(options: StreamLogOptions): Promise<Log> {
   return new JetstreamLog(options, tail, runs);
 }
 
-class JetstreamLog implements Log {
+class JetstreamLog implements StreamLog {
   readonly bodyBytesMax: number;
   readonly inFlightMax = fenceSpan;
   readonly #options: StreamLogOptions;
@@ -230,6 +235,11 @@ class JetstreamLog implements Log {
     if (this.#isClosed) return;
     this.#isClosed = true;
     await Promise.race([this.#queue.whenEmpty(), sleep(this.#options.clock, closeMsMax)]);
+    this.#queue.giveUp();
+  }
+
+  abandon(): void {
+    this.#isClosed = true;
     this.#queue.giveUp();
   }
 

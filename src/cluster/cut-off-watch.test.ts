@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import type { NodeView } from "./cluster-view.ts";
+import { CutOffWatch } from "./cut-off-watch.ts";
+
+const TICK_MS = 400;
+
+function other(role: NodeView["role"], silentMs: number) {
+  return { node: "b", index: 0, applied: 0, isJoining: false, isLive: true, role, silentMs };
+}
+
+const cases = [
+  ["hears nobody", [other("following", 2_000)], true],
+  ["hears the holder of the lease", [other("leading", 0)], true],
+  ["hears one of two followers", [other("following", 0), other("following", 2_000)], false],
+  ["hears a leader that is paused", [other("paused", 0)], false],
+  ["is the only node", [], false],
+] as const;
+
+for (const [name, all, isCutOff] of cases) {
+  test(`CutOffWatch of a node without a leader that ${name}`, async () => {
+    const clock = new SimulatedClock();
+    const watch = new CutOffWatch(clock, { all }, TICK_MS);
+    // A stall counts as one tick.
+    for (const ms of [60_000, TICK_MS, TICK_MS, TICK_MS, TICK_MS]) {
+      assert.equal(watch.isCutOff, false);
+      await clock.advance(ms);
+      watch.look({ hasLeader: false });
+    }
+    assert.deepEqual([watch.isCutOff, watch.leaderlessMs], [isCutOff, 2_000]);
+    watch.look({ hasLeader: true });
+    assert.deepEqual([watch.isCutOff, watch.leaderlessMs], [false, 0]);
+  });
+}
