@@ -8,6 +8,7 @@ import type { Client, WaitEnd } from "../clients.ts";
 import type { Wait } from "./cursors/batch-source.ts";
 import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
+import type { TopologyVersion } from "./topology.ts";
 
 /** Databases for which a connection has a session of its own. */
 const SESSIONS_MAX = 8;
@@ -49,6 +50,10 @@ export class MongoClient implements Client {
   cancelWait: ((why: WaitEnd) => void) | undefined;
   /** The last command has waited for documents. */
   hasWaited = false;
+  /** In the answer to a hello that has waited, until that answer is sent. */
+  awaitedVersion: TopologyVersion | undefined;
+  /** In the last answer to a hello that is answered again and again. */
+  sentVersion: TopologyVersion | undefined;
   /** Else it is the default user, as whoever connects while that one needs no password. */
   hasProved = false;
   readonly #connectedAt: number;
@@ -95,7 +100,8 @@ export class MongoClient implements Client {
   }
 
   isBlocked(isHeld: boolean): boolean {
-    return this.connection.isWaiting && (isHeld || this.cancelWait !== undefined);
+    const waitsForData = this.cancelWait !== undefined && !isMonitoring(this.lastCommand);
+    return this.connection.isWaiting && (isHeld || waitsForData);
   }
 
   end(): void {
@@ -111,7 +117,7 @@ export class MongoClient implements Client {
   limitsChanged(): void {
     const { account, session, seat } = this;
     // Drivers have connections that only watch the server.
-    const isWatching = !this.hasProved && /^(?:hello|isMaster|NULL)$/.test(this.lastCommand);
+    const isWatching = !this.hasProved && isMonitoring(this.lastCommand);
     if (!this.isLoggedIn || isWatching) return;
     this.server.engine.limits?.seat(seat, { account, namespaces: [session.namespaceName] });
   }
@@ -176,4 +182,8 @@ export class MongoClient implements Client {
 /** Whether clients without credentials are this user. */
 function isOpen({ access }: Account): boolean {
   return access.state.isOn && access.state.noPassword;
+}
+
+function isMonitoring(lastCommand: string): boolean {
+  return /^(?:hello|isMaster|NULL)$/.test(lastCommand);
 }

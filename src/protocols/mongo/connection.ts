@@ -6,7 +6,8 @@
  *   any ── protocol error, shutdown ──> closing (answers are sent) ──> closed
  *
  * On a node that follows, hello is answered here. With the first other command the connection goes
- * on at the node that leads.
+ * on at the node that leads. A hello that waits for changes (topology.ts) is answered again and
+ * again if the client allows that.
  *
  * Bounds: a message (MESSAGE_BYTES_MAX, less before the login), all that are being received
  * (InputRoom), what waits behind a command (INPUT_WAITING_BYTES), and answers that the client does
@@ -28,8 +29,8 @@ import { encodeAnswer } from "./request/answer.ts";
 import { failureAnswer } from "./request/failure.ts";
 import { compress, compressedOpcode, decompress, wantsCompressed } from "./wire/compression.ts";
 import { LARGE_BYTES } from "./wire/input-room.ts";
-import { answerMessage, checkSequences, commandNameOf, opcodeOf } from "./wire/message.ts";
-import { readMessage, SMALL_BYTES } from "./wire/message.ts";
+import { announceMore, answerMessage, checkSequences, commandNameOf } from "./wire/message.ts";
+import { opcodeOf, readMessage, SMALL_BYTES } from "./wire/message.ts";
 import { requestIdOf } from "./wire/message.ts";
 import type { Message } from "./wire/message.ts";
 import { MESSAGE_BYTES_MAX, MessageReader, STRANGER_BYTES_MAX } from "./wire/message-reader.ts";
@@ -69,6 +70,8 @@ export class MongoConnection implements ClientConnection {
   #leaveRoom: (() => void) | undefined;
   #waitsForRoom = false;
   #linger: Timer | undefined;
+  /** A hello whose last answer has announced another one. */
+  #repeated: Message | undefined;
 
   constructor(server: MongoServer, socket: ClientSocket, { turn, commands }: SharedParts) {
     this.#server = server;
@@ -166,6 +169,10 @@ export class MongoConnection implements ClientConnection {
     this.#isWorking = true;
     try {
       while (this.#mayGoOn) {
+        if (this.#repeated !== undefined && !this.#inputEnded) {
+          this.#repeat(this.#repeated);
+          continue;
+        }
         this.#reader.bytesMax = this.client.isLoggedIn ? MESSAGE_BYTES_MAX : STRANGER_BYTES_MAX;
         const message = this.#reader.next();
         if (message === undefined) {
@@ -184,6 +191,11 @@ export class MongoConnection implements ClientConnection {
     const isRead = this.#mayGoOn && !this.#waitsForRoom;
     if (isRead && this.#socket.isPaused()) this.#socket.resume();
     if (this.#isClosing) this.#endIfDone();
+  }
+
+  #repeat(message: Message): void {
+    const answered = this.#answer(message, false);
+    if (answered !== undefined) this.#wait(answered);
   }
 
   async #doCompressed(message: Buffer): Promise<void> {
@@ -247,13 +259,26 @@ export class MongoConnection implements ClientConnection {
       this.destroy();
       return undefined;
     }
+    const hasMore = this.#noteRepetition(message);
     if (!message.wantsAnswer) return undefined;
     const bytes = answerMessage(message, reply.document);
+    if (hasMore) announceMore(bytes);
     if (isCompressed) {
       return compress(bytes).then((compressed) => this.#add(message, reply, compressed));
     }
     this.#add(message, reply, bytes);
     return undefined;
+  }
+
+  /** Returns whether the message is to be answered again. */
+  #noteRepetition(message: Message): boolean {
+    const { client } = this;
+    const isAllowed = message.allowsMore === true && message.wantsAnswer;
+    const hasMore = isAllowed && client.awaitedVersion !== undefined;
+    this.#repeated = hasMore ? message : undefined;
+    client.sentVersion = hasMore ? client.awaitedVersion : undefined;
+    client.awaitedVersion = undefined;
+    return hasMore;
   }
 
   #add(message: Message, { settled, instead }: Reply, bytes: Buffer): void {

@@ -17,6 +17,7 @@ import { Cursors } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
 import { ClientSessions } from "./sessions/client-sessions.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
+import { Topology } from "./topology.ts";
 import { Traffic } from "./traffic.ts";
 import { InputRoom } from "./wire/input-room.ts";
 
@@ -73,6 +74,8 @@ export class MongoServer {
   readonly sessions: ClientSessions;
   readonly snapshots: Snapshots;
   readonly failPoints: FailPoints | undefined;
+  /** On a node of a cluster. */
+  readonly topology: Topology | undefined;
   readonly inputRoom = new InputRoom();
   readonly traffic = new Traffic();
   readonly startedAt: number;
@@ -99,6 +102,9 @@ export class MongoServer {
     this.snapshots = new Snapshots(this.time, () => engine.openSession());
     this.failPoints = hasFailPoints ? new FailPoints(clock) : undefined;
     this.startedAt = clock.now();
+    const { cluster } = options;
+    const own = { isFollower: options.leader !== undefined, isClosing: () => this.isClosing };
+    this.topology = cluster && new Topology({ clock, random, cluster, ...own });
   }
 
   get documents(): Documents {

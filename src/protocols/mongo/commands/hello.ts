@@ -35,6 +35,8 @@ async function hello(
 ): Promise<BsonDocument> {
   const { server } = client;
   noteClient(client, args.document("client"));
+  const waiting = untilChange(client, args);
+  if (waiting !== undefined) await waiting;
   const compression = args.array("compression") ?? [];
   const login = args.document("speculativeAuthenticate");
   // The node that leads will do the login.
@@ -42,11 +44,14 @@ async function hello(
   const speculation = isHere ? await speculate(client, login) : undefined;
   const known = server.leader === undefined ? knownCompressors(compression) : [];
   const { isLeading, ...member } = membership(client);
+  const version = server.topology?.version;
+  if (waiting !== undefined) client.awaitedVersion = version;
   return documentOf({
     ...(args.value("helloOk") === true ? { helloOk: true } : {}),
     [isOld ? "ismaster" : "isWritablePrimary"]: isLeading,
+    topologyVersion: version && documentOf({ ...version }),
     ...member,
-    secondary: !isLeading,
+    secondary: server.topology?.state === "secondary",
     maxBsonObjectSize: DOCUMENT_BYTES_MAX,
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
     maxWriteBatchSize: STATEMENTS_MAX,
@@ -60,6 +65,28 @@ async function hello(
     compression: known.length === 0 ? undefined : known,
     saslSupportedMechs: args.has("saslSupportedMechs") ? ["SCRAM-SHA-256"] : undefined,
     speculativeAuthenticate: speculation,
+  });
+}
+
+/** For a hello that asks to be answered when the topology changes. */
+function untilChange(client: MongoClient, args: CommandArguments): Promise<void> | undefined {
+  const { topology } = client.server;
+  const given = args.document("topologyVersion");
+  if (topology === undefined || given === undefined) return undefined;
+  const waitMs = args.count("maxAwaitTimeMS") ?? args.missing("maxAwaitTimeMS");
+  const fields = Fields.of("topologyVersion", given);
+  const processId = fields.value("processId");
+  if (!(processId instanceof ObjectId)) {
+    throw mqlError("TypeMismatch", "BSON field 'topologyVersion.processId' must be an ObjectId");
+  }
+  const counter = BigInt(fields.count("counter") ?? fields.missing("counter"));
+  client.hasWaited = true;
+  return new Promise((resolve) => {
+    const known = client.sentVersion ?? { processId, counter };
+    client.cancelWait = topology.afterChange(known, waitMs, () => {
+      client.cancelWait = undefined;
+      resolve();
+    });
   });
 }
 
@@ -79,8 +106,8 @@ async function speculate(
 export function membership({ server, connection }: MongoClient) {
   const me = server.publicAddress ?? connection.reachedAt;
   const view = server.cluster?.();
-  const leader = view && leaderOf(view);
-  const isLeading = server.leader === undefined;
+  const leader = view && view.leader !== view.node ? leaderOf(view) : undefined;
+  const isLeading = (server.topology?.state ?? "primary") === "primary";
   const hosts = new Set([me]);
   for (const { addresses } of view?.nodes ?? []) {
     if (addresses.mongo !== undefined) hosts.add(addresses.mongo);

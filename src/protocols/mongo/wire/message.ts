@@ -14,7 +14,7 @@ import { ProtocolError } from "./protocol-error.ts";
 
 const opcodes = { reply: 1, query: 2004, msg: 2013 } as const;
 
-const flags = { hasChecksum: 1, hasMore: 2 } as const;
+const flags = { hasChecksum: 1, hasMore: 2, allowsMore: 1 << 16 } as const;
 /** Unknown flags below this one must not be ignored. */
 const REQUIRED_FLAGS = 0xffff;
 const CHECKSUM_BYTES = 4;
@@ -32,6 +32,8 @@ export interface Message {
   /** The database that OP_QUERY names; OP_MSG has it in the body. */
   readonly database: string | undefined;
   readonly wantsAnswer: boolean;
+  /** exhaustAllowed: the client takes several answers. */
+  readonly allowsMore?: boolean;
 }
 
 const none: ReadonlyMap<string, readonly Buffer[]> = new Map();
@@ -112,6 +114,7 @@ function readMsg(message: Buffer): Message {
     sequences: sequences ?? none,
     database: undefined,
     wantsAnswer: (set & flags.hasMore) === 0,
+    allowsMore: (set & flags.allowsMore) !== 0,
   };
 }
 
@@ -168,6 +171,11 @@ export function answerMessage(
   }
   document.copy(message, headBytes);
   return message;
+}
+
+/** Sets moreToCome in an answer to OP_MSG. */
+export function announceMore(answer: Buffer): void {
+  answer.writeInt32LE(flags.hasMore, HEADER_BYTES);
 }
 
 /** The name of the command in a body: that of its first field. */

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { mongoFixture, opMsg } from "../../../test/support/mongo-fixture.ts";
+import { must } from "../../base/assert.ts";
+import { int32At, readDocument } from "../../bson/read.ts";
+import { ObjectId } from "../../bson/types.ts";
+import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { Topology } from "./topology.ts";
+import { HEADER_BYTES } from "./wire/message-reader.ts";
+
+const EXHAUST_ALLOWED = 1 << 16;
+const MORE_TO_COME = 2;
+
+function viewOf(role: NodeView["role"]): ClusterView {
+  const about = { index: 0, recordsBehind: 0, lagMs: 0, addresses: {}, isFull: false };
+  const leader = role === "leading" ? "a" : undefined;
+  return { node: "a", leader, epoch: 1, leaseAgeMs: 0, nodes: [{ name: "a", role, ...about }] };
+}
+
+test("Topology.afterChange() waits for another version, but at most a second", async () => {
+  const clock = new SimulatedClock();
+  let view = viewOf("leading");
+  const parts = { clock, random: new SeededRandom(1), isFollower: false, isClosing: () => false };
+  const topology = new Topology({ ...parts, cluster: () => view });
+  const ends: string[] = [];
+  const { version } = topology;
+  topology.afterChange(version, 10_000, () => ends.push("time"));
+  const foreign = { ...version, processId: new ObjectId("0".repeat(24)) };
+  topology.afterChange(foreign, 10_000, () => ends.push("foreign"));
+  await clock.advance(990);
+  assert.deepEqual(ends, ["foreign"]);
+  await clock.advance(10);
+  topology.afterChange(version, 10_000, () => ends.push("change"));
+  view = viewOf("paused");
+  await clock.advance(50);
+  assert.deepEqual(ends, ["foreign", "time", "change"]);
+  assert.deepEqual([topology.state, topology.version.counter], ["other", version.counter + 1n]);
+  assert.equal(new Topology({ ...parts, isFollower: true, cluster: () => view }).state, "other");
+});
+
+async function connectTo(t: TestContext, cluster?: () => ClusterView) {
+  const fixture = await mongoFixture({ cluster });
+  const socket = fixture.connect();
+  t.after(() => {
+    socket.close();
+    return fixture.close();
+  });
+  return { socket, server: fixture.server };
+}
+
+test("hello streams the changes of a node to a client that allows it", async (t) => {
+  let view = viewOf("leading");
+  const { socket, server } = await connectTo(t, () => view);
+  const topologyVersion = must((await socket.ask({ hello: 1 }))?.["topologyVersion"]);
+  const awaiting = { hello: 1, $db: "admin", topologyVersion, maxAwaitTimeMS: 1 };
+  const next = async (): Promise<readonly unknown[]> => {
+    const message = must(await socket.message());
+    const answer = readDocument(message, HEADER_BYTES + 5);
+    return [int32At(message, HEADER_BYTES), answer.get("isWritablePrimary")];
+  };
+  socket.send(opMsg(awaiting));
+  assert.deepEqual(await next(), [0, true]);
+  view = viewOf("paused");
+  socket.send(opMsg({ ...awaiting, maxAwaitTimeMS: 10_000 }, EXHAUST_ALLOWED));
+  assert.deepEqual(await next(), [MORE_TO_COME, false]);
+  view = viewOf("leading");
+  assert.deepEqual(await next(), [MORE_TO_COME, true]);
+  assert.ok(server.clients.all.every((client) => !client.isBlocked(false)));
+});
+
+test("hello of a single server has no topologyVersion, so drivers poll", async (t) => {
+  const { socket } = await connectTo(t);
+  assert.equal((await socket.ask({ hello: 1 }))?.["topologyVersion"], undefined);
+});
