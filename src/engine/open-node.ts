@@ -31,6 +31,7 @@ import { peerName } from "../cluster/roster.ts";
 import { META } from "../cluster/slot-map.ts";
 import { verifyReplicas } from "../cluster/verify-replicas.ts";
 import type { Verification } from "../cluster/verify-replicas.ts";
+import { StopPatience } from "../cluster/stop-patience.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -167,8 +168,10 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       disk: space,
     });
     const process = processOf(node, connection, options);
-    closers.push(async () => process?.close(), () => node.close(), () => streams.finish());
-    closers.push(async () => process?.stopping());
+    const patience = patienceOf(connection, streams, options);
+    closers.push(async () => patience.end(), async () => process?.close());
+    closers.push(() => node.close(), () => streams.finish());
+    closers.push(async () => process?.stopping(), async () => patience.begin());
     return opened(node, { close, streams, process, connection }, options);
   } catch (error) {
     await close();
@@ -214,6 +217,16 @@ function opened(
       return { ...view, differing: [...new Set(all.flatMap((each) => each.differing ?? []))] };
     },
   };
+}
+
+function patienceOf(connection: NodeConnection, streams: NodeStreams, options: OpenNodeOptions) {
+  const { clock, warn, deadlines: { timeoutMs } = defaultDeadlines } = options;
+  const giveUp = (): void => {
+    warn("The NATS servers do not answer: the node stops without them");
+    streams.close();
+    connection.close().catch(() => undefined);
+  };
+  return new StopPatience({ clock, leases: connection.leases, timeoutMs, giveUp });
 }
 
 function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {

@@ -1,46 +1,31 @@
 /** A client of a real cluster: three server processes on three nats-servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
 import { MongoClient } from "mongodb";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/index.ts";
+import { brokerRelays } from "../support/broker-relays.ts";
+import type { BrokerRelays } from "../support/broker-relays.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { freePort, requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
 
 /** The publisher is faster than the worker, and only this far ahead of it. */
 const BACKLOG_MAX = 20;
 
-/** For one node: relays to the brokers, and the addresses with which it uses them. */
-async function relaysTo(t: TestContext, addresses: readonly string[]) {
-  const relays: TcpRelay[] = [];
-  const servers: string[] = [];
-  for (const address of addresses) {
-    const [user = "", place = ""] = address.split("@");
-    const relay = await TcpRelay.to(t, place);
-    // Otherwise the node would learn the brokers' own addresses.
-    relay.hide("connect_urls");
-    relays.push(relay);
-    servers.push(`${user}@${relay.address}`);
-  }
-  return { relays, servers };
-}
-
 /** Cuts the leader off while calls are in progress: those to it alone fail, `write` succeeds. */
 async function cutOff(
   leader: NodeProcess,
-  relays: readonly TcpRelay[],
+  relays: BrokerRelays,
   write: () => Promise<unknown>,
 ): Promise<void> {
   const [blocked, writing] = [await leader.connect(), await leader.connect()];
   blocked.ask("PING", "EVENT.TAKE quiet GROUP g BLOCK 0");
   await blocked.expect("+PONG\r\n");
-  for (const relay of relays) relay.vanish();
+  relays.vanish();
   writing.ask("SET k v");
   const create = () => fetch(leader.url("/query?q=CREATE+DATABASE+d"), { method: "POST" });
   const [answer] = await Promise.all([create(), write()]);
@@ -56,15 +41,15 @@ test("clients of a cluster go on when its leader is killed, paused or cut off", 
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
-  const ways = new Map<string, readonly TcpRelay[]>();
+  const ways = new Map<string, BrokerRelays>();
   const mongoAddresses: string[] = [];
   const cluster = await ServerCluster.start(nats, {
     flags: failoverFlags,
     optionsOf: async (name) => {
-      const { relays, servers } = await relaysTo(t, nats.addresses);
+      const relays = await brokerRelays(t, nats);
       ways.set(name, relays);
       mongoAddresses.push(`127.0.0.1:${await freePort()}`);
-      return { servers, flags: [`--mongo-addr=${mongoAddresses.at(-1)}`] };
+      return { servers: relays.servers, flags: [`--mongo-addr=${mongoAddresses.at(-1)}`] };
     },
   });
   const mongo = new MongoClient(`mongodb://${mongoAddresses.join(",")}/?replicaSet=rs0`);
