@@ -17,12 +17,10 @@ import type { LogIndex } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
 import { hasDiverged } from "../log/jetstream/own-history.ts";
-import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { within } from "../log/jetstream/sleep.ts";
-import type { LogRecord } from "../log/log.ts";
 import type { Timer } from "../ports/clock.ts";
-import { Follower } from "../shard/follower.ts";
 import { DiskWatch } from "./disk-watch.ts";
+import { Following } from "./following.ts";
 import { FollowServers, noRows } from "./follow-servers.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
@@ -70,11 +68,10 @@ export class ClusterNode {
   /** The log while this node leads. */
   #log: StreamLog | undefined;
   #leader: Leader | undefined;
-  #follower: Follower | undefined;
+  readonly #following: Following;
   /** The lease was taken, and nothing came of it yet. */
   #isElected = false;
   #epochSeen = 0;
-  #flushError: string | undefined;
   #isPaused = false;
   #leavesNotBefore = 0;
   /** Monotonic ms: when others were first known to have more. */
@@ -112,8 +109,18 @@ export class ClusterNode {
       members: this.#members,
       timeoutMs: this.#timeoutMs,
       rows: () => (this.answers ? this.#leader?.durableRows?.() : undefined),
-      followed: () => (rows.isChecked && rows.isWhole ? this.#follower : undefined),
+      followed: () => (rows.isChecked && rows.isWhole ? this.#following.follower : undefined),
       leader: () => this.leader,
+    });
+    this.#following = new Following(options, {
+      rows,
+      servers: this.#servers,
+      gate: this.check.gate,
+      onChecked: () => {
+        this.#become("following");
+        this.#tellOthers();
+      },
+      onEpoch: (epoch) => (this.#epochSeen = Math.max(this.#epochSeen, epoch)),
     });
     peers.onNews((news) => this.#members.hear(news));
     peers.onQuestion(async (question) => {
@@ -222,7 +229,8 @@ export class ClusterNode {
 
   /** What a follower has, which may be old; undefined while it has nothing whole. */
   snapshot(): Snapshot | undefined {
-    return this.#rows.isWhole && this.#rows.isChecked ? this.#follower?.snapshot() : undefined;
+    const { isWhole, isChecked } = this.#rows;
+    return isWhole && isChecked ? this.#following.follower?.snapshot() : undefined;
   }
 
   /**
@@ -313,7 +321,7 @@ export class ClusterNode {
     const isClosed = (): boolean => this.#isClosed;
     await untilReady({ clock, name, timeoutMs: this.#timeoutMs, obstacle, isClosed });
     // A takeover would have to wait for it.
-    await this.#follower?.idle();
+    await this.#following.follower?.idle();
   }
 
   async #run(): Promise<void> {
@@ -364,64 +372,10 @@ export class ClusterNode {
   }
 
   async #follow(): Promise<void> {
-    const { clock, log: stream } = this.#options;
-    const { replica, history } = this.#rows;
     if (this.#isClosed || this.#isElected) return;
-    const onFlushError = (error: CronosError): void => this.#flushFailed(error);
-    const follower = new Follower({ ...this.#options, replica, history, onFlushError });
-    let stopServing: (() => void) | undefined;
-    const serve = (): void => {
-      if (this.#rows.isChecked || this.#role !== "diverged") this.#become("following");
-      if (this.#rows.isChecked && this.#rows.isWhole) stopServing ??= this.#servers.serve(follower);
-    };
-    const onFound = (): void => {
-      if (this.#rows.isChecked) return;
-      this.#rows.isChecked = true;
-      serve();
-      this.#tellOthers();
-    };
-    const from = logIndex(replica.index + 1);
-    const source = new StreamFollower({ stream, clock, from, history, onFound });
-    this.#follower = follower;
-    const { gate } = this.check;
-    this.#interrupt = () => {
-      source.close();
-      gate.open();
-    };
-    try {
-      // Who closes it has its reason; the loop of the node finds out.
-      while (!source.isClosed) {
-        serve();
-        const records = await source.next().catch((error: unknown) => this.#notInLog(error));
-        for (const record of records) {
-          await follower.room();
-          for (let held; (held = gate.before(record.index)); ) await held;
-          follower.apply(record);
-          gate.applied();
-          this.#epochSeen = Math.max(this.#epochSeen, record.epoch);
-        }
-      }
-    } finally {
-      this.#follower = undefined;
-      stopServing?.();
-      source.close();
-      await follower.close();
-    }
-  }
-
-  /** If the log does not reach back to what this node has, another one has the rows. */
-  async #notInLog(error: unknown): Promise<readonly LogRecord[]> {
-    if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
-    await this.#rows.discard();
-    this.#interrupt();
-    return [];
-  }
-
-  /** It is tried again every second: said once is enough. */
-  #flushFailed(error: CronosError): void {
-    if (error.message === this.#flushError) return;
-    this.#flushError = error.message;
-    this.#options.onError?.(error);
+    this.#interrupt = () => this.#following.stop();
+    if (this.#role !== "diverged") this.#become("following");
+    await this.#following.run();
   }
 
   async #lead(): Promise<void> {
@@ -540,7 +494,7 @@ export class ClusterNode {
   #persist(): void {
     const isEnding = this.#isClosed || this.#next !== undefined;
     if (isEnding || this.#disk.isFull) return;
-    this.#rows.persist(this.index, this.answers ? this.#leader : this.#follower);
+    this.#rows.persist(this.index, this.answers ? this.#leader : this.#following.follower);
   }
 
   /** A leader whose disk is full lets another node lead that has room. */

@@ -46,6 +46,7 @@ import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
 import { settleRows } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { setAside } from "./set-aside.ts";
+import type { AsideParts } from "./set-aside.ts";
 import type { EngineSettings } from "./settings.ts";
 import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
 
@@ -153,18 +154,8 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       databaseIdOf: (rows) => databaseIdOf(rows, shard),
       random,
       base,
-      copyPlace: copyPlaceFile(disk, path),
-      historyFile: historyFile(disk, path),
-      setAside: () => setAside(path, { disk, base, openStore }),
+      ...filesOf(path, { disk, base, openStore, connection }, options),
       memtableBytesMax,
-      onRowsLeft: async (replica, history) => {
-        try {
-          await history.save();
-          await settleRows({ disk, clock, path }, replica, connection);
-        } catch (error) {
-          warn(`Rows are not all on disk, only in the log: ${toCronosError(error).message}`);
-        }
-      },
       disk: space,
     });
     const process = processOf(node, connection, options);
@@ -177,6 +168,28 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     await close();
     throw error;
   }
+}
+
+/** What the node keeps in its directory beside the rows. */
+function filesOf(
+  path: string,
+  { connection, ...parts }: AsideParts & { readonly connection: NodeConnection },
+  { clock, warn }: OpenNodeOptions,
+): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
+  const { disk } = parts;
+  return {
+    copyPlace: copyPlaceFile(disk, path),
+    historyFile: historyFile(disk, path),
+    setAside: () => setAside(path, parts),
+    onRowsLeft: async (replica, history) => {
+      try {
+        await history.save();
+        await settleRows({ disk, clock, path }, replica, connection);
+      } catch (error) {
+        warn(`Rows are not all on disk, only in the log: ${toCronosError(error).message}`);
+      }
+    },
+  };
 }
 
 interface OpenedParts extends Pick<OpenNode, "close" | "streams" | "process"> {

@@ -1,0 +1,88 @@
+/** Applies the log that another node writes to the rows, and serves them once they may be shown. */
+import { isCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
+import { logIndex } from "../base/ids.ts";
+import { StreamFollower } from "../log/jetstream/stream-follower.ts";
+import { Follower } from "../shard/follower.ts";
+import type { ApplyGate } from "./apply-gate.ts";
+import type { FollowServers } from "./follow-servers.ts";
+import type { ClusterNodeOptions } from "./node-options.ts";
+import type { NodeRows } from "./node-rows.ts";
+
+export interface FollowingParts {
+  readonly rows: NodeRows;
+  readonly servers: FollowServers;
+  readonly gate: ApplyGate;
+  /** The rows were found to have the history of the stream. */
+  readonly onChecked: () => void;
+  readonly onEpoch: (epoch: number) => void;
+}
+
+export class Following {
+  /** Only during run(). */
+  follower: Follower | undefined;
+  readonly #options: ClusterNodeOptions;
+  readonly #parts: FollowingParts;
+  #source: StreamFollower | undefined;
+  #flushError: string | undefined;
+
+  constructor(options: ClusterNodeOptions, parts: FollowingParts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** Resolves after stop(), or when the rows must be copied. Throws if they have diverged. */
+  async run(): Promise<void> {
+    const { clock, log: stream } = this.#options;
+    const { rows, servers, gate, onChecked, onEpoch } = this.#parts;
+    const { replica, history } = rows;
+    const onFlushError = (error: CronosError): void => this.#flushFailed(error);
+    const follower = new Follower({ ...this.#options, replica, history, onFlushError });
+    let stopServing: (() => void) | undefined;
+    const serve = (): void => {
+      if (rows.isChecked && rows.isWhole) stopServing ??= servers.serve(follower);
+    };
+    const onFound = (): void => {
+      if (rows.isChecked) return;
+      rows.isChecked = true;
+      onChecked();
+      serve();
+    };
+    const from = logIndex(replica.index + 1);
+    const source = new StreamFollower({ stream, clock, from, history, onFound });
+    [this.follower, this.#source] = [follower, source];
+    try {
+      while (!source.isClosed) {
+        serve();
+        for (const record of await source.next()) {
+          await follower.room();
+          for (let held; (held = gate.before(record.index)); ) await held;
+          follower.apply(record);
+          gate.applied();
+          onEpoch(record.epoch);
+        }
+      }
+    } catch (error) {
+      if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
+      // The log does not reach back to these rows.
+      await rows.discard();
+    } finally {
+      this.follower = this.#source = undefined;
+      stopServing?.();
+      source.close();
+      await follower.close();
+    }
+  }
+
+  stop(): void {
+    this.#source?.close();
+    this.#parts.gate.open();
+  }
+
+  /** A flush is tried again every second: one report is enough. */
+  #flushFailed(error: CronosError): void {
+    if (error.message === this.#flushError) return;
+    this.#flushError = error.message;
+    this.#options.onError?.(error);
+  }
+}
