@@ -17,7 +17,7 @@ import type { RangeOptions, ReadView, Row, Snapshot } from "../store/base-tree.t
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { Operation } from "./operation.ts";
 import { openReplica } from "./replica.ts";
-import type { DerivedState } from "./shard.ts";
+import type { DerivedState } from "./shard-options.ts";
 import { Shard } from "./shard.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";

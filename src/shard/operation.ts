@@ -74,6 +74,10 @@ export class Operation implements Transaction {
     return freesSpace((sink) => this.peek(sink), this.#tip, this.#reserveBytes);
   }
 
+  get hasWrites(): boolean {
+    return this.#overlay.size > 0;
+  }
+
   /** Shows the writes of a running operation, in order. */
   peek(sink: WriteSink): void {
     this.#overlay.replayInto(sink);

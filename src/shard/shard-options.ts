@@ -3,7 +3,7 @@ import type { CronosError } from "../base/errors.ts";
 import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { BaseTree } from "../store/base-tree.ts";
+import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { DiskSpace } from "./disk-reserve.ts";
 import type { Replica } from "./replica.ts";
 
@@ -69,4 +69,10 @@ export interface ShardStats {
   /** How long ago the oldest snapshot was taken that is held, and what the largest one pins. */
   readonly snapshotAgeMsMax: number;
   readonly snapshotPinnedBytes: number;
+}
+
+/** State that a model derives from rows. */
+export interface DerivedState {
+  /** Rebuilds everything from the rows; called when the tip rolled back. */
+  rebuild(view: ReadView): void;
 }

@@ -112,7 +112,8 @@ test("Shard is read-only with the cause until the log recovers", async () => {
       return isCronosError(error, code) && error.cause === failure;
     };
     assert.throws(() => shard.run(() => {}), isRefused);
-    await assert.rejects(shard.execute(() => {}), isRefused);
+    await assert.rejects(shard.execute((tx) => tx.delete("a")), isRefused);
+    assert.notEqual(await shard.execute((tx) => tx.get("a")), undefined);
     assert.equal(shard.cause, failure);
     assert.equal(rowsOf(shard.durable), "a=1", "reads go on");
     await shard.tipDurable();

@@ -54,7 +54,7 @@ import { replay } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
 import { calledInside, closedError, memoryFull, notLeading, notWritable } from "./shard-errors.ts";
-import type { Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
+import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
 import { RowsLocked } from "./spread.ts";
 import type { Spread } from "./spread.ts";
 import { Stamps } from "./stamps.ts";
@@ -72,13 +72,9 @@ const MEMORY_FACTOR_MAX = 8;
 
 const alreadyDurable: Promise<void> = Promise.resolve();
 
-/** State that a model derives from rows; see DESIGN "Model". */
-export interface DerivedState {
-  /** Rebuilds everything from the rows; called when the tip rolled back. */
-  rebuild(view: ReadView): void;
-}
-
 type State = "open" | "read-only" | "closing" | "closed";
+
+const mustWrite = { mayRead: false };
 
 export class Shard {
   /** Who goes first among transactions that conflict. */
@@ -273,11 +269,13 @@ export class Shard {
    * Throws READ_ONLY (or DISK_FULL) while the log cannot be appended to, OVERLOADED when the log or
    * the base tree is too far behind, CLOSED after close().
    */
-  run<T>(operation: (tx: Transaction) => T): T {
+  run<T>(operation: (tx: Transaction) => T, { mayRead } = mustWrite): T {
     const tx = this.#operation;
     assert(!tx.running, "An operation must not start inside another one");
     if (!this.isCurrent) throw notLeading({ wasRun: false });
-    if (this.#state !== "open" || this.#flusher.cause !== undefined) this.#refuse();
+    const isReadOnly = this.#state !== "open" || this.#flusher.cause !== undefined;
+    const isClosed = this.#state === "closing" || this.#state === "closed";
+    if (isReadOnly && (!mayRead || isClosed || this.#derivedIsStale)) this.#refuse();
     // On a full disk memory does not get less before something is deleted.
     const isFull = this.#disk?.cause !== undefined;
     const bytes = this.#memtableBytes;
@@ -288,7 +286,7 @@ export class Shard {
     try {
       result = operation(tx);
       tx.checkEnd();
-      if (isFull && !tx.freesSpace) this.#refuse();
+      if (isReadOnly ? tx.hasWrites : isFull && !tx.freesSpace) this.#refuse();
       this.spread?.check(tx);
       this.guard?.(tx);
     } catch (error) {
@@ -315,7 +313,7 @@ export class Shard {
 
   /**
    * Like run(), resolving with the result once it and everything it saw is durable. Waits for
-   * room() first.
+   * room() first. While the shard is read-only, an operation that writes nothing still succeeds.
    */
   execute<T>(operation: (tx: Transaction) => T): Promise<T> {
     return this.#executeAfter(this.room(), operation);
@@ -328,7 +326,7 @@ export class Shard {
     if (room !== undefined) await room;
     let result: T;
     try {
-      result = this.run(operation);
+      result = this.run(operation, { mayRead: true });
     } catch (error) {
       if (!(error instanceof RowsLocked)) throw error;
       return error.rerun(() => this.#executeAfter(undefined, operation));

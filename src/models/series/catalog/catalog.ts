@@ -7,7 +7,7 @@
  * operation, removes the rows of the index (SeriesIndex.removeMeasurement) and of storage.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { DerivedState } from "../../../shard/shard.ts";
+import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
 import type { Counters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";

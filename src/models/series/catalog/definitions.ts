@@ -10,7 +10,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8, readKeyU32 } from "../../../base/key.ts";
-import type { DerivedState } from "../../../shard/shard.ts";
+import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { catalogPrefix, jsonBytes, nameKey, prefixEnd, readJson } from "./catalog-rows.ts";

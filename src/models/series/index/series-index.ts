@@ -12,7 +12,7 @@
  * arrays (series-ids.ts).
  */
 import { readKeyU32 } from "../../../base/key.ts";
-import type { DerivedState } from "../../../shard/shard.ts";
+import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { noCounts, putCounts, readCounts, readGone } from "./gone-series.ts";

@@ -11,7 +11,8 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { DerivedState, Shard } from "../../../shard/shard.ts";
+import type { DerivedState } from "../../../shard/shard-options.ts";
+import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Background } from "./background.ts";
