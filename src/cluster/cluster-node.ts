@@ -36,6 +36,7 @@ import { nodeViews } from "./node-views.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import { LogHolds } from "./log-holds.ts";
 import type { HeldLog } from "./log-holds.ts";
+import { LogRoom } from "./log-room.ts";
 import { encodeNews, Members } from "./members.ts";
 import type { ClusterNodeOptions, Leader } from "./node-options.ts";
 import { answerRequest, askNode, requestOf } from "./node-request.ts";
@@ -61,6 +62,7 @@ export class ClusterNode {
   readonly #timeoutMs: number;
   readonly #lease: LeaderLease;
   readonly #members: Members;
+  readonly #room: LogRoom;
   readonly #holds = new LogHolds();
   readonly #rows: NodeRows;
   readonly #divergence: Divergence;
@@ -95,8 +97,15 @@ export class ClusterNode {
     this.#options = options;
     const { base, clock, name, peers } = options;
     this.#timeoutMs = (options.deadlines ?? defaultDeadlines).timeoutMs;
+    this.#room = new LogRoom({
+      ...options,
+      stream: options.log,
+      log: () => this.#log,
+      applied: () => ({ own: base.appliedIndex, others: this.#members.appliedOfLive }),
+    });
+    const stream = this.#room.watch(options.leases);
     const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);
-    this.#lease = new LeaderLease({ ...options, stream: options.leases, node: name, databaseId });
+    this.#lease = new LeaderLease({ ...options, stream, node: name, databaseId });
     this.#members = new Members(clock, name, this.#timeoutMs);
     this.#servers = new FollowServers(options);
     this.#disk = new DiskWatch(options.disk, base);
@@ -388,7 +397,8 @@ export class ClusterNode {
     try {
       // Lost already, while the follower ended.
       if (this.#isClosed || !this.#lease.isOurs) return;
-      const { clock, random, log: stream } = this.#options;
+      const { clock, random } = this.#options;
+      const stream = this.#room.watch(this.#options.log);
       const onEnd = (): void => this.#interrupt();
       const { replica, history } = this.#rows;
       const log = await openStreamLog({ stream, clock, random, epoch, onEnd, history });
@@ -466,6 +476,7 @@ export class ClusterNode {
       this.#tellOthers();
       this.#persist();
       this.check.tick();
+      this.#room.tick();
       await this.#rows.forgetCopy();
     });
     if (this.#role === "stopped" || (this.#isClosed && this.#log === undefined)) return;
@@ -494,7 +505,8 @@ export class ClusterNode {
   #persist(): void {
     const isEnding = this.#isClosed || this.#next !== undefined;
     if (isEnding || this.#disk.isFull) return;
-    this.#rows.persist(this.index, this.answers ? this.#leader : this.#following.follower);
+    const owner = this.#role === "leading" ? this.#leader : this.#following.follower;
+    this.#rows.persist(this.index, owner);
   }
 
   /** A leader whose disk is full lets another node lead that has room. */

@@ -104,6 +104,11 @@ export class Members {
     return logIndex(applied.length === 0 ? 1 : Math.min(...applied) + 1);
   }
 
+  /** For each other node that runs and has rows: the record after which it needs the log. */
+  get appliedOfLive(): readonly number[] {
+    return this.live.filter(({ isJoining }) => !isJoining).map(({ applied }) => applied);
+  }
+
   #heardWithin(ms: number): Member[] {
     const since = this.#clock.monotonic() - ms;
     return [...this.#members.values()].filter(({ heardAt }) => heardAt >= since);

@@ -22,6 +22,8 @@ export interface OneBrokerOptions {
   readonly program: string;
   /** Lines of its configuration. */
   readonly settings?: string;
+  /** What its streams may have together, such as "32MB". */
+  readonly storeMax?: string;
   /** Default: 127.0.0.1. */
   readonly host?: string;
 }
@@ -31,8 +33,9 @@ export async function startBroker(t: TestContext, options: OneBrokerOptions): Pr
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
   const [address, monitor] = [`${host}:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const path = join(directory, "nats.conf");
+  const limit = options.storeMax === undefined ? "" : `, max_file_store: ${options.storeMax}`;
   const own = `server_name: one, listen: "${address}", http: "${monitor}", max_payload: 8MB
-jetstream { store_dir: "${directory}" }\n`;
+jetstream { store_dir: "${directory}"${limit} }\n`;
   await writeFile(path, own + settings);
   let log = "";
   const start = () => {

@@ -62,6 +62,15 @@ export class SimulatedStream {
   /** How it was after each of the latest changes; a server that is behind shows one of them. */
   readonly #bounds: Bounds[] = [{ firstSequence: 1, lastSequence: 0 }];
 
+  /** Whether the servers have no room for so many bytes. */
+  isFull: (bytes: number) => boolean = () => false;
+
+  get bytes(): number {
+    let bytes = 0;
+    for (const { data } of this.messages.values()) bytes += data.length;
+    return bytes;
+  }
+
   get firstSequence(): number {
     return this.boundsBehind(0).firstSequence;
   }
@@ -82,6 +91,9 @@ export class SimulatedStream {
   /** Stores the message if the sequence before it is the newest. */
   apply(sequence: number, fence: number, data: Uint8Array): PublishOutcome {
     if (sequence !== this.lastSequence + 1) return { kind: "out of turn" };
+    if (this.isFull(data.length)) {
+      return { kind: "refused", error: new CronosError("DISK_FULL", "The servers are full") };
+    }
     this.messages.set(sequence, { sequence, fence, data: Buffer.from(data) });
     this.#change({ firstSequence: this.firstSequence, lastSequence: sequence });
     return { kind: "stored" };
@@ -199,7 +211,7 @@ export class SimulatedStreamConnection implements ShardStream {
 
   async state(): Promise<StreamState> {
     await this.#answer();
-    return { ...this.#bounds(this.faults.staleRead), bytes: 0 };
+    return { ...this.#bounds(this.faults.staleRead), bytes: this.#stream.bytes };
   }
 
   async purgeBefore(sequence: number): Promise<void> {
