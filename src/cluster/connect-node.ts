@@ -11,6 +11,8 @@ import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkPermissions } from "./check-permissions.ts";
+import { leaveCutOffBrokers } from "./leave-broker.ts";
+import { natsBrokerChoice } from "./nats-broker-choice.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import type { Peers } from "./peers.ts";
 import { watchConnection } from "./watch-connection.ts";
@@ -26,6 +28,8 @@ const LEASE_BYTES_MAX = 16 * 1024 * 1024;
  */
 export interface NodePlace extends BrokerPlace {
   readonly node: string;
+  /** "host:port" of the server on this machine, which is tried first. */
+  readonly localServer?: string | undefined;
   /** The limit of a new log, if the account requires one. */
   readonly logBytesMax?: number | undefined;
   /** The caller only reads the logs, so it does not need all permissions of a node. */
@@ -54,7 +58,8 @@ export async function connectNode(
   warn?: (message: string) => void,
 ): Promise<NodeConnection> {
   const { servers, shard, clusterName, tls, timeoutMs } = place;
-  const connection = await connectNats(servers, place).catch((error: unknown) => {
+  const preference = { next: place.localServer };
+  const connection = await connectNats(servers, place, preference).catch((error: unknown) => {
     const text = isError(error) ? error.message : String(error);
     const shown = servers.map((server) => shownAddress(server));
     const advice = tls === undefined ? "" : tlsAdvice(text, tls);
@@ -65,6 +70,9 @@ export async function connectNode(
     const details = { servers: shown, mayPass };
     throw new CronosError("UNAVAILABLE", problem, { cause: error, details });
   });
+  if (servers.length > 1) {
+    void leaveCutOffBrokers(natsBrokerChoice(connection, place, preference), new RealClock(), warn);
+  }
   const replicas = Math.min(servers.length, REPLICAS_MAX);
   const open = (name: string, bytesMax = place.logBytesMax): Promise<NatsShardStream> => {
     const options = { shard: name, clusterName, replicas, bytesMax, timeoutMs, warn };

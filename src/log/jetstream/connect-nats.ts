@@ -35,6 +35,11 @@ export interface NatsCredentials {
   readonly jwt?: string | undefined;
 }
 
+/** Which server the next attempt to connect uses, as "host:port". Each attempt clears it. */
+export interface ServerPreference {
+  next: string | undefined;
+}
+
 export interface NatsOptions extends InCluster {
   readonly tls?: NatsTls | undefined;
   /** Called for each connection, so that they can be renewed. It must not throw. */
@@ -54,10 +59,11 @@ export interface NatsOptions extends InCluster {
 export async function connectNats(
   servers: readonly string[],
   options: NatsOptions = {},
+  preference?: ServerPreference,
 ): Promise<NatsConnection> {
   await reachOne(servers, options);
   return connect({
-    ...accessOf(servers, options),
+    ...accessOf(servers, options, preference),
     maxReconnectAttempts: -1,
     // By default the client gives up when its login is refused twice, as during a change of users.
     ignoreAuthErrorAbort: true,
@@ -95,18 +101,26 @@ export function connectNatsServer(
   return connect({ ...access, ...one, reconnect: false });
 }
 
-function accessOf(servers: readonly string[], options: NatsOptions) {
+function accessOf(servers: readonly string[], options: NatsOptions, preference?: ServerPreference) {
   const { tls, credentials, timeoutMs = REQUEST_MS } = options;
   const addresses = servers.map((server) => readNatsAddress(server));
   const named = addresses.find((address) => address?.user);
   const token = addresses.find((address) => address?.token)?.token;
   const isTls = tls !== undefined || addresses.some((address) => address?.isTls);
+  let host = "";
+  const reconnectToServer: ConnectionOptions["reconnectToServer"] = (pool) => {
+    const preferred = pool.find(({ listen }) => listen === preference?.next);
+    if (preference !== undefined) preference.next = undefined;
+    host = (preferred ?? pool[0])?.hostname ?? "";
+    return preferred ?? null;
+  };
   return {
+    reconnectToServer,
     servers: servers.map((server, at) => addresses[at]?.place ?? shownAddress(server)),
     ...(named === undefined ? {} : { user: named.user, pass: named.password }),
     ...(token === undefined ? {} : { token }),
     ...(credentials === undefined ? {} : { authenticator: authenticatorOf(credentials) }),
-    ...(isTls ? tlsOptions(tls) : {}),
+    ...(isTls ? { tls: tlsOptions(() => host, tls) } : {}),
     name: prefixOf(options),
     inboxPrefix: inboxPrefixOf(options),
     timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
@@ -127,10 +141,9 @@ function authenticatorOf(credentials: () => NatsCredentials) {
  * The client does not tell TLS which IP address it connects to, so Node would compare the
  * certificate with "localhost". The client's hook for choosing a server shows the address.
  */
-function tlsOptions(tls: NatsTls = {}): Pick<ConnectionOptions, "tls" | "reconnectToServer"> {
-  let host = "";
+function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
-    const problem = checkServerIdentity(name, certificate);
+    const [problem, host] = [checkServerIdentity(name, certificate), chosenHost()];
     // The name still counts: servers that were learnt by address have that of a configured one,
     // and earlier releases accepted only "localhost" for an address.
     if (problem === undefined || isIP(host) === 0) return problem;
@@ -140,13 +153,7 @@ function tlsOptions(tls: NatsTls = {}): Pick<ConnectionOptions, "tls" | "reconne
   };
   // The client passes on to Node what it does not know itself.
   const passed = { checkServerIdentity: checkIdentity, handshakeFirst: tls.isFirst === true };
-  return {
-    tls: { ...fileOptions(tls), ...passed },
-    reconnectToServer: ([next]) => {
-      host = next?.hostname ?? "";
-      return null;
-    },
-  };
+  return { ...fileOptions(tls), ...passed };
 }
 
 function fileOptions({ ca, cert, key }: NatsTls) {

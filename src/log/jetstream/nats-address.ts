@@ -55,3 +55,9 @@ export function shownAddresses(text: string): string {
   if (!addresses.every(isNatsAddress)) return shownAddress(text);
   return addresses.map(shownAddress).join(",");
 }
+
+/** "host:port" of a valid address, as the NATS client names the server. */
+export function hostAndPort(text: string): string {
+  const place = readNatsAddress(text)?.place ?? shownAddress(text);
+  return /:\d+$/.test(place) ? place : `${place}:4222`;
+}

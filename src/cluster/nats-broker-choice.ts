@@ -1,0 +1,41 @@
+/** The NATS servers of a connection, for leave-broker.ts. */
+import { JetStreamApiCodes, JetStreamApiError, jetstreamManager } from "@nats-io/jetstream";
+import type { NatsConnection } from "@nats-io/transport-node";
+import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
+import type { ServerPreference } from "../log/jetstream/connect-nats.ts";
+import { hostAndPort } from "../log/jetstream/nats-address.ts";
+import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
+import { streamNameOf } from "../log/jetstream/stream-config.ts";
+import type { BrokerPlace } from "./broker-report.ts";
+import type { BrokerChoice } from "./leave-broker.ts";
+
+/** `preference` is the one that the connection was made with. */
+export function natsBrokerChoice(
+  connection: NatsConnection,
+  place: BrokerPlace,
+  preference: ServerPreference,
+): BrokerChoice {
+  const { servers, shard, timeoutMs: timeout = REQUEST_MS } = place;
+  const answersOver = async (over: NatsConnection): Promise<boolean> => {
+    try {
+      const { streams } = await jetstreamManager(over, { timeout, checkAPI: false });
+      await streams.info(streamNameOf(`${shard}-lease`, place));
+      return true;
+    } catch (error) {
+      return error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound;
+    }
+  };
+  return {
+    servers: servers.map(hostAndPort),
+    current: () => (connection.isClosed() ? undefined : connection.getServer()),
+    async answers(server) {
+      if (server === undefined) return answersOver(connection);
+      const other = await connectNatsServer([server, ...servers], place).catch(() => undefined);
+      return other !== undefined && answersOver(other).finally(() => other.close());
+    },
+    moveTo(server) {
+      preference.next = server;
+      return connection.reconnect();
+    },
+  };
+}
