@@ -7,7 +7,7 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 
-/** Requests in a row without an answer. They are counted, so that a stall of this process is one. */
+/** Unanswered requests in a row. They are counted, so that a stall of this process is only one. */
 const UNANSWERED_MAX = 3;
 const PAUSE_MS = 200;
 

@@ -269,6 +269,8 @@ export class ClusterServer {
   #hasContact(hasContact: boolean): void {
     this.#isCutOff = !hasContact;
     this.#ports.letWait(hasContact);
+    // Listeners that close would wait for the other ends of connections from other nodes.
+    if (!hasContact) this.#opened?.streams.breakThose(() => true);
     const lost = "Node is cut off from the cluster: it refuses clients, so that they use another";
     this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
   }

@@ -65,7 +65,7 @@ export class Topology {
     return { processId: this.#processId, counter: this.#counter };
   }
 
-  /** Calls `done` when the version is not `known`, or after about `waitMs`. The result does, too. */
+  /** Calls `done` once `known` is outdated, after `waitMs` or by the returned function. */
   afterChange(known: TopologyVersion, waitMs: number, done: () => void): () => void {
     const { processId, counter } = this.version;
     const isCurrent = known.processId.hex === processId.hex && known.counter === counter;
