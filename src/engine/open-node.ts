@@ -159,10 +159,8 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       disk: space,
     });
     const process = processOf(node, connection, options);
-    const patience = patienceOf(connection, streams, options);
-    closers.push(async () => patience.end(), async () => process?.close());
-    closers.push(() => node.close(), () => streams.finish());
-    closers.push(async () => process?.stopping(), async () => patience.begin());
+    const stop = stopOf(node, { connection, streams, process }, options);
+    closers.push(...stop.closers);
     return opened(node, { close, streams, process, connection }, options);
   } catch (error) {
     await close();
@@ -232,14 +230,28 @@ function opened(
   };
 }
 
-function patienceOf(connection: NodeConnection, streams: NodeStreams, options: OpenNodeOptions) {
-  const { clock, warn, deadlines: { timeoutMs } = defaultDeadlines } = options;
+/** The steps with which a node stops, the last one first. */
+function stopOf(
+  node: ClusterNode,
+  { connection, streams, process }: Pick<OpenedParts, "connection" | "streams" | "process">,
+  { clock, warn, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+) {
   const giveUp = (): void => {
     warn("The NATS servers do not answer: the node stops without them");
     streams.close();
     connection.close().catch(() => undefined);
   };
-  return new StopPatience({ clock, leases: connection.leases, timeoutMs, giveUp });
+  const patience = new StopPatience({ clock, leases: connection.leases, timeoutMs, giveUp });
+  const begin = async (): Promise<void> => {
+    patience.begin();
+    process?.stopping();
+  };
+  const end = async (): Promise<void> => {
+    patience.end();
+    process?.close();
+  };
+  const closers = [end, () => node.close(), () => streams.finish(), begin];
+  return { closers };
 }
 
 function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {

@@ -10,13 +10,13 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const clock = new SimulatedClock();
   const streams = { open: (to: string) => ({ to, isTaken: true }), breakThose: () => {}, size: 0 };
   const node = { leader: undefined as string | undefined, streams };
-  let refusal: string | undefined;
+  const own = { refusal: undefined as string | undefined };
   const routes = new LeaderRoutes({
     clock,
     node: Promise.resolve(node as unknown as OpenNode),
     cluster: () => alone,
     waitMs: leaderWaitMs(),
-    refusal: () => refusal,
+    refusal: () => own.refusal,
   });
   const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
@@ -31,7 +31,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   node.leader = undefined;
   const movedOn = assert.rejects(route.connect({}), { code: "UNAVAILABLE", message: "Cut off" });
   await clock.advance(1_000);
-  refusal = "Cut off";
+  own.refusal = "Cut off";
   await clock.advance(100);
   await movedOn;
 });

@@ -96,6 +96,7 @@ export class TcpRelay {
 
   #add(socket: Socket): void {
     this.#sockets.add(socket);
+    socket.setNoDelay();
     socket.on("error", () => {});
   }
 }

@@ -39,7 +39,9 @@ test("nodes that have just lost the NATS servers stop in time", async (t) => {
       const ms = Math.round(performance.now() - startMs);
       t.diagnostic(`${node.name}, ${role}, stopped after ${ms} ms`);
       assert.equal(code, 0, stderr);
-      assert.match(stderr, /stops without them/);
+      assert.doesNotMatch(stderr, /Rows are not all on disk/);
+      // A follower has less to ask, and may be done before it gives up.
+      if (role === "leading") assert.match(stderr, /stops without them/);
       assert.ok(ms < STOP_MS_MAX, stderr);
     };
   });
