@@ -11,7 +11,7 @@ import { encodeDocument } from "../../src/bson/write.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { listenMongo } from "../../src/protocols/mongo/listen.ts";
-import type { MongoServerOptions } from "../../src/protocols/mongo/mongo-server.ts";
+import type { MongoListenOptions } from "../../src/protocols/mongo/listen.ts";
 import { documentOf, plain } from "./documents-fixture.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
@@ -88,7 +88,7 @@ export class MongoSocket {
   }
 }
 
-export async function mongoFixture(options: Partial<MongoServerOptions> = {}) {
+export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
   const clock = new RealClock();
   const { engine, log } = await memoryEngine(clock);
   const faults: unknown[] = [];

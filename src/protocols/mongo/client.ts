@@ -48,6 +48,8 @@ export class MongoClient implements Client {
   lastCommand = "NULL";
   commands = 0;
   cancelWait: ((why: WaitEnd) => void) | undefined;
+  /** The listener of a node is closing: all further commands fail. */
+  isRefused = false;
   /** The last command has waited for documents. */
   hasWaited = false;
   /** In the answer to a hello that has waited, until that answer is sent. */

@@ -3,6 +3,7 @@
  * An answer goes out when all that it tells is durable; the next command is done meanwhile.
  *
  *   idle <── message ──> working ── a command that takes its time, or a client that does not read
+ *   any ── the node changes its role ──> refusing (commands fail) ──> closed
  *   any ── protocol error, shutdown ──> closing (answers are sent) ──> closed
  *
  * On a node that follows, hello is answered here. With the first other command the connection goes
@@ -42,6 +43,8 @@ const INPUT_WAITING_BYTES = 1024 * 1024;
 const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 /** How long a client may go on sending after the last answer; see resp/connection.ts. */
 const LINGER_MS = 5_000;
+/** Enough for a driver to learn that this node does not lead any more. */
+const REFUSING_MS = 1_000;
 
 /** What the connections of a listener have in common. */
 export interface SharedParts {
@@ -51,7 +54,7 @@ export interface SharedParts {
 
 export class MongoConnection implements ClientConnection {
   readonly client: MongoClient;
-  /** Resolves when the connection is closed, or passed on. */
+  /** Resolves when the connection is closed, passed on, or only refuses. */
   readonly closed: Promise<void>;
   #isOver: () => void = () => {};
   readonly #server: MongoServer;
@@ -79,7 +82,7 @@ export class MongoConnection implements ClientConnection {
     this.#socket = socket;
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => this.#work(),
-      onEmpty: () => this.#endIfDone(),
+      onEmpty: () => this.#settle(),
     });
     this.client = new MongoClient(server, this);
     server.clients.add(this.client);
@@ -154,6 +157,17 @@ export class MongoConnection implements ClientConnection {
     if (!this.#isWorking) this.#endIfDone();
   }
 
+  /**
+   * As closeSoon(), but commands that are on their way get an error. Node's driver repeats only the
+   * first write that loses its connection, but all that fail with a retryable error.
+   */
+  refuseSoon(): void {
+    if (this.#isClosing || this.#isPassedOn) return;
+    this.client.isRefused = true;
+    this.client.cancelWait?.("timeout");
+    if (!this.#isWorking) this.#settle();
+  }
+
   destroy(): void {
     this.#isClosing = true;
     this.#socket.destroy();
@@ -190,7 +204,7 @@ export class MongoConnection implements ClientConnection {
     this.#isWorking = false;
     const isRead = this.#mayGoOn && !this.#waitsForRoom;
     if (isRead && this.#socket.isPaused()) this.#socket.resume();
-    if (this.#isClosing) this.#endIfDone();
+    this.#settle();
   }
 
   #repeat(message: Message): void {
@@ -223,7 +237,7 @@ export class MongoConnection implements ClientConnection {
 
   #do(bytes: Buffer, isCompressed: boolean): void {
     const message = readMessage(bytes);
-    if (this.#server.leader !== undefined && !isHello(message)) {
+    if (this.#server.leader !== undefined && !this.client.isRefused && !isHello(message)) {
       this.#wait(this.#passOn(bytes));
       return;
     }
@@ -336,9 +350,7 @@ export class MongoConnection implements ClientConnection {
     });
     // The input has ended already: the pipe would wait for that for ever.
     if (this.#inputEnded) connection.end();
-    this.#server.clients.remove(this.client);
-    this.client.reset();
-    this.#isOver();
+    this.#leaveServer();
   }
 
   /** What comes is no message: nothing behind it can be understood. */
@@ -346,6 +358,21 @@ export class MongoConnection implements ClientConnection {
     if (error instanceof ProtocolError) this.#isClosing = true;
     else this.#server.onFault(error, "");
     if (!this.#isClosing || this.#isBusy) this.destroy();
+  }
+
+  #settle(): void {
+    if (this.#isClosing) return this.#endIfDone();
+    const isDone = this.client.isRefused && !this.#isBusy && this.#output.empty;
+    if (!isDone || this.#linger !== undefined) return;
+    // Refusals need no database, so a hand-over does not wait for them.
+    this.#linger = this.#server.clock.after(REFUSING_MS, () => this.destroy());
+    this.#leaveServer();
+  }
+
+  #leaveServer(): void {
+    this.#server.clients.remove(this.client);
+    this.client.reset();
+    this.#isOver();
   }
 
   #endIfDone(): void {

@@ -4,6 +4,7 @@
  *   known? ─ logged in? ─ arguments known? ─ part of a transaction, or a write that came before? ─
  *   allowed? ─ within the limits? ─ room in the log? ─ the command
  */
+import { CronosError } from "../../base/errors.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { readDocument } from "../../bson/read.ts";
@@ -22,7 +23,7 @@ import { encodeAnswer, withField } from "./request/answer.ts";
 import type { Answer } from "./request/answer.ts";
 import { CommandArguments } from "./request/arguments.ts";
 import { checkConcerns, writeConcernError } from "./request/concerns.ts";
-import { failureAnswer, isUnexpected, labelsOf } from "./request/failure.ts";
+import { failureAnswer, isUnexpected, labelsOf, ofChangeStream } from "./request/failure.ts";
 import type { FailurePlace } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import { checkStableApi } from "./request/stable-api.ts";
@@ -59,6 +60,7 @@ export function dispatch(
     const args = new CommandArguments(message);
     const command = commandFor(client, { message, args, commands });
     place = placeOf(args);
+    if (client.isRefused) throw refusal(args, place);
     const done = begin({ client, args, commands }, command);
     const reply = afterwards(done, ({ document, session, isCut }) => {
       return { document, settled: session.settled(), instead: failed, isCut };
@@ -67,6 +69,12 @@ export function dispatch(
   } catch (error) {
     return fail(error);
   }
+}
+
+function refusal({ name }: CommandArguments, { isInTransaction }: FailurePlace): CronosError {
+  const error = new CronosError("UNAVAILABLE", "This node is changing its role: try again");
+  // The cursor may be a change stream.
+  return name === "getMore" && isInTransaction !== true ? ofChangeStream(error) : error;
 }
 
 interface Done {

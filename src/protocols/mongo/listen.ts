@@ -69,7 +69,10 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
     const timeout = clock.after(CLOSE_TIMEOUT_MS, () => {
       for (const connection of connections) connection.destroy();
     });
-    for (const connection of connections) connection.closeSoon();
+    for (const connection of connections) {
+      if (server.cluster === undefined) connection.closeSoon();
+      else connection.refuseSoon();
+    }
     await Promise.all([closed, ...[...connections].map((connection) => connection.closed)]);
     timeout.cancel();
     server.close();

@@ -8,6 +8,8 @@ import { ObjectId } from "../../bson/types.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { openPort } from "../open-port.ts";
+import type { OpenPort } from "../open-port.ts";
 import { Topology } from "./topology.ts";
 import { HEADER_BYTES } from "./wire/message-reader.ts";
 
@@ -41,14 +43,20 @@ test("Topology.afterChange() waits for another version, but at most a second", a
   assert.equal(new Topology({ ...parts, isFollower: true, cluster: () => view }).state, "other");
 });
 
+/** As the ports of a node, it does not wait for connections when its listener closes. */
+const nodePort: OpenPort = async (address, acceptor) => {
+  const opened = await openPort(address, acceptor);
+  return { ...opened, close: async () => void opened.close() };
+};
+
 async function connectTo(t: TestContext, cluster?: () => ClusterView) {
-  const fixture = await mongoFixture({ cluster });
+  const fixture = await mongoFixture({ cluster, openPort: nodePort });
   const socket = fixture.connect();
   t.after(() => {
     socket.close();
     return fixture.close();
   });
-  return { socket, server: fixture.server };
+  return { socket, server: fixture.server, close: fixture.close };
 }
 
 test("hello streams the changes of a node to a client that allows it", async (t) => {
@@ -69,6 +77,20 @@ test("hello streams the changes of a node to a client that allows it", async (t)
   view = viewOf("leading");
   assert.deepEqual(await next(), [MORE_TO_COME, true]);
   assert.ok(server.clients.all.every((client) => !client.isBlocked(false)));
+});
+
+test("a node that has closed its listener refuses commands with retryable errors", async (t) => {
+  const { socket, server, close } = await connectTo(t, () => viewOf("leading"));
+  await socket.ask({ ping: 1 });
+  const clock = new SimulatedClock();
+  t.mock.method(server.clock, "after", clock.after.bind(clock));
+  await close();
+  const write = await socket.ask({ insert: "c", documents: [], txnNumber: 1n });
+  assert.deepEqual([write?.["code"], write?.["errorLabels"]], [91, ["RetryableWriteError"]]);
+  const more = await socket.ask({ getMore: 1n, collection: "c" });
+  assert.deepEqual(more?.["errorLabels"], ["ResumableChangeStreamError"]);
+  await clock.advance(1_000);
+  assert.equal(await socket.message(), undefined);
 });
 
 test("hello of a single server has no topologyVersion, so drivers poll", async (t) => {
