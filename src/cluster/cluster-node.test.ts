@@ -80,6 +80,24 @@ test("ClusterNode follows with what the leader wrote, and says how far it is", a
   await untilSettled(clock, second.close());
 });
 
+test("ClusterNode.retire() hands over, and the node follows without leading again", async () => {
+  const world = new World();
+  const first = await world.start("a");
+  await clock.advance(2_000);
+  const second = await world.start("b");
+  await clock.advance(1_000);
+  assert.equal(await untilSettled(clock, first.retire()), true);
+  assert.equal(first.leader, "b");
+  await clock.advance(300);
+  assert.deepEqual([first.role, second.answers], ["following", true]);
+  assert.equal(await first.retire(), false);
+  await assert.rejects(untilSettled(clock, second.transfer("a")), /Node a is stopping/);
+  await untilSettled(clock, second.close());
+  await clock.advance(10_000);
+  assert.equal(first.role, "following");
+  await untilSettled(clock, first.close());
+});
+
 test("a node that cannot lead leaves it to others", async () => {
   const world = new World();
   const errors: string[] = [];

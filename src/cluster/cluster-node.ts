@@ -85,6 +85,10 @@ export class ClusterNode {
   #next: string | undefined;
   #stopPassingOn: (() => void) | undefined;
   #isClosed = false;
+  /** It is closed, or about to be: it does not lead again. */
+  #isRetired = false;
+  /** From a takeover until the lease is given back. */
+  #term: Promise<void> | undefined;
   readonly #servers: FollowServers;
   readonly #disk: DiskWatch;
   readonly #backOff: TakeoverBackOff;
@@ -259,8 +263,18 @@ export class ClusterNode {
     throw new CronosError("UNAVAILABLE", `Node ${this.#options.name} ${state}`);
   }
 
+  /** Before close(): hands over, and only follows from then on. False: it did not lead. */
+  async retire(): Promise<boolean> {
+    this.#isRetired = true;
+    if (this.#term === undefined) return false;
+    this.#interrupt();
+    await this.#term.catch(() => undefined);
+    return true;
+  }
+
   /** Ends in order: another node can lead at once. */
   async close(): Promise<void> {
+    this.#isRetired = true;
     this.#isClosed = true;
     this.#interrupt();
     await this.#running;
@@ -327,7 +341,7 @@ export class ClusterNode {
       if (restS > 0) return `it has just failed to take over, and may try again in ${restS} s`;
       return `it is ${this.#role}, at record ${this.index} of ${index}`;
     };
-    const isClosed = (): boolean => this.#isClosed;
+    const isClosed = (): boolean => this.#isRetired;
     await untilReady({ clock, name, timeoutMs: this.#timeoutMs, obstacle, isClosed });
     // A takeover would have to wait for it.
     await this.#following.follower?.idle();
@@ -338,7 +352,8 @@ export class ClusterNode {
       try {
         if (this.#rows.mustCopy) await this.#copy();
         else await this.#follow();
-        if (this.#isElected) await this.#lead();
+        if (!this.#isElected) continue;
+        await (this.#term = this.#lead().finally(() => (this.#term = undefined)));
       } catch (error) {
         await this.#failed(toCronosError(error));
       }
@@ -396,7 +411,7 @@ export class ClusterNode {
     const { epoch } = this.#lease.claim;
     try {
       // Lost already, while the follower ended.
-      if (this.#isClosed || !this.#lease.isOurs) return;
+      if (this.#isRetired || !this.#lease.isOurs) return;
       const { clock, random } = this.#options;
       const stream = this.#room.watch(this.#options.log);
       const onEnd = (): void => this.#interrupt();
@@ -412,7 +427,7 @@ export class ClusterNode {
         othersNeedFrom: () => logIndex(this.#holds.oldest(this.#members.neededFrom - 1) + 1),
       });
       this.#backOff.succeeded();
-      if (!this.#isClosed) this.#become("leading");
+      if (!this.#isRetired) this.#become("leading");
       await ended;
     } catch (error) {
       const { epochInLog } = toCronosError(error).details;
@@ -428,7 +443,7 @@ export class ClusterNode {
     const { clock } = this.#options;
     const [leader, log] = [this.#leader, this.#log];
     // In order, what is on its way is answered first. Else another node may lead already.
-    const isInOrder = (this.#isClosed || this.#next !== undefined) && this.#lease.isHeld;
+    const isInOrder = (this.#isRetired || this.#next !== undefined) && this.#lease.isHeld;
     if (!isInOrder) this.#lease.end();
     else if (leader !== undefined && this.#next === undefined) {
       this.#next = await this.#findNext().catch(() => undefined);
@@ -503,7 +518,7 @@ export class ClusterNode {
   }
 
   #persist(): void {
-    const isEnding = this.#isClosed || this.#next !== undefined;
+    const isEnding = this.#isRetired || this.#next !== undefined;
     if (isEnding || this.#disk.isFull) return;
     const owner = this.#role === "leading" ? this.#leader : this.#following.follower;
     this.#rows.persist(this.index, owner);
@@ -562,7 +577,7 @@ export class ClusterNode {
   }
 
   get #mayLead(): boolean {
-    const isFree = this.#role === "following" && !this.#isClosed && !this.#isElected;
+    const isFree = this.#role === "following" && !this.#isRetired && !this.#isElected;
     return isFree && this.#rows.isChecked && this.#backOff.leftMs === 0;
   }
 }

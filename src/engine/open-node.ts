@@ -99,6 +99,8 @@ export interface OpenNode {
   holdLogOf(shard: number, after?: number): Promise<HeldLog>;
   /** Connections to other nodes. */
   readonly streams: NodeStreams;
+  /** See ClusterNode.retire(). */
+  retire(): Promise<boolean>;
   /** Ends in order; another node can lead at once. */
   close(): Promise<void>;
 }
@@ -161,7 +163,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     const process = processOf(node, connection, options);
     const stop = stopOf(node, { connection, streams, process }, options);
     closers.push(...stop.closers);
-    return opened(node, { close, streams, process, connection }, options);
+    return opened(node, { close, retire: stop.retire, streams, process, connection }, options);
   } catch (error) {
     await close();
     throw error;
@@ -190,7 +192,7 @@ function filesOf(
   };
 }
 
-interface OpenedParts extends Pick<OpenNode, "close" | "streams" | "process"> {
+interface OpenedParts extends Pick<OpenNode, "close" | "retire" | "streams" | "process"> {
   readonly connection: NodeConnection;
 }
 
@@ -251,7 +253,7 @@ function stopOf(
     process?.close();
   };
   const closers = [end, () => node.close(), () => streams.finish(), begin];
-  return { closers };
+  return { closers, retire: () => begin().then(() => node.retire()) };
 }
 
 function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {

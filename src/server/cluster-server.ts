@@ -12,6 +12,7 @@ import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open-node.ts";
 import { processesNeeded } from "../engine/shards/plan.ts";
+import { sleep, within } from "../log/jetstream/sleep.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import { alone } from "../protocols/http/route.ts";
@@ -30,6 +31,9 @@ type Follow = NonNullable<OpenNodeOptions["follow"]>;
 const pausedText =
   "Node answers nothing: its lease was not renewed in time. The NATS servers are away or late";
 const cutOffText = "This node is cut off from the cluster: use another node";
+
+/** For clients that connected during the hand-over, to send their requests and get the answers. */
+const LAST_CLIENTS_MS = 250;
 
 export interface ClusterServerOptions {
   readonly config: ServerConfig;
@@ -64,6 +68,7 @@ export class ClusterServer {
   #isReady = false;
   #isStopping = false;
   #isCutOff = false;
+  #onFollowing: () => void = () => {};
 
   private constructor(options: ClusterServerOptions, ports: NodePorts) {
     this.#options = options;
@@ -85,7 +90,7 @@ export class ClusterServer {
       node: this.#node,
       cluster: this.#cluster,
       waitMs: leaderWaitMs(options.cluster.deadlines),
-      refusal: () => (this.#isCutOff ? cutOffText : undefined),
+      refusal: () => this.#refusal(),
     });
   }
 
@@ -106,11 +111,30 @@ export class ClusterServer {
   async stop(): Promise<void> {
     this.#isStopping = true;
     const node = await this.#node;
+    const backupsStopped = this.#backups.stop();
+    await this.#handOver(node);
     const closed = this.#ports.close();
-    await Promise.all([this.#backups.stop(), node.close()]);
+    await Promise.all([backupsStopped, node.close()]);
     // A client that does not close its end would keep the port.
     this.#ports.dropConnections();
     await closed;
+  }
+
+  /**
+   * The ports stay open meanwhile: clients take this node for the leader until another one leads,
+   * and MongoDB's drivers do not repeat an operation whose connection is refused.
+   */
+  async #handOver(node: OpenNode): Promise<void> {
+    const { clock } = this.#options.parts;
+    const following = new Promise<void>((resolve) => (this.#onFollowing = resolve));
+    if (!(await node.retire()) || node.leader === undefined) return;
+    await within(clock, this.#options.cluster.deadlines.timeoutMs, following);
+    await sleep(clock, LAST_CLIENTS_MS);
+  }
+
+  #refusal(): string | undefined {
+    if (this.#isCutOff) return cutOffText;
+    return this.#isStopping ? "This node is stopping, and no node leads" : undefined;
   }
 
   readonly #cluster = (): ClusterView => {
@@ -222,6 +246,7 @@ export class ClusterServer {
     const stopFollowing = shards?.follow(must(engine));
     if (shards === undefined && isPartial()) parts.log.warn({}, this.#noProcesses().message);
     this.#ready(server);
+    this.#onFollowing();
     return {
       close: () => {
         stopFollowing?.();

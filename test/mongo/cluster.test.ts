@@ -20,7 +20,9 @@ test("clients go on with the next node that leads, and any node takes commands",
     },
   });
   const clients: MongoClient[] = [];
+  const over = new AbortController();
   t.after(async () => {
+    over.abort();
     // A client that is closed after its servers looks for one until its timeout.
     await Promise.all(clients.map((each) => each.close()));
     await cluster.close();
@@ -66,4 +68,25 @@ test("clients go on with the next node that leads, and any node takes commands",
   // The next leader knows what was done.
   assert.equal((await client.db("shop").command(increase, { session }))["n"], 1);
   assert.deepEqual(await items.find().toArray(), [{ _id: 1, count: 1 }, { _id: 2 }]);
+
+  // With the default heartbeat of 10 s only the streamed hello reports the hand-over.
+  const plain = new MongoClient(`mongodb://${[...addresses.values()].join(",")}/?replicaSet=rs0`);
+  clients.push(plain);
+  const second = await cluster.leader();
+  const [last] = cluster.followers(second);
+  const counters = plain.db("shop").collection<{ _id: number; count: number }>("counters");
+  let count = 0;
+  const writing = Promise.all(Array.from({ length: 4 }, async () => {
+    for (; !over.signal.aborted; count++) {
+      await counters.updateOne({ _id: 1 }, { $inc: { count: 1 } }, { upsert: true });
+    }
+  }));
+  await Promise.race([writing, cluster.until(() => count > 10)]);
+  const stopping = second.stop().finally(() => over.abort());
+  const isRefused = () => second.connect().then((each) => void each.close(), () => true);
+  await Promise.race([writing, cluster.until(isRefused)]);
+  assert.equal((await last?.view())?.leader, last?.name, "The ports close after the hand-over");
+  const [{ code, stderr }] = await Promise.all([stopping, writing]);
+  assert.equal(code, 0, stderr);
+  assert.deepEqual(await counters.findOne(), { _id: 1, count });
 });
