@@ -3,7 +3,8 @@
  * so the server waits; leaving a loop cancels the call.
  */
 import { once } from "node:events";
-import type { ClientReadableStream } from "@grpc/grpc-js";
+import type { ClientReadableStream, Metadata } from "@grpc/grpc-js";
+import { isCronosError } from "../base/errors.ts";
 import { interrupted } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
@@ -14,6 +15,7 @@ import type {
 import type { SourceQuery } from "../engine/series/statements/series-api.ts";
 import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
 import { eventOf, itemOf, queryMessage } from "../protocols/grpc/messages/series-messages.ts";
+import { startTokenMetadata } from "../protocols/grpc/messages/series-messages.ts";
 import type {
   QuerySeriesPartMessage,
   StreamSeriesPartMessage,
@@ -52,47 +54,66 @@ async function* runQuery(
   }
 }
 
-async function openStream(
-  calls: RemoteCalls,
-  { token = "", ...query }: SourceStream,
-): Promise<AsyncIterableIterator<SourceItem, undefined>> {
-  const request = { query: queryMessage(query), token };
-  const stream = calls.read("DataService", "StreamSeries", request);
-  const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
-  // Listens from now on, so that an error between two reads is not lost.
-  const first = parts.next();
-  first.catch(() => {});
-  try {
-    await once(stream, "metadata");
-  } catch (failure) {
-    throw errorOfFailure(failure);
-  }
-  return itemsOf(stream, parts, first);
+/** One call of StreamSeries. */
+interface StreamCall {
+  readonly stream: ClientReadableStream<object>;
+  /** Resolves with the token of its start; "" from a server of an earlier release. */
+  readonly opened: Promise<string>;
+  next(): Promise<IteratorResult<object>>;
 }
 
-function itemsOf(
-  stream: ClientReadableStream<object>,
-  parts: AsyncIterator<object>,
-  first: Promise<IteratorResult<object>>,
-): AsyncIterableIterator<SourceItem, undefined> {
-  let next: Promise<IteratorResult<object>> | undefined = first;
+function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream): StreamCall {
+  const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
+  const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
+  // Listens from now on, so that an error between two reads is not lost.
+  const early = [parts.next()];
+  early[0]?.catch(() => {});
+  const opened = once(stream, "metadata").then(([metadata]) => {
+    return String((metadata as Metadata).get(startTokenMetadata)[0] ?? token);
+  });
+  opened.catch(() => {});
+  return { stream, opened, next: () => early.pop() ?? parts.next() };
+}
+
+/** When the server is lost, the stream continues behind its last token, if calls are retried. */
+async function openStream(
+  calls: RemoteCalls,
+  request: SourceStream,
+): Promise<AsyncIterableIterator<SourceItem, undefined>> {
+  let call = callStream(calls, request);
+  let token = await call.opened.catch((failure: unknown) => {
+    throw errorOfFailure(failure);
+  });
+  const retries = calls.retries();
   let hasLeft = false;
-  const iterator: AsyncIterableIterator<SourceItem, undefined> = {
-    next: async () => {
-      const asked = next ?? parts.next();
-      next = undefined;
+  const reopen = (): void => {
+    call = callStream(calls, { ...request, token });
+    call.opened.then(() => retries.answered(), () => undefined);
+  };
+  const next = async (): Promise<IteratorResult<SourceItem, undefined>> => {
+    for (;;) {
+      const asked = call;
+      if (hasLeft) break;
       try {
-        const { done, value } = await asked;
-        if (done === true || hasLeft) return { done: true, value: undefined };
-        return { done: false, value: itemOf(value as StreamSeriesPartMessage) };
+        const { done, value } = await asked.next();
+        if (done === true || hasLeft) break;
+        const item = itemOf(value as StreamSeriesPartMessage);
+        token = item.token;
+        return { done: false, value: item };
       } catch (failure) {
-        if (hasLeft) return { done: true, value: undefined };
-        throw errorOfFailure(failure);
+        if (hasLeft) break;
+        const error = errorOfFailure(failure);
+        if (token === "" || !isCronosError(error) || !(await retries.again(error))) throw error;
+        if (call === asked && !hasLeft) reopen();
       }
-    },
+    }
+    return { done: true, value: undefined };
+  };
+  const iterator: AsyncIterableIterator<SourceItem, undefined> = {
+    next,
     return: async () => {
       hasLeft = true;
-      stream.cancel();
+      call.stream.cancel();
       return { done: true, value: undefined };
     },
     [Symbol.asyncIterator]: () => iterator,

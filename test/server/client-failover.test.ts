@@ -169,6 +169,21 @@ cases.set("a watch of documents goes on behind its last change", async (_t, clus
   await changes.return?.();
 });
 
+cases.set("a stream of time series goes on, also before its first item", async (_t, cluster) => {
+  await using db = await connect(cluster.turns.addresses, patience);
+  const series = db.series("streamed");
+  await series.createDatabase();
+  const stream = await series.stream<{ time: number; v: number }>("SELECT v FROM m");
+  for (let v = 1; v <= signals.length; v++) {
+    await cluster.failover();
+    // The stream is opened again only when it is read, so it has to catch up.
+    await until(() => series.write(`m v=${v} ${v}000000`).then(() => true, () => false));
+    const { value } = await stream.next();
+    assert.deepEqual(value?.kind === "rows" ? value.rows : value, [{ time: v, v }]);
+  }
+  await stream.return?.();
+});
+
 cases.set("transactions are applied once each", async (_t, { turns, failover }) => {
   await using db = await connect(turns.addresses, patience);
   let done = 0;

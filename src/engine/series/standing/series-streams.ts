@@ -72,6 +72,8 @@ interface SharedStatement {
 export interface OpenedStream extends AsyncIterableIterator<StreamItem> {
   /** What is probably a mistake in a new stream, such as names that there are not. */
   readonly warnings: () => readonly string[];
+  /** Continues the stream for a client that has received no item yet. */
+  readonly startToken: string;
 }
 
 type SharedRows = WeakMap<readonly WriteBatch[], Promise<readonly SeriesChunk[]>>;
@@ -138,7 +140,9 @@ export class SeriesStreams {
     });
     // Who continues a stream was told when it was new.
     const warnings = token === undefined ? shared.warnings : () => [];
-    const stream: OpenedStream = Object.assign(iterator, { warnings });
+    const startIndex = Math.max(this.#options.shard.durableIndex, completeAfter);
+    const startToken = request.token ?? `${startIndex}-${BigInt(clock.now()) * 1_000_000n}`;
+    const stream: OpenedStream = Object.assign(iterator, { warnings, startToken });
     this.#open.set(stream, open);
     this.#resume.begin();
     this.#watchLags();

@@ -126,3 +126,6 @@ function cellOf(message: DataValueMessage): Cell {
 function isList(value: object): value is readonly DataValue[] {
   return Array.isArray(value);
 }
+
+/** In the headers of StreamSeries: the token that continues a stream without items so far. */
+export const startTokenMetadata = "cronos-start-token";

@@ -19,6 +19,7 @@ import { admitIn } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LiveCalls } from "./live-calls.ts";
 import { eventMessage, itemMessage, queryOf } from "../messages/series-messages.ts";
+import { startTokenMetadata } from "../messages/series-messages.ts";
 import type {
   QuerySeriesRequest,
   StreamSeriesRequest,
@@ -125,7 +126,9 @@ async function* streamParts(
   const items = whileAllowed(opened, { check, onChange });
   // There may be no rows for hours, but the client can cancel at any time.
   signal.addEventListener("abort", () => void items.return?.());
-  call.sendMetadata(new Metadata());
+  const metadata = new Metadata();
+  metadata.set(startTokenMetadata, opened.startToken);
+  call.sendMetadata(metadata);
   for await (const item of items) yield itemMessage(item);
   return undefined;
 }
