@@ -104,6 +104,15 @@ test("remote ZMapApi.watch ends with a change, and with its signal", async (t) =
   await assert.rejects(stopped, RangeError);
 });
 
+test("WatchMap ends at once if the value is not the known one", async (t) => {
+  const { remote, caller } = await serveDatabase(t);
+  await remote.zmap().set("k", "new");
+  const [old, empty] = [{ bytes: Buffer.from("old") }, { bytes: Buffer.alloc(0) }];
+  for (const [key, known] of [["k", {}], ["k", old], ["none", empty]] as const) {
+    await caller.call("DataService", "WatchMap", { key: Buffer.from(key), known });
+  }
+});
+
 test("remote operations tell wrong arguments, and transact() must wait for them", async (t) => {
   const { remote, caller } = await serveDatabase(t);
   await remote.keys.hash.set("h", { a: "1" });

@@ -11,6 +11,7 @@ import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.t
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
+import { watchMap } from "./watch-map.ts";
 
 /**
  * Runs an operation of the table in a namespace. The caller says what the table says the answer is.
@@ -18,7 +19,7 @@ import type { RemoteCalls } from "./remote-calls.ts";
 type Call = <Answer>(operation: string, ...args: readonly DataValue[]) => Promise<Answer>;
 
 /** Where the calls go: to the server, each as a transaction of its own, or into a transaction. */
-type Calls = Pick<RemoteCalls, "call">;
+type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
 
 /** Stands for the user's home namespace, which is "global" unless a rule changes it. */
 export const homeNamespace = "";
@@ -114,8 +115,8 @@ function remoteZMap(
     f64: numbers(call, "zmap.f64", (value: number) => value),
     d128: numbers(call, "zmap.d128", (value: string | number | bigint) => textOfNumber(value)),
     watch: async (key: Bytes, { signal } = {}) => {
-      const request = { namespace: name, key: typeof key === "string" ? Buffer.from(key) : key };
-      await calls.call("DataService", "WatchMap", request, { signal });
+      const bytes = typeof key === "string" ? Buffer.from(key) : key;
+      await watchMap(calls, { namespace: name, key: bytes }, signal);
     },
   };
 }

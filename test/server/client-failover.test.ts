@@ -169,6 +169,23 @@ cases.set("a watch of documents goes on behind its last change", async (_t, clus
   await changes.return?.();
 });
 
+cases.set("zmap.watch() goes on, and sees what changed meanwhile", async (_t, cluster) => {
+  await using db = await connect(cluster.turns.addresses, patience);
+  const zmap = db.zmap();
+  let isChanged = false;
+  const quiet = zmap.watch("quiet").then(() => (isChanged = true));
+  for (const round of signals.keys()) {
+    const changed = zmap.watch("busy");
+    await zmap.get("busy");
+    const set = () => zmap.set("busy", String(round)).then(() => true, () => false);
+    await cluster.failover({ meanwhile: () => until(set) });
+    await changed;
+  }
+  assert.equal(isChanged, false);
+  await zmap.set("quiet", "over");
+  await quiet;
+});
+
 cases.set("a stream of time series goes on, also before its first item", async (_t, cluster) => {
   await using db = await connect(cluster.turns.addresses, patience);
   const series = db.series("streamed");

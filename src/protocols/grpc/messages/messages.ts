@@ -539,6 +539,7 @@ export interface DataFieldsMessage {
 export interface WatchMapRequest {
   readonly namespace: string;
   readonly key: Uint8Array;
+  readonly known: DataValueMessage | null;
 }
 
 export type WatchMapResponse = Readonly<Record<string, never>>;

@@ -24,6 +24,7 @@ import { unary } from "./unary.ts";
 export interface WatchMapRequest {
   readonly namespace: string;
   readonly key: Uint8Array;
+  readonly known?: DataValueMessage | null;
 }
 
 export function dataServiceHandlers(
@@ -63,17 +64,22 @@ const zwatch: DataOperation = {
   run: async () => undefined,
 };
 
+const zget = findOperation("zmap.get");
+
 /** A watch ends with a change, with the client, or with the server. */
 function watchHandler(
   engine: GrpcEngine & { readonly data: DataDatabase },
   live: LiveCalls,
 ): handleUnaryCall<WatchMapRequest, object> {
   return (call, callback) => {
+    const { key, known = null } = call.request;
     let namespace: string;
     try {
       const account = callerOf(engine, call);
       namespace = namespaceOf(call.request, account);
-      checkData(account, zwatch, { values: [call.request.key], namespace });
+      checkData(account, zwatch, { values: [key], namespace });
+      // The comparison reveals the value.
+      if (known !== null) checkData(account, zget, { values: [key], namespace });
     } catch (thrown) {
       callback(statusOf(thrown));
       return;
@@ -82,12 +88,24 @@ function watchHandler(
     const forget = live.add((reason) => end.abort(new CronosError("UNAVAILABLE", reason)));
     call.once("cancelled", () => end.abort(new CronosError("CLOSED", "Watch was cancelled")));
     const { zmap } = engine.data.namespace(namespace);
-    zmap
-      .watch(call.request.key, { signal: end.signal })
+    const changed = zmap.watch(key, { signal: end.signal });
+    // Read after the watch has begun, so no change falls between the two.
+    const compared = async (): Promise<void> => {
+      if (known === null || isSame(await zmap.get(key), known)) await changed;
+    };
+    Promise.race([changed, compared()])
       .then(
         () => callback(null, {}),
         (thrown: unknown) => callback(statusOf(thrown)),
       )
-      .finally(forget);
+      .finally(() => {
+        forget();
+        end.abort(new CronosError("CLOSED", "Watch has ended"));
+      });
   };
+}
+
+function isSame(value: Uint8Array | undefined, { bytes }: DataValueMessage): boolean {
+  if (value === undefined || bytes === undefined) return value === bytes;
+  return Buffer.compare(value, bytes) === 0;
 }

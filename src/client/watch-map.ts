@@ -1,0 +1,36 @@
+/**
+ * zmap.watch() over the network. A client that retries calls reads the value first and sends it
+ * along, so that the next server can tell whether it has changed during a failover.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { isCronosError } from "../base/errors.ts";
+import { encodeData } from "../protocols/grpc/messages/data-values.ts";
+import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
+import type { RemoteCalls } from "./remote-calls.ts";
+import { isServerLost } from "./retries.ts";
+
+export async function watchMap(
+  calls: Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>,
+  { namespace, key }: { readonly namespace: string; readonly key: Uint8Array },
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const get = { operation: "zmap.get", namespace, arguments: [encodeData(key)] };
+  const read = () => calls.call<DataValueMessage>("DataService", "Call", get, { signal });
+  const known = (calls.retryMs ?? 0) > 0 ? await read().catch(unlessDenied) : undefined;
+  for (;;) {
+    try {
+      await calls.call("DataService", "WatchMap", { namespace, key, known }, { signal });
+      return;
+    } catch (error) {
+      if (known === undefined || !isCronosError(error) || !isServerLost(error)) throw error;
+    }
+    // The read waits for a server, and ends the loop if there is none within retryMs.
+    if (!isDeepStrictEqual(await read(), known)) return;
+  }
+}
+
+/** A user may be allowed to watch a key, but not to read it. */
+function unlessDenied(error: unknown): undefined {
+  if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
+  return undefined;
+}
