@@ -76,6 +76,21 @@ test("forwardRequests() asks the leader about a session while this node is behin
   assert.equal(((await answer.json()) as { readonly expiresAt?: number }).expiresAt, expiresAt);
 });
 
+test("a follower catches up before it takes a session for unknown", async (t) => {
+  const { http, old, state } = await followingServer(t);
+  const { token } = await old.users.logins.begin("default", undefined);
+  const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
+  const find = old.users.logins.find.bind(old.users.logins);
+  const { mock } = t.mock.method(old.users.logins, "find", (_: string) => find("not there yet"));
+  state.catchUp = async () => {
+    mock.mockImplementation(find);
+    return true;
+  };
+  assert.equal((await fetch(`${http}/api/v1/cluster`, { headers })).status, 200);
+  const found = mock.calls.slice(0, 2).map(({ result }) => result !== undefined);
+  assert.deepEqual(found, [false, true]);
+});
+
 test("withoutStale() takes out that parameter and no other", () => {
   const urls = {
     "/query?stale=true": "/query",

@@ -153,8 +153,10 @@ async function findLogin(
       if (login !== undefined) return login;
     }
     if (leader === undefined || waits === LOGIN_WAITS_MAX) return undefined;
-    await new Promise<void>((resolve) => void clock.after(LOGIN_WAIT_MS, resolve));
-    leader.refresh("keys");
+    // A busy node may be further behind than these waits are long.
+    if (waits === 0) await leader.catchUp();
+    else await new Promise<void>((resolve) => void clock.after(LOGIN_WAIT_MS, resolve));
+    leader.refresh(waits === 0 ? "logins" : "keys");
   }
 }
 
