@@ -182,9 +182,9 @@ export interface Stats { topics: number; subscriptions: number; schedules: numbe
     standingQueryLagMsMax: number; standingQueriesFailing: number }
 
 export interface Cluster { node: string; leader?: string | undefined; epoch: number;
-    leaseAgeMs: number; nodes: readonly ({ name: string; role: string; index: number;
-    recordsBehind: number; lagMs: number; isFull: boolean; addresses: { grpc?: string | undefined;
-    http?: string | undefined; resp?: string | undefined } })[] }
+    leaseAgeMs: number; differing?: readonly string[] | undefined; nodes: readonly ({ name: string;
+    role: string; index: number; recordsBehind: number; lagMs: number; isFull: boolean; addresses: {
+    grpc?: string | undefined; http?: string | undefined; resp?: string | undefined } })[] }
 
 export interface ClusterBrokers { servers: readonly ({ address: string;
     version?: string | undefined; problem?: string | undefined })[]; streams: readonly ({

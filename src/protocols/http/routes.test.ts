@@ -105,6 +105,7 @@ const samples: Readonly<Record<string, Sample>> = {
   getCluster: {},
   getClusterBrokers: {},
   transferLeadership: {},
+  verifyReplicas: {},
   getShards: {},
   addShards: {},
   drainShards: { body: { shard: 1 } },
@@ -193,6 +194,8 @@ async function backend() {
   await engine.documents.createIndexes(place.session, "b", [{ key }]);
   const notReady = () => undefined;
   const transfer = async () => "n2";
+  const verify = async () => ({ rows: 1, differing: ["n2"], notCompared: [], next: "0:ff" });
+  const cluster = { transfer, verify };
   const backup = async () => Readable.from([Buffer.from("all")]);
   await engine.events.publish({ topic: "orders", id: "new", payload: "xy", meta: { a: "b" } });
   const { monitors, webhooks, users } = engine;
@@ -206,7 +209,7 @@ async function backend() {
   const shards = { status, change: async () => {} };
   const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
   const queries = engine.queries.registry;
-  const own = { clock, notReady, metrics, transfer, backup, monitors, commands, server: control };
+  const own = { ...cluster, clock, notReady, metrics, backup, monitors, commands, server: control };
   return { events, encoded: events, stats: events, queries, ...parts, ...own };
 }
 
