@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
 import { isConnectionFailure, withoutEmptyNote } from "../protocols/grpc/messages/grpc-status.ts";
 
-/** What the library tells the waiting calls when ServerChannel gives up a connection attempt. */
+/** The library's error for the waiting calls when ServerChannel gives up a connection attempt. */
 const givenUp = "Channel closed before call started";
 
 /** Adds the address to a failure of the connection. Errors of the database stay as they are. */

@@ -77,8 +77,8 @@ export class ReplicaCheck {
   tick(): void {
     const { clock, members, rows } = this.#parts;
     if (rows() === undefined) {
-      const told = members.live.find(({ role }) => role === "leading")?.differing;
-      if (told !== undefined) this.#differing = new Set(told);
+      const found = members.live.find(({ role }) => role === "leading")?.differing;
+      if (found !== undefined) this.#differing = new Set(found);
       this.#pass = { next: "" };
       this.#rangeAt = clock.monotonic() + RANGE_EVERY_MS;
     } else if (clock.monotonic() >= this.#rangeAt) {

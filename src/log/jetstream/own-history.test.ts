@@ -34,7 +34,7 @@ async function afterLoss() {
 }
 
 for (const later of [[], ["x"], ["x", "y"]]) {
-  test(`a lost record is told from a kept one after ${later.length} other records`, async () => {
+  test(`a lost record is detected after ${later.length} other records`, async () => {
     const { kept, lost, has, write } = await afterLoss();
     assert.deepEqual([await has(kept), await has(lost)], [true, false]);
     await write(later, kept);

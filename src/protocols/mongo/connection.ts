@@ -7,8 +7,8 @@
  *   any ── protocol error, shutdown ──> closing (answers are sent) ──> closed
  *
  * On a node that follows, hello is answered here. With the first other command the connection goes
- * on at the node that leads. A hello that waits for changes (topology.ts) is answered again and
- * again if the client allows that.
+ * on at the node that leads. A hello that waits for changes (topology.ts) is answered repeatedly
+ * if the client allows that.
  *
  * Bounds: a message (MESSAGE_BYTES_MAX, less before the login), all that are being received
  * (InputRoom), what waits behind a command (INPUT_WAITING_BYTES), and answers that the client does
