@@ -54,7 +54,7 @@ import type { BodyConfig } from "./read-body.ts";
 import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
-import { alone, isEventStream, isInNamespace, noBrokers } from "./route.ts";
+import { alone, isEventStream, isInNamespace, noBrokers, refuseAlone } from "./route.ts";
 import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
@@ -356,7 +356,7 @@ function guarded(
 ): HttpBackend {
   const backend: HttpBackend = { ...given, caller: { account, namespace } };
   if (account === undefined || account.access.isUnrestricted) return backend;
-  const { stats, backup, verify } = backend;
+  const { stats, backup } = backend;
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
   const encoded = guardedEvents(backend.encoded, whose);
@@ -383,12 +383,10 @@ function guarded(
       requireAccess(account, adminRequest("failover"));
       return backend.transfer?.(to) ?? "";
     },
-    ...(verify && {
-      verify: async (after) => {
-        requireAccess(account, adminRequest("failover"));
-        return verify(after);
-      },
-    }),
+    verify: async (after) => {
+      requireAccess(account, adminRequest("failover"));
+      return (backend.verify ?? refuseAlone)(after);
+    },
     ...(backup && {
       backup: async (since) => {
         requireAccess(account, adminRequest("bgsave"));

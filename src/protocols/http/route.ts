@@ -4,6 +4,7 @@
  *
  * Paths are written as in OpenAPI: /api/v1/topics/{topic}.
  */
+import { CronosError } from "../../base/errors.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
 import type { KeyOperations } from "../../engine/auth/guarded-series-keys.ts";
@@ -246,4 +247,9 @@ export function json<T>(description: string, schema: Schema<T>): RouteResponse {
 /** Answers 200 with the object as JSON. */
 export function ok(body: object): RouteAnswer {
   return { status: 200, body };
+}
+
+/** For routes that need a cluster. */
+export function refuseAlone(): never {
+  throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
 }

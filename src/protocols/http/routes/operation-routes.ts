@@ -6,7 +6,7 @@ import type { EngineStats } from "../../../engine/metrics.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
-import { alone, json, noBrokers, ok, route } from "../route.ts";
+import { alone, json, noBrokers, ok, refuseAlone, route } from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
 import { LentBody } from "../lent-body.ts";
@@ -229,9 +229,7 @@ const transfer = route({
   isBodyOptional: true,
   responses: { 200: json("The node that leads now", object({ leader: string() })) },
   async handle({ body }, backend) {
-    if (backend.transfer === undefined) {
-      throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
-    }
+    if (backend.transfer === undefined) return refuseAlone();
     return ok({ leader: await backend.transfer(body.to) });
   },
 });
@@ -256,10 +254,7 @@ const verify = route({
     ),
   },
   async handle({ body }, backend) {
-    if (backend.verify === undefined) {
-      throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
-    }
-    return ok(await backend.verify(body.after));
+    return ok(await (backend.verify ?? refuseAlone)(body.after));
   },
 });
 
