@@ -111,13 +111,6 @@ groups:
         annotations:
           summary: "No node of {{ $labels.job }} leads"
           description: "Nothing is answered. cronosdb cluster status shows the nodes and the NATS servers."
-      - alert: CronosDBReplicasDiffer
-        expr: max by (job) (cronosdb_cluster_nodes_differing) > 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "The nodes of {{ $labels.job }} do not all have the same data"
-          description: "cronosdb cluster status names the node. See Emergencies in docs/cluster.md."
       - alert: CronosDBNodeMissing
         expr: cronosdb_cluster_nodes < max_over_time(cronosdb_cluster_nodes[1h])
         for: 5m
@@ -125,6 +118,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hears fewer nodes than before"
           description: "cronosdb cluster status shows which one is gone."
+      - alert: CronosDBReplicasDiffer
+        expr: max by (job) (cronosdb_cluster_nodes_differing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The nodes of {{ $labels.job }} do not all have the same data"
+          description: "cronosdb cluster status names the node. See Emergencies in docs/cluster.md."
       - alert: CronosDBFollowerBehind
         expr: cronosdb_cluster_lag_seconds > 30
         for: 5m
