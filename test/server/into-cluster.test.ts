@@ -21,23 +21,28 @@ interface Place {
   readonly flags: (node: string) => string[];
 }
 
+/** Those of the test that runs. */
+const servers: ServerProcess[] = [];
+
 async function makePlace(t: TestContext): Promise<Place | undefined> {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return undefined;
   const nats = await openNatsAccount(program);
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-into-"));
   t.after(async () => {
+    // First, because a node that runs goes on writing to its directory.
+    await Promise.all(servers.splice(0).map((server) => server.stop("SIGKILL")));
     await nats.stop();
     await rm(directory, { recursive: true, force: true });
   });
-  const servers = ["--cluster", nats.addresses.join(",")];
-  const flags = (node: string) => [...servers, "--node-id", node, ...steadyFlags];
+  const cluster = ["--cluster", nats.addresses.join(",")];
+  const flags = (node: string) => [...cluster, "--node-id", node, ...steadyFlags];
   return { at: (name) => join(directory, name), flags };
 }
 
-async function serve(t: TestContext, dataDir: string, flags: string[] = []) {
+async function serve(dataDir: string, flags: string[] = []) {
   const server = await ServerProcess.start(dataDir, flags);
-  t.after(() => server.stop("SIGKILL"));
+  servers.push(server);
   return server;
 }
 
@@ -126,14 +131,14 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   const place = await makePlace(t);
   if (place === undefined) return;
   const { at, flags } = place;
-  const alone = await serve(t, at("d1"), ["--memtable-size", "64kB"]);
+  const alone = await serve(at("d1"), ["--memtable-size", "64kB"]);
   await fillWith(alone, "first");
   await trimLog(alone);
   assert.deepEqual(await content(alone), expected("first"));
   // As after a crash: nothing of it is in the rows on disk.
   await alone.stop("SIGKILL");
 
-  const first = await leading(await serve(t, at("d1"), flags("n1")));
+  const first = await leading(await serve(at("d1"), flags("n1")));
   assert.deepEqual(await content(first), expected("first"));
   const joining = ServerProcess.start(at("d2"), flags("n2"));
   await ask(first, "SET more 1");
@@ -146,14 +151,14 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await leading(second);
   assert.deepEqual(await content(second), expected("first"));
 
-  const other = await serve(t, at("other"));
+  const other = await serve(at("other"));
   await fillWith(other, "other");
   await other.stop();
   const third = ["--data-dir", at("other"), ...anyPorts, ...flags("n3")];
   const refused = await runCommand(["serve", ...third]);
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /cluster has another database already.*empty --data-dir/);
-  assert.deepEqual(await content(await serve(t, at("other"))), expected("other"));
+  assert.deepEqual(await content(await serve(at("other"))), expected("other"));
 
   await ask(second, "SET more 2");
   const running = await runCommand(["backup", at("d2"), at("copy")]);
@@ -162,7 +167,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   assert.equal((await second.stop()).code, 0);
   const backup = await runCommand(["backup", at("d2"), at("copy")]);
   assert.equal(backup.code, 0, backup.stderr);
-  const copy = await serve(t, at("copy"));
+  const copy = await serve(at("copy"));
   assert.deepEqual(await content(copy), expected("first"));
   assert.deepEqual(await ask(copy, "GET more"), ['"2"']);
 
@@ -180,22 +185,22 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await cp(at("d1"), at("late"), { recursive: true });
   await cp(at("d2"), at("forced"), { recursive: true });
   assert.equal((await runCommand(["repair", at("forced"), "--yes"])).code, 0);
-  const forced = await serve(t, at("forced"));
+  const forced = await serve(at("forced"));
   assert.deepEqual(await ask(forced, "GET more"), ['"2"']);
 
-  const detached = await serve(t, at("d2"), ["--detach"]);
+  const detached = await serve(at("d2"), ["--detach"]);
   assert.deepEqual(await content(detached), expected("first"));
   assert.deepEqual(await ask(detached, "GET more", "SET more 3"), ['"2"', '"OK"']);
   await detached.stop();
   // It stands alone now, whatever the flags say.
-  const again = await serve(t, at("d2"), ["--detach"]);
+  const again = await serve(at("d2"), ["--detach"]);
   assert.deepEqual(await ask(again, "GET more"), ['"3"']);
   await again.stop();
 
   // The first node was stopped before the last writes.
-  const behind = await serve(t, at("late"), ["--detach"]);
+  const behind = await serve(at("late"), ["--detach"]);
   assert.deepEqual(await ask(behind, "GET more"), ['"1"']);
-  const whole = await serve(t, at("d1"), [...flags("n1"), "--detach"]);
+  const whole = await serve(at("d1"), [...flags("n1"), "--detach"]);
   assert.deepEqual(await ask(whole, "GET more"), ['"2"']);
 });
 
@@ -205,12 +210,12 @@ test("of two databases that are started at once, one becomes the cluster's", asy
   const { at, flags } = place;
   const names = ["left", "right"];
   for (const name of names) {
-    const alone = await serve(t, at(name));
+    const alone = await serve(at(name));
     await fillWith(alone, name);
     await alone.stop();
   }
   const started = await Promise.allSettled(
-    names.map((name) => ServerProcess.start(at(name), flags(name))),
+    names.map((name) => serve(at(name), flags(name))),
   );
   let refusals = 0;
   for (const [index, result] of started.entries()) {
@@ -218,8 +223,8 @@ test("of two databases that are started at once, one becomes the cluster's", asy
     if (result.status === "rejected") {
       assert.match(String(result.reason), /leads the cluster already|has another database already/);
       refusals++;
-    } else t.after(() => result.value.stop("SIGKILL"));
-    const server = await ("value" in result ? leading(result.value) : serve(t, at(name)));
+    }
+    const server = await ("value" in result ? leading(result.value) : serve(at(name)));
     assert.deepEqual(await content(server), expected(name));
   }
   assert.equal(refusals, 1);
@@ -238,7 +243,7 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
   const port = await freePort();
   // Small, so that the points are in blocks, and only the log has them as they were written.
   const small = ["--memtable-size", "64kB", "--series-head-size", "64kB"];
-  const alone = await serve(t, at("d1"), small);
+  const alone = await serve(at("d1"), small);
   await query(alone, "CREATE DATABASE db");
   const url = `http://127.0.0.1:${port}`;
   await query(alone, `CREATE SUBSCRIPTION s ON db.autogen DESTINATIONS ALL '${url}'`);
@@ -249,7 +254,7 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
     assert.equal((await fetch(alone.url("/write?db=db"), { method: "POST", body })).status, 204);
   }
   await alone.stop();
-  const node = await serve(t, at("d1"), [...flags("n1"), ...small]);
+  const node = await serve(at("d1"), [...flags("n1"), ...small]);
   await once(destination.listen(port, "127.0.0.1"), "listening");
   t.after(() => void destination.close());
   const lines = (): number => received.join("").split("\n").filter((line) => line !== "").length;
