@@ -28,8 +28,10 @@ export const endToEnd: readonly string[] = [
 /** The long tier: each part, and the folders in which a change makes CI run it. */
 export const longParts: ByPath<readonly string[]> = {
   "bench/": ["bench/"],
+  "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
+  "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
 };
 
@@ -46,7 +48,6 @@ export const tierByPath: ByPath<Tier> = {
   ...all([
     "src/cli/bench/shard-loads.test.ts",
     "src/cli/cluster/local-brokers.test.ts",
-    "src/cli/cluster/rebuild-cluster.test.ts",
     "src/cli/transfer/bullmq-queue.test.ts",
     "src/cli/transfer/export-bullmq.test.ts",
     "src/cli/transfer/export-redis.test.ts",
