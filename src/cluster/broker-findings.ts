@@ -205,8 +205,8 @@ function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
   return {
     kind: "small messages",
     text:
-      `NATS server ${addresses} takes messages of at most ${bytes} bytes: events and values ` +
-      "over half of that fail with TOO_LARGE. Set `max_payload: 8MB` on every server",
+      `NATS server ${addresses} takes messages of at most ${bytes} bytes: larger writes are ` +
+      "split, which is slower. Set `max_payload: 8MB` on every server",
   };
 }
 

@@ -7,6 +7,7 @@ import type { BrokerPlace, BrokerReport } from "./broker-report.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import type { NatsTls } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
+import { openNatsLogStream } from "../log/jetstream/nats-log-stream.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -74,15 +75,14 @@ export async function connectNode(
     void leaveCutOffBrokers(natsBrokerChoice(connection, place, preference), new RealClock(), warn);
   }
   const replicas = Math.min(servers.length, REPLICAS_MAX);
-  const open = (name: string, bytesMax = place.logBytesMax): Promise<NatsShardStream> => {
-    const options = { shard: name, clusterName, replicas, bytesMax, timeoutMs, warn };
-    return NatsShardStream.open(connection, options);
-  };
+  const settings = { clusterName, replicas, bytesMax: place.logBytesMax, timeoutMs, warn };
+  const openLog = (name: string) => openNatsLogStream(connection, { ...settings, shard: name });
   try {
     checkVersion(connection.info?.version);
     if (place.isReader !== true) await checkPermissions(connection, place, warn);
-    const log = await open(shard);
-    const leases = await open(`${shard}-lease`, LEASE_BYTES_MAX);
+    const { stream: log, madeAt: logMadeAt } = await openLog(shard);
+    const ofLease = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
+    const leases = await NatsShardStream.open(connection, ofLease);
     const peers = new NatsPeers(connection, place);
     const report = () => brokerReport(connection, place);
     const close = () => connection.close();
@@ -92,8 +92,8 @@ export async function connectNode(
     const allPeers = (name: string) => {
       return new NatsPeers(connection, { ...place, shard: "shards", node: name });
     };
-    const logOf = (other: number) => open(String(other));
-    return { log, logMadeAt: log.madeAt, leases, peers, allPeers, logOf, report, close, watch };
+    const logOf = async (other: number) => (await openLog(String(other))).stream;
+    return { log, logMadeAt, leases, peers, allPeers, logOf, report, close, watch };
   } catch (error) {
     await connection.close();
     throw error;

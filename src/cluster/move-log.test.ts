@@ -85,7 +85,8 @@ test("moveLog() begins a log in the middle, which a new node finds trimmed", asy
   assert.deepEqual(await untilSettled(clock, waiting.next()), []);
   const own = await ownLog("a", 3);
   await append(own, Buffer.alloc(3 * 1024 * 1024));
-  // Nothing is left that fits a message: the time of the log must be kept all the same.
+  // No record is left: the time of the log must be kept all the same.
+  await own.trim(logIndex(own.head + 1));
   await untilSettled(clock, cluster.move(own, "n1"));
   await fill(own, "a", 2);
   await untilSettled(clock, cluster.move(own, "n1"));

@@ -24,7 +24,6 @@ import { sleep } from "../log/jetstream/sleep.ts";
 import { endOfLog, readTail } from "../log/jetstream/stream-tail.ts";
 import type { LogPlace } from "../log/jetstream/stream-tail.ts";
 import type { Log, LogRecord } from "../log/log.ts";
-import { recordHeaderBytes } from "../log/record.ts";
 import type { SegmentLog } from "../log/segments/segment-log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
@@ -102,7 +101,7 @@ async function renew(
 async function append(lease: LeaderLease, options: MoveLogOptions): Promise<void> {
   const { own, stream, clock, random } = options;
   const { epoch } = lease.claim;
-  const begin = await beginning(own, stream.dataBytesMax);
+  const begin = await beginning(own);
   const log = await openStreamLog({ stream, clock, random, epoch, begin });
   try {
     // Somebody may have been faster since the first look.
@@ -127,17 +126,11 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
   return log.append({ ...record, chunks: [body] });
 }
 
-/**
- * The place behind which the log begins in the stream. Records that are too large for the servers
- * stay out, with those before them: the rows have them all.
- */
-async function beginning(own: SegmentLog, dataBytesMax: number): Promise<LogPlace> {
-  let first = own.first;
-  for await (const { index, body } of own.read(first)) {
-    if (body.length + recordHeaderBytes > dataBytesMax) first = logIndex(index + 1);
-  }
+/** The place after which the log begins in the stream. */
+async function beginning(own: SegmentLog): Promise<LogPlace> {
+  const { first } = own;
   if (first > own.head) {
-    // The newest record tells the time of the log: an empty one does as well.
+    // The newest record has the time of the log: an empty one does as well.
     const { headTime: time, headEpoch: epoch } = own;
     await own.append({ index: first, time, epoch, chunks: [] });
   }

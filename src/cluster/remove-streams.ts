@@ -19,7 +19,7 @@ export async function removeStreams(place: NodePlace, isDryRun: boolean): Promis
   try {
     const { streams } = await jetstreamManager(connection, { timeout: REQUEST_MS });
     const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {
-      return [`${shard}`, `${shard}-lease`].map((name) => streamNameOf(name, place));
+      return ["", "-lease", "-parts"].map((suffix) => streamNameOf(`${shard}${suffix}`, place));
     });
     const used: string[] = [];
     for (const name of names.flat()) if (await isUsed(streams, name)) used.push(name);

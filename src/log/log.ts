@@ -51,6 +51,8 @@ export interface LogStats {
 export interface Log {
   /** Largest body an append may have, in bytes. A larger one is TOO_LARGE. */
   readonly bodyBytesMax: number;
+  /** If larger bodies cost more: operations should be collected only up to so many bytes. */
+  readonly batchBytesMax?: number;
   /** How many appends may be in flight at once. */
   readonly inFlightMax: number;
   /** Oldest index that can be read; head + 1 when the log is empty. */

@@ -53,6 +53,8 @@ export interface GroupCommitOptions {
 export class GroupCommit {
   /** Half a record: what is in the open batch and one more operation always fit in one. */
   readonly operationBytesMax: number;
+  /** An open batch that is larger is sealed before the next operation. */
+  readonly #openBytesMax: number;
   readonly #options: GroupCommitOptions;
   readonly #log: Log;
   readonly #events: BatchEvents;
@@ -69,7 +71,9 @@ export class GroupCommit {
     this.#log = options.log;
     this.#events = events;
     this.#tipIndex = options.log.head;
-    this.operationBytesMax = Math.floor(options.log.bodyBytesMax / 2);
+    const { bodyBytesMax, batchBytesMax = bodyBytesMax } = options.log;
+    this.operationBytesMax = Math.floor(bodyBytesMax / 2);
+    this.#openBytesMax = Math.floor(batchBytesMax / 2);
     options.log.onSync((durationMs) => this.#synced(durationMs));
   }
 
@@ -121,7 +125,7 @@ export class GroupCommit {
         `Writes must wait for the log: ${this.#sealed.length} records are on their way`,
       );
     }
-    if (this.#open.arena.byteLength > this.operationBytesMax) this.seal();
+    if (this.#open.arena.byteLength > this.#openBytesMax) this.seal();
   }
 
   /** An operation wrote to the open batch. */
@@ -162,7 +166,7 @@ export class GroupCommit {
   #hasRoom(sealedMax: number): boolean {
     if (this.#sealed.length >= sealedMax) return false;
     return (
-      this.#open.arena.byteLength <= this.operationBytesMax ||
+      this.#open.arena.byteLength <= this.#openBytesMax ||
       this.#sealed.length < this.#log.inFlightMax
     );
   }

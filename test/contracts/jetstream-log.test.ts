@@ -140,15 +140,19 @@ function testRefusals(servers: Servers): void {
     assert.deepEqual(await texts(newer), ["old 1", "new 2"]);
   });
 
-  test("append() takes a body of bodyBytesMax", async () => {
+  test("append() takes bodies that fill a message, and larger ones in parts", async () => {
     const log = await open("large");
-    assert.ok(log.bodyBytesMax > 8_000_000);
-    const body = Buffer.alloc(log.bodyBytesMax, "x");
-    const records = [1, 2, 3].map((index) => ({ ...recordOf(index, ""), chunks: [body] }));
+    const whole = must(log.batchBytesMax);
+    assert.ok(whole > 8_000_000);
+    const bodies = [whole, whole + 1, 5].map((bytes) => Buffer.alloc(bytes, "abcdefg"));
+    const records = bodies.map((body, at) => ({ ...recordOf(at + 1, ""), chunks: [body] }));
     await Promise.all(records.map((record) => log.append(record)));
-    for await (const record of (await open("large")).read(logIndex(1))) {
-      assert.ok(body.equals(record.body));
-    }
+    const next = await open("large");
+    for await (const { body } of next.read(logIndex(1))) assert.ok(bodies.shift()?.equals(body));
+    assert.equal(bodies.length, 0);
+    await next.trim(next.head);
+    const { state } = await (await servers.manager()).streams.info(streamNameOf("large-parts"));
+    assert.deepEqual([state.last_seq, state.messages], [8, 0]);
   });
 
   test("append() to a full stream is DISK_FULL until there is room and recover()", async () => {

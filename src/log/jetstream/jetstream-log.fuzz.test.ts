@@ -19,6 +19,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log } from "../log.ts";
 import { openStreamLog } from "./jetstream-log.ts";
 import { sleep } from "./sleep.ts";
+import { SplittingStream } from "./splitting-stream.ts";
 
 /** "failed": recovered since, or fenced. "unknown": everything else that was not acknowledged. */
 interface Fate {
@@ -33,6 +34,9 @@ interface World {
   readonly clock: SimulatedClock;
   readonly random: Random;
   readonly stream: SimulatedStream;
+  readonly parts: SimulatedStream;
+  /** The share of records that are too large for a message. */
+  readonly large: number;
   readonly fates: Fates;
   readonly faults: StreamFaults;
   readonly connections: SimulatedStreamConnection[];
@@ -41,6 +45,8 @@ interface World {
 /** What opening on a hostile network may fail with, beside other leaders; never CORRUPTION. */
 const isExcusable: ReadonlySet<string> = new Set(["FENCED", "UNAVAILABLE", "DISK_FULL"]);
 
+/** Enough for a fence. */
+const dataBytesMax = 64;
 const stepMs = 100;
 const healAfterSteps = 600;
 const stepsMax = 5_000;
@@ -51,6 +57,7 @@ const scenarios = fc.record({
   seed: fc.integer(),
   leaders: fc.integer({ min: 1, max: 4 }),
   appendsEach: fc.integer({ min: 0, max: 60 }),
+  large: fc.constantFrom(0, 0.1, 0.5),
   faults: fc.record({
     lostMessage: chance(0.2),
     lostAnswer: chance(0.2),
@@ -71,6 +78,8 @@ test("JetstreamLog keeps what it acknowledged and nothing that failed", async ()
         clock,
         random,
         stream: new SimulatedStream(),
+        parts: new SimulatedStream(),
+        large: scenario.large,
         fates: new Map(),
         faults: scenario.faults,
         connections: [],
@@ -102,15 +111,26 @@ async function untilSettled(world: World, work: Promise<unknown>): Promise<void>
   await settled;
 }
 
+function connect(world: World, faults: StreamFaults): SplittingStream {
+  const { clock, random } = world;
+  const open = (stream: SimulatedStream) => {
+    const connection = Object.assign(stream.connect({ clock, random, faults }), { dataBytesMax });
+    world.connections.push(connection);
+    return connection;
+  };
+  const parts = open(world.parts);
+  const source = { open: async () => parts, exists: async () => true };
+  return new SplittingStream(open(world.stream), source, clock);
+}
+
 async function lead(
   world: World,
   { number, appends }: { number: number; appends: number },
 ): Promise<void> {
-  const { clock, random, stream } = world;
+  const { clock, random } = world;
   // Leaders overlap: one opens while the one before is in the middle of its appends.
   await sleep(clock, random.below(3_000) * (number - 1));
-  const connection = stream.connect({ clock, random, faults: world.faults });
-  world.connections.push(connection);
+  const connection = connect(world, world.faults);
   try {
     const log = await openStreamLog({ stream: connection, clock, random, epoch: epoch(number) });
     await new Leader(world, log, number).run(appends);
@@ -143,7 +163,8 @@ class Leader {
         if (!(await this.#recover())) return;
         next = this.#log.head + 1;
       }
-      this.#append(next++, `${this.#number}/${count}`);
+      const length = random.next() < this.#world.large ? 30 + random.below(200) : 0;
+      this.#append(next++, `${this.#number}/${count}`.padEnd(length, ` of ${count}`));
       if (random.below(4) === 0) await sleep(clock, random.below(200));
       if (random.below(30) === 0) await this.#trim();
     }
@@ -205,8 +226,8 @@ class Leader {
 }
 
 async function verify(world: World): Promise<void> {
-  const { clock, random, stream } = world;
-  const connection = stream.connect({ clock, random, faults: noFaults });
+  const { clock, random } = world;
+  const connection = connect(world, noFaults);
   const log = await openStreamLog({ stream: connection, clock, random, epoch: epoch(99) });
   const texts: string[] = [];
   for await (const record of log.read(log.first)) {

@@ -108,11 +108,11 @@ test("JetstreamLog.read() reports a changed record as CORRUPTION", async () => {
   await assert.rejects(indexes(log, 10), /corrupt at sequence 25: checksum/);
 });
 
-test("JetstreamLog.append() says how a larger record could be taken", async () => {
+test("JetstreamLog.append() refuses a record over the limit, and goes on", async () => {
   const { log } = await open(new SimulatedStream());
   const chunks = [Buffer.alloc(log.bodyBytesMax + 1)];
   const appending = log.append({ ...recordOf(1), chunks });
-  await assert.rejects(appending, /TOO_LARGE|raise max_payload .* every nats-server/);
+  await assert.rejects(appending, /Record of 67108865 bytes is over the limit of 67108864/);
   await fill(log, 1, 1);
 });
 

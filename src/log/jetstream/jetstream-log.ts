@@ -22,6 +22,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
 import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../record.ts";
+import { bodyBytesMax } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
 import { fenceSpan, writerIdBytes } from "./fence.ts";
@@ -30,7 +31,7 @@ import type { FencedRuns } from "./fenced-runs.ts";
 import { streamCorruption } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import { knownMessages } from "./known-messages.ts";
-import { NatsShardStream } from "./nats-shard-stream.ts";
+import { openNatsLogStream } from "./nats-log-stream.ts";
 import { compareHistory, endsEarly, markOf } from "./own-history.ts";
 import type { OwnHistory } from "./own-history.ts";
 import { readRecords } from "./read-records.ts";
@@ -62,7 +63,8 @@ export interface JetstreamLogOptions {
 /** Creates the shard's stream if it does not exist, and takes it over. */
 export async function openJetstreamLog(options: JetstreamLogOptions): Promise<Log> {
   const { connection, ...rest } = options;
-  return openStreamLog({ ...rest, stream: await NatsShardStream.open(connection, options) });
+  const { stream } = await openNatsLogStream(connection, options);
+  return openStreamLog({ ...rest, stream });
 }
 
 export interface StreamLogOptions extends Pick<JetstreamLogOptions, "epoch" | "clock" | "random"> {
@@ -101,7 +103,8 @@ export async function openStreamLog(options: StreamLogOptions): Promise<StreamLo
 }
 
 class JetstreamLog implements StreamLog {
-  readonly bodyBytesMax: number;
+  readonly bodyBytesMax = bodyBytesMax;
+  readonly batchBytesMax: number;
   readonly inFlightMax = fenceSpan;
   readonly #options: StreamLogOptions;
   readonly #runs: FencedRuns;
@@ -123,7 +126,7 @@ class JetstreamLog implements StreamLog {
     const { index, crc } = endOfLog(tail);
     this.#options = options;
     this.#runs = runs;
-    this.bodyBytesMax = options.stream.dataBytesMax - recordHeaderBytes;
+    this.batchBytesMax = options.stream.dataBytesMax - recordHeaderBytes;
     this.#head = tail.head?.record ?? { index, time: 0, epoch: epoch(0) };
     this.#headCrc = crc;
     this.#tipCrc = this.#headCrc;
@@ -302,8 +305,7 @@ class JetstreamLog implements StreamLog {
   #tooLarge(bodyBytes: number): CronosError {
     return new CronosError(
       "TOO_LARGE",
-      `Record of ${bodyBytes} bytes is over ${this.bodyBytesMax}: raise max_payload in the ` +
-        "configuration of every nats-server",
+      `Record of ${bodyBytes} bytes is over the limit of ${this.bodyBytesMax}`,
       { details: { bodyBytes, bodyBytesMax: this.bodyBytesMax } },
     );
   }

@@ -59,7 +59,7 @@ export interface MessageFeed {
 
 export interface ShardStream {
   readonly name: string;
-  /** Largest `data` that the servers take, in bytes. */
+  /** Largest `data` of one message, in bytes. A SplittingStream also takes more. */
   readonly dataBytesMax: number;
   /** The connection was given up for good; nothing will be answered any more. */
   isClosed(): boolean;

@@ -22,7 +22,7 @@ import type { WindowStats } from "./window-stats.ts";
 
 /** A block with long strings has fewer points, so that it stays below this; one point may not. */
 export const BLOCK_BYTES_MAX = 1024 * 1024;
-/** After so many bytes of blocks an operation begins no more: in a cluster it may write 4 MB. */
+/** After so many bytes of blocks an operation begins no more, so it fits one NATS message. */
 export const OPERATION_BYTES = 512 * 1024;
 
 /** A block and its row. */

@@ -1,0 +1,33 @@
+/** The streams of a shard's log on a JetStream cluster: the log itself, and the parts beside it. */
+import { jetstreamManager } from "@nats-io/jetstream";
+import type { NatsConnection } from "@nats-io/transport-node";
+import { RealClock } from "../../ports/real-clock.ts";
+import { NatsShardStream } from "./nats-shard-stream.ts";
+import type { NatsStreamOptions } from "./nats-shard-stream.ts";
+import { REQUEST_MS } from "./shard-stream.ts";
+import type { ShardStream } from "./shard-stream.ts";
+import { SplittingStream } from "./splitting-stream.ts";
+import { streamNameOf } from "./stream-config.ts";
+
+export interface NatsLogStream {
+  readonly stream: ShardStream;
+  /** A stream that was deleted and created again is another one. */
+  readonly madeAt: string;
+}
+
+/** Creates the log's stream if necessary. Throws UNAVAILABLE, INVALID_ARGUMENT. */
+export async function openNatsLogStream(
+  connection: NatsConnection,
+  options: NatsStreamOptions,
+): Promise<NatsLogStream> {
+  const log = await NatsShardStream.open(connection, options);
+  const shard = `${options.shard}-parts`;
+  const open = () => NatsShardStream.open(connection, { ...options, shard });
+  const exists = async (): Promise<boolean> => {
+    const timeout = options.timeoutMs ?? REQUEST_MS;
+    const { streams } = await jetstreamManager(connection, { timeout, checkAPI: false });
+    return streams.info(streamNameOf(shard, options)).then(Boolean, () => false);
+  };
+  const stream = new SplittingStream(log, { open, exists }, new RealClock());
+  return { stream, madeAt: log.madeAt };
+}

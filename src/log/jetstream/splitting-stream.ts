@@ -1,0 +1,139 @@
+/**
+ * A stream for messages of any size. The parts of a large one are stored first, in another stream;
+ * then a small reference to them takes its sequence. So the message appears completely or not at
+ * all, and fences, conditions and the mapping of indexes to sequences work as for any other.
+ *
+ *   log     ... 41 │ 42: parts 7, 8, 9 │ 43 ...
+ *   parts   ... 7 8 9
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { isReference } from "./parts-reference.ts";
+import type {
+  MessageFeed,
+  PublishOutcome,
+  ShardStream,
+  StreamMessage,
+  StreamState,
+} from "./shard-stream.ts";
+import { StoredParts } from "./stored-parts.ts";
+import type { PartsStream } from "./stored-parts.ts";
+
+export class SplittingStream implements ShardStream {
+  readonly name: string;
+  readonly dataBytesMax: number;
+  readonly #stream: ShardStream;
+  readonly #parts: StoredParts;
+  /** Messages that are not sent yet, because parts are stored first; and the last of them. */
+  #waiting = 0;
+  #lastSent: Promise<unknown> = Promise.resolve();
+  /** By sequence. A reader that gives up on a slow connection and asks again finds its progress. */
+  readonly #joining = new Map<number, Promise<StreamMessage | null>>();
+
+  constructor(stream: ShardStream, parts: PartsStream, clock: Clock) {
+    this.name = stream.name;
+    this.dataBytesMax = stream.dataBytesMax;
+    this.#stream = stream;
+    this.#parts = new StoredParts(parts, clock);
+  }
+
+  isClosed(): boolean {
+    return this.#stream.isClosed();
+  }
+
+  publish(sequence: number, fence: number, data: Uint8Array): Promise<PublishOutcome> {
+    const isLarge = data.length > this.dataBytesMax;
+    if (!isLarge && this.#waiting === 0) return this.#stream.publish(sequence, fence, data);
+    this.#waiting++;
+    const sent = this.#lastSent.then(async () => {
+      const ready = isLarge ? await this.#store(sequence, data) : data;
+      this.#waiting--;
+      // In an object, so that the next message does not wait for the answer.
+      return { outcome: "kind" in ready ? ready : this.#stream.publish(sequence, fence, ready) };
+    });
+    this.#lastSent = sent;
+    return sent.then(({ outcome }) => outcome);
+  }
+
+  async get(sequence: number, from: "any" | "leader"): Promise<StreamMessage | null> {
+    const message = await this.#stream.get(sequence, from);
+    return message !== null && isReference(message) ? this.#join(message) : message;
+  }
+
+  follow(sequence: number): MessageFeed {
+    return new JoiningFeed(this.#stream.follow(sequence), (reference) => this.#join(reference));
+  }
+
+  async state(): Promise<StreamState> {
+    const state = await this.#stream.state();
+    return { ...state, bytes: state.bytes + this.#parts.bytes };
+  }
+
+  async purgeBefore(sequence: number): Promise<void> {
+    await this.#stream.purgeBefore(sequence);
+    await this.#trimParts(sequence);
+  }
+
+  async #store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
+    const stored = await this.#parts.store(sequence, data);
+    // The parts that did fit would keep the servers full.
+    if ("kind" in stored && stored.kind === "refused") await this.#trimParts(0);
+    return stored;
+  }
+
+  /** What a failure leaves behind, the next trim removes. */
+  #trimParts(before: number): Promise<void> {
+    return this.#parts.trim(before).catch(() => undefined);
+  }
+
+  #join(reference: StreamMessage): Promise<StreamMessage | null> {
+    const { sequence } = reference;
+    const joining =
+      this.#joining.get(sequence) ??
+      this.#parts.join(reference).finally(() => this.#joining.delete(sequence));
+    this.#joining.set(sequence, joining);
+    return joining;
+  }
+}
+
+type Join = (reference: StreamMessage) => Promise<StreamMessage | null>;
+
+/** Returns each large message alone, which bounds the memory that a batch needs. */
+class JoiningFeed implements MessageFeed {
+  readonly #feed: MessageFeed;
+  readonly #join: Join;
+  #arrived: readonly StreamMessage[] = [];
+  #endWait: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(feed: MessageFeed, join: Join) {
+    this.#feed = feed;
+    this.#join = join;
+  }
+
+  async next(): Promise<readonly StreamMessage[]> {
+    const arrived = this.#arrived.length > 0 ? this.#arrived : await this.#feed.next();
+    const at = arrived.findIndex(isReference);
+    const count = at < 0 ? arrived.length : Math.max(at, 1);
+    this.#arrived = arrived.slice(count);
+    const [first] = arrived;
+    if (at !== 0 || first === undefined) return arrived.slice(0, count);
+    if (this.#isClosed) return [];
+    return new Promise((resolve, reject) => {
+      this.#endWait = () => resolve([]);
+      this.#whole(first).then(resolve, reject);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#feed.close();
+    this.#endWait?.();
+  }
+
+  async #whole(reference: StreamMessage): Promise<readonly StreamMessage[]> {
+    const message = await this.#join(reference);
+    if (message !== null) return [message];
+    throw new CronosError("UNAVAILABLE", `The parts of message ${reference.sequence} were trimmed`);
+  }
+}
