@@ -8,16 +8,22 @@
  *
  * A cluster with a name has `cronosdb-<name>` as the first token.
  */
-import type { NatsConnection, Subscription } from "@nats-io/transport-node";
+import { headers } from "@nats-io/transport-node";
+import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { prefixOf } from "../log/jetstream/cluster-name.ts";
 import type { InCluster } from "../log/jetstream/cluster-name.ts";
+import { RealClock } from "../ports/real-clock.ts";
 import { defaultDeadlines } from "./deadlines.ts";
+import { LongAnswers } from "./long-answers.ts";
+import type { AnswerPiece } from "./long-answers.ts";
 import type { Peers } from "./peers.ts";
 
 /** The answer to a transfer needs answers of further nodes, so it has this many timeouts. */
 const ANSWER_TIMEOUTS = 5;
+/** In a piece of a long answer, and in the request for the next piece. */
+const nextHeader = "Cronosdb-Next";
 
 export interface PeerPlace extends InCluster {
   /** Both: letters, digits, "-" and "_". */
@@ -36,6 +42,7 @@ export class NatsPeers implements Peers {
   readonly #subject: string;
   readonly #node: string;
   readonly #answerMsMax: number;
+  readonly #longAnswers = new LongAnswers(new RealClock());
   readonly #subscriptions: Subscription[] = [];
 
   /** The connection is not closed from here. */
@@ -59,8 +66,13 @@ export class NatsPeers implements Peers {
     try {
       const subject = `${this.#subject}.${node}`;
       const timeout = this.#answerMsMax;
-      const { data } = await this.#connection.request(subject, question, { timeout });
-      return bufferOf(data);
+      let piece = await this.#connection.request(subject, question, { timeout });
+      const pieces = [piece.data];
+      for (let next = nextOf(piece); next !== undefined; next = nextOf(piece)) {
+        piece = await this.#connection.request(subject, "", { timeout, ...naming(next) });
+        pieces.push(piece.data);
+      }
+      return pieces.length === 1 ? bufferOf(piece.data) : Buffer.concat(pieces);
     } catch (error) {
       const text = isError(error) ? error.message : String(error);
       throw new CronosError("UNAVAILABLE", `Node ${node} does not answer: ${text}`, {
@@ -71,8 +83,13 @@ export class NatsPeers implements Peers {
   }
 
   onQuestion(answer: (question: Buffer) => Promise<Uint8Array>): void {
-    this.#subscribe(`${this.#subject}.${this.#node}`, (data, respond) => {
-      answer(data).then(respond, () => undefined);
+    this.#subscribe(`${this.#subject}.${this.#node}`, (data, message) => {
+      const respond = (piece: AnswerPiece | undefined): void => {
+        if (piece !== undefined) message.respond(piece.data, naming(piece.next));
+      };
+      const next = nextOf(message);
+      if (next !== undefined) respond(this.#longAnswers.next(next));
+      else answer(data).then((whole) => respond(this.#longAnswers.first(whole)), () => undefined);
     });
   }
 
@@ -87,19 +104,28 @@ export class NatsPeers implements Peers {
 
   close(): void {
     for (const subscription of this.#subscriptions.splice(0)) subscription.unsubscribe();
+    this.#longAnswers.close();
   }
 
-  #subscribe(
-    subject: string,
-    take: (data: Buffer, respond: (answer: Uint8Array) => void) => void,
-  ): void {
+  #subscribe(subject: string, take: (data: Buffer, message: Msg) => void): void {
     const subscription = this.#connection.subscribe(subject, {
       callback: (error, message) => {
-        if (error === null) take(bufferOf(message.data), (answer) => void message.respond(answer));
+        if (error === null) take(bufferOf(message.data), message);
       },
     });
     this.#subscriptions.push(subscription);
   }
+}
+
+function nextOf(message: Msg): string | undefined {
+  return message.headers?.get(nextHeader) || undefined;
+}
+
+function naming(next: string | undefined) {
+  if (next === undefined) return {};
+  const named = headers();
+  named.set(nextHeader, next);
+  return { headers: named };
 }
 
 function bufferOf(data: Uint8Array): Buffer {
