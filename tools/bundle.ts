@@ -2,11 +2,12 @@
  * Bundles the sources into the installed files: a few instead of hundreds, because loading
  * each file costs time. Part of `npm run build`.
  *
- *   dist/src/cli/main.js   starts the program `cronosdb`
- *   dist/lib/cronosdb.cjs  the program: one script, because Node 20 has no code cache for modules
- *   dist/lib/index.js      the library
- *   dist/lib/*.js          its parts, some of which are loaded only when they are needed
- *   dist/lib/LICENSES.txt  of the packages that are inside
+ *   dist/src/cli/main.js       starts the program `cronosdb`
+ *   dist/lib/cronosdb.cjs      the program: one script, as Node 20 caches no code of modules
+ *   dist/lib/lease-thread.cjs  a thread of the program
+ *   dist/lib/index.js          the library
+ *   dist/lib/*.js              its parts, some of which are loaded only when they are needed
+ *   dist/lib/LICENSES.txt      of the packages that are inside
  *
  * lmdb stays a package of its own: it is native.
  */
@@ -20,7 +21,8 @@ import { withoutNeedlessImports } from "./needless-imports.ts";
 
 const launcher = "dist/src/cli/main.js";
 const program = "dist/lib/cronosdb.cjs";
-export const bundleFiles = [launcher, program, "dist/lib/index.js"];
+const leaseThread = "dist/lib/lease-thread.cjs";
+export const bundleFiles = [launcher, program, leaseThread, "dist/lib/index.js"];
 /** Everything in it that this build did not write is removed. */
 const libraryFolder = "dist/lib";
 
@@ -76,6 +78,7 @@ export async function bundle(root: string): Promise<void> {
       plugins: [fastSpreads(root)],
     }),
     build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),
+    build({ ...common, entryPoints: ["src/server/lease-thread.ts"], outfile: leaseThread }),
   ]);
   const { outputs: library } = results[0].metafile;
   for (const file of Object.keys(library).filter((each) => each.endsWith(".js"))) {

@@ -28,4 +28,8 @@ function onStarted(): void {
 }
 
 const { runProgram } = script.exports as typeof Program;
-await runProgram(version, { consoleFolder: join(import.meta.dirname, "../../console"), onStarted });
+await runProgram(version, {
+  consoleFolder: join(import.meta.dirname, "../../console"),
+  leaseProgram: join(import.meta.dirname, "../../lib/lease-thread.cjs"),
+  onStarted,
+});

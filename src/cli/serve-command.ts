@@ -23,11 +23,12 @@ export function serveCommand(launch: Launch | undefined): Command {
 }
 
 async function serve(sources: SettingSources, launch: Launch | undefined): Promise<number> {
-  const { consoleFolder, onStarted = () => {} } = launch ?? {};
+  const { consoleFolder, leaseProgram, onStarted = () => {} } = launch ?? {};
   try {
     const read = (): SettingValues => readSettingsAgain(sources).values;
     const loadParts = async () => {
-      return { ...(await import("../server/server-parts.ts")).serverParts(), consoleFolder };
+      const { serverParts } = await import("../server/server-parts.ts");
+      return { ...serverParts(), consoleFolder, leaseProgram };
     };
     if (process.env[shardVariable] !== undefined) {
       const { runShard } = await import("../server/processes/run-shard.ts");

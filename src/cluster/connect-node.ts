@@ -12,10 +12,13 @@ import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkPermissions } from "./check-permissions.ts";
+import type { StandIn } from "./lease-claim.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
 import { natsBrokerChoice } from "./nats-broker-choice.ts";
 import { NatsPeers } from "./nats-peers.ts";
+import type { StandInPlace } from "./nats-stand-in.ts";
 import type { Peers } from "./peers.ts";
+import { StandInThread } from "./stand-in-thread.ts";
 import { watchConnection } from "./watch-connection.ts";
 
 /** Copies of each stream, if there are as many servers. */
@@ -35,6 +38,8 @@ export interface NodePlace extends BrokerPlace {
   readonly logBytesMax?: number | undefined;
   /** The caller only reads the logs, so it does not need all permissions of a node. */
   readonly isReader?: boolean;
+  /** The path of server/lease-thread.ts as it was built. Without it there is no stand-in. */
+  readonly leaseProgram?: string | undefined;
 }
 
 export interface NodeConnection {
@@ -42,6 +47,7 @@ export interface NodeConnection {
   /** When the stream of the log was made: one that was made again is another log. */
   readonly logMadeAt: string;
   readonly leases: ShardStream;
+  readonly standIn: StandIn | undefined;
   readonly peers: Peers;
   /** With several shards: the way to the processes of all, and the log of another one. */
   allPeers(name: string): Peers;
@@ -61,15 +67,7 @@ export async function connectNode(
   const { servers, shard, clusterName, tls, timeoutMs } = place;
   const preference = { next: place.localServer };
   const connection = await connectNats(servers, place, preference).catch((error: unknown) => {
-    const text = isError(error) ? error.message : String(error);
-    const shown = servers.map((server) => shownAddress(server));
-    const advice = tls === undefined ? "" : tlsAdvice(text, tls);
-    const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
-    const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;
-    // Another attempt would not help with a certificate or a password.
-    const mayPass = advice === "" && !/authori[sz]ation|authentication/i.test(text);
-    const details = { servers: shown, mayPass };
-    throw new CronosError("UNAVAILABLE", problem, { cause: error, details });
+    throw unreachable(error, place);
   });
   if (servers.length > 1) {
     void leaveCutOffBrokers(natsBrokerChoice(connection, place, preference), new RealClock(), warn);
@@ -84,20 +82,43 @@ export async function connectNode(
     const ofLease = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
     const leases = await NatsShardStream.open(connection, ofLease);
     const peers = new NatsPeers(connection, place);
+    const tellers = [peers];
+    const standInPlace = (): StandInPlace => {
+      const { warn: _, ...stream } = ofLease;
+      const news = tellers.flatMap(({ lastNews }) => lastNews ?? []);
+      const login = place.credentials?.();
+      return { ...stream, servers: [connection.getServer(), ...servers], tls, login, news };
+    };
+    const { leaseProgram } = place;
+    const standIn = leaseProgram ? new StandInThread(leaseProgram, standInPlace, warn) : undefined;
     const report = () => brokerReport(connection, place);
-    const close = () => connection.close();
+    const close = async () => void (await Promise.all([standIn?.close(), connection.close()]));
     const watch = (tell: (message: string) => void) => {
       void watchConnection(connection, new RealClock(), tell);
     };
     const allPeers = (name: string) => {
-      return new NatsPeers(connection, { ...place, shard: "shards", node: name });
+      const ofShards = new NatsPeers(connection, { ...place, shard: "shards", node: name });
+      tellers.push(ofShards);
+      return ofShards;
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
-    return { log, logMadeAt, leases, peers, allPeers, logOf, report, close, watch };
+    return { log, logMadeAt, leases, standIn, peers, allPeers, logOf, report, close, watch };
   } catch (error) {
     await connection.close();
     throw error;
   }
+}
+
+function unreachable(error: unknown, { servers, tls }: NodePlace): CronosError {
+  const text = isError(error) ? error.message : String(error);
+  const shown = servers.map((server) => shownAddress(server));
+  const advice = tls === undefined ? "" : tlsAdvice(text, tls);
+  const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
+  const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;
+  // Another attempt would not help with a certificate or a password.
+  const mayPass = advice === "" && !/authori[sz]ation|authentication/i.test(text);
+  const details = { servers: shown, mayPass };
+  return new CronosError("UNAVAILABLE", problem, { cause: error, details });
 }
 
 /** What TLS says of certificates does not tell whose is meant, and may come too late. */

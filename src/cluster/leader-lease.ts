@@ -15,6 +15,7 @@
  * A claim says how long it holds, since nodes may have different settings. One without a
  * process gives the lease away: to the node that it names, or to whoever is first.
  */
+import { assert } from "../base/assert.ts";
 import type { Epoch } from "../base/ids.ts";
 import { epoch } from "../base/ids.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
@@ -24,9 +25,9 @@ import type { Random } from "../ports/random.ts";
 import type { Leadership } from "../shard/shard-options.ts";
 import { defaultDeadlines } from "./deadlines.ts";
 import type { Deadlines } from "./deadlines.ts";
+import { claimOf } from "./lease-claim.ts";
+import type { Claim, Moment, StandIn } from "./lease-claim.ts";
 
-/** Of claims that do not say it: earlier versions wrote them. */
-const OLD_HOLD_MS = 5_000;
 /** Others wait for so much longer, in parts of the time: clocks may differ in speed. */
 const MORE_THAN_HELD = 1.1;
 /** A look that is answered so long after the one before: the stream had no leader meanwhile. */
@@ -36,20 +37,6 @@ const LOST_MS = 3_000;
 const GIVE_BACK_TRIES = 2;
 /** Claims that are kept; only the last one matters. */
 const KEPT_CLAIMS = 64;
-
-export interface Claim {
-  /** Name of the node; "" when the lease was given back. */
-  readonly node: string;
-  /**
-   * The process of that node: one that is started again does not go on with its lease. "" when the
-   * lease was given to the node, which has not taken it yet.
-   */
-  readonly process: string;
-  readonly epoch: Epoch;
-  readonly holdMs: number;
-  /** The id of the database; absent in its first seconds, and in claims of earlier releases. */
-  readonly database?: string | undefined;
-}
 
 /** A claim as it was found, in the order of `sequence`. */
 interface SeenClaim extends Claim {
@@ -67,6 +54,7 @@ export interface LeaderLeaseOptions {
   /** Of the node's rows; undefined while it is not known. */
   readonly databaseId?: (() => string | undefined) | undefined;
   readonly deadlines?: Deadlines | undefined;
+  readonly standIn?: StandIn | undefined;
 }
 
 export class LeaderLease implements Leadership {
@@ -75,7 +63,7 @@ export class LeaderLease implements Leadership {
   readonly #deadlines: Deadlines;
   #seen: SeenClaim;
   /** When the claim that holds was sent, by both clocks; undefined: none of ours does. */
-  #granted: { readonly monotonic: number; readonly wall: number } | undefined;
+  #granted: Moment | undefined;
   /** What rested on the lease is over: it must be taken again, not renewed. */
   #hasEnded = true;
   /** How often that was so: what was sent before counts no more. */
@@ -95,6 +83,12 @@ export class LeaderLease implements Leadership {
   }
 
   get isHeld(): boolean {
+    if (this.#isRecent) return true;
+    this.#hearStandIn();
+    return this.#isRecent;
+  }
+
+  get #isRecent(): boolean {
     if (this.#granted === undefined) return false;
     const { clock } = this.#options;
     const { monotonic, wall } = this.#granted;
@@ -174,11 +168,15 @@ export class LeaderLease implements Leadership {
   async take(above: number): Promise<boolean> {
     if (this.freeForMs < 0) return false;
     this.#hasEnded = false;
-    return this.#write(epoch(Math.max(this.#seen.epoch, above) + 1));
+    const isTaken = await this.#write(epoch(Math.max(this.#seen.epoch, above) + 1));
+    if (isTaken) this.#beat();
+    return isTaken;
   }
 
   /** Holds it for longer. False: that is not known to have worked; somebody else may have it. */
   async renew(): Promise<boolean> {
+    this.#hearStandIn();
+    this.#beat();
     return !this.#hasEnded && this.isOurs && (await this.#write(this.#seen.epoch));
   }
 
@@ -206,17 +204,45 @@ export class LeaderLease implements Leadership {
     this.#hasEnded = true;
     this.#ends++;
     this.#granted = undefined;
+    this.#beat();
+  }
+
+  /** Not while the stream seems to have lost claims. */
+  get #isRenewable(): boolean {
+    return !this.#hasEnded && this.isOurs && this.#shortSince === undefined;
+  }
+
+  #now(): Moment {
+    const { clock } = this.#options;
+    return { monotonic: clock.monotonic(), wall: clock.now() };
+  }
+
+  #beat(): void {
+    const { process, epoch: held, sequence } = this.#seen;
+    const renewal = { process, epoch: held, sequence, sent: this.#now() };
+    this.#options.standIn?.beat(this.#isRenewable ? renewal : undefined);
+  }
+
+  #hearStandIn(): void {
+    const renewal = this.#isRenewable ? this.#options.standIn?.renewed() : undefined;
+    if (renewal?.process !== this.#process || renewal.epoch !== this.#seen.epoch) return;
+    this.#saw(renewal.sequence, this.#seen);
+    this.#grant(renewal.sent);
+  }
+
+  /** Also when the answer is late: what counts is when the claim was sent. */
+  #grant(sent: Moment): void {
+    assert(!this.#hasEnded, "A lease that has ended must be taken again");
+    if (sent.monotonic >= (this.#granted?.monotonic ?? 0)) this.#granted = sent;
   }
 
   async #write(inEpoch: Epoch): Promise<boolean> {
     const { clock, node } = this.#options;
-    const sent = { monotonic: clock.monotonic(), wall: clock.now() };
+    const sent = this.#now();
     const claim = { node, process: this.#process, epoch: inEpoch, holdMs: this.#deadlines.leaseMs };
     const ends = this.#ends;
     const writing = this.#publish(claim).then((isStored) => {
-      // Also when the answer is late: what counts is when the claim was sent.
-      const isNewest = sent.monotonic >= (this.#granted?.monotonic ?? 0);
-      if (isStored && isNewest && ends === this.#ends) this.#granted = sent;
+      if (isStored && ends === this.#ends) this.#grant(sent);
       return isStored;
     });
     const isStored = (await within(clock, this.#deadlines.timeoutMs, writing)) === true;
@@ -231,6 +257,7 @@ export class LeaderLease implements Leadership {
     const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
     // The condition on the sequence would say nothing about the claim before.
     if (this.#shortSince !== undefined) return false;
+    assert(claim.epoch >= this.#seen.epoch, "The epoch of the lease must never go back");
     const sequence = this.#seen.sequence + 1;
     const outcome = await stream.publish(sequence, 0, Buffer.from(JSON.stringify(claim)));
     if (outcome.kind !== "stored") return false;
@@ -249,15 +276,4 @@ const noClaim = { node: "", process: "", epoch: epoch(0) };
 
 function newProcess(random: Random): string {
   return Buffer.from(random.bytes(8)).toString("hex");
-}
-
-function claimOf(data: Buffer): Claim {
-  const claim = JSON.parse(data.toString()) as Record<keyof Claim, unknown>;
-  return {
-    node: String(claim.node),
-    process: String(claim.process),
-    epoch: epoch(Number(claim.epoch)),
-    holdMs: Number(claim.holdMs) || OLD_HOLD_MS,
-    ...(typeof claim.database === "string" && { database: claim.database }),
-  };
 }

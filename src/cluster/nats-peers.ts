@@ -37,7 +37,13 @@ export function newsSubjectOf(place: PeerPlace): string {
   return `${prefixOf(place)}.nodes.${place.shard}`;
 }
 
+export interface ToldNews {
+  readonly subject: string;
+  readonly data: Uint8Array;
+}
+
 export class NatsPeers implements Peers {
+  lastNews: ToldNews | undefined;
   readonly #connection: NatsConnection;
   readonly #subject: string;
   readonly #node: string;
@@ -54,6 +60,8 @@ export class NatsPeers implements Peers {
   }
 
   tell(news: Uint8Array): void {
+    // A copy, because a view is passed to another thread with all of its buffer.
+    this.lastNews = { subject: this.#subject, data: new Uint8Array(news) };
     // While it is closed or reconnects nobody hears it; more news come in a second.
     if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, news);
   }

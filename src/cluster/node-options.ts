@@ -13,6 +13,7 @@ import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
 import type { Deadlines } from "./deadlines.ts";
+import type { StandIn } from "./lease-claim.ts";
 import type { Peers } from "./peers.ts";
 import type { DurableRows } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
@@ -37,6 +38,7 @@ export interface ClusterNodeOptions {
   readonly log: ShardStream;
   /** The stream of the lease (leader-lease.ts). */
   readonly leases: ShardStream;
+  readonly standIn?: StandIn | undefined;
   /** For the claims of the lease. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;

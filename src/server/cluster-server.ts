@@ -151,12 +151,12 @@ export class ClusterServer {
   };
 
   #open(): Promise<OpenNode> {
-    const { config, cluster, patienceMs, parts: { clock, log } } = this.#options;
+    const { config, cluster, patienceMs, parts: { clock, log, leaseProgram } } = this.#options;
     return openNode(config.dataDir, {
       patienceMs,
       clock,
       settings: config.engine,
-      place: clusterPlace(config, cluster),
+      place: { ...clusterPlace(config, cluster), leaseProgram },
       deadlines: cluster.deadlines,
       isShard: this.#options.shards !== undefined,
       warn: (message) => log.warn({}, message),

@@ -183,6 +183,7 @@ export interface ServerParts {
   openEngine(config: ServerConfig, reports: EngineReports): Promise<ServerEngine>;
   /** The built files of the console. Absent: there are no pages. */
   readonly consoleFolder?: string | undefined;
+  readonly leaseProgram?: string | undefined;
   /** Absent: they cannot be reloaded. */
   readonly settings?: RunningSettings | undefined;
   /** What serves a node of a cluster for a time: see node-ports.ts. */

@@ -13,7 +13,7 @@ import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerParts } from "../server.ts";
 import type { ServeCopy } from "./served-copy.ts";
 
-export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log"> {
+export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "leaseProgram"> {
   readonly shard: number;
   readonly config: ServerConfig;
   readonly cluster: ClusterConfig;
@@ -23,7 +23,7 @@ export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log"> {
 }
 
 export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode> {
-  const { shard, config, cluster, clock, log } = options;
+  const { shard, config, cluster, clock, log, leaseProgram } = options;
   const warn = (message: string): void => log.warn({}, message);
   let opened: OpenNode | undefined;
   let isStopped = false;
@@ -36,7 +36,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     clock,
     warn,
     settings: config.engine,
-    place: clusterPlace(config, cluster, shard),
+    place: { ...clusterPlace(config, cluster, shard), leaseProgram },
     deadlines: cluster.deadlines,
     isShard: true,
     info: (message) => log.info({}, message),

@@ -1,0 +1,31 @@
+/** The connection over which a StallWatch renews the lease. */
+import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
+import type { NatsCredentials, NatsOptions } from "../log/jetstream/connect-nats.ts";
+import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
+import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
+import type { ToldNews } from "./nats-peers.ts";
+import type { StandInConnection } from "./stall-watch.ts";
+
+/** Only data, because it is passed between threads. */
+export interface StandInPlace extends ShardStreamSettings, Omit<NatsOptions, "credentials"> {
+  /** The first is that of the main thread: if that is cut off, the lease must run out. */
+  readonly servers: readonly [string, ...string[]];
+  readonly login: NatsCredentials | undefined;
+  readonly news: readonly ToldNews[];
+}
+
+export async function connectStandIn(place: StandInPlace): Promise<StandInConnection> {
+  const { servers, login, news } = place;
+  const credentials = login && (() => login);
+  const connection = await connectNatsServer(servers, { ...place, credentials });
+  const tell = (): void => {
+    for (const { subject, data } of news) connection.publish(subject, data);
+  };
+  const close = () => connection.close();
+  try {
+    return { leases: await NatsShardStream.open(connection, place), tell, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}

@@ -1,0 +1,29 @@
+/** The program of the thread that renews the lease of a blocked leader (cluster/stall-watch.ts). */
+import { workerData } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
+import { must } from "../base/assert.ts";
+import { StallWatch } from "../cluster/stall-watch.ts";
+import type { BeatMessage } from "../cluster/stand-in-thread.ts";
+import { RealClock } from "../ports/real-clock.ts";
+
+const port = workerData as MessagePort;
+let last: BeatMessage = null;
+
+const watch = new StallWatch({
+  clock: new RealClock(),
+  processorMs: () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  },
+  // Most threads never need the NATS client.
+  connect: async () => {
+    const { place } = must(last);
+    return (await import("../cluster/nats-stand-in.ts")).connectStandIn(place);
+  },
+  onRenewed: (renewal) => port.postMessage(renewal),
+});
+
+port.on("message", (message: BeatMessage) => {
+  last = message;
+  watch.beat(message?.held);
+});
