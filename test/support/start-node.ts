@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { steadyFlags } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";
 import { ServerProcess } from "./server-process.ts";
+import type { ProgramOptions } from "./server-process.ts";
 
 export interface StartedNode {
   readonly server: ServerProcess;
@@ -17,9 +18,10 @@ export async function startNode(
   t: TestContext,
   flags: readonly string[],
   role: "leading" | "following" = "leading",
+  options: ProgramOptions = {},
 ): Promise<StartedNode> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-node-"));
-  const starting = ServerProcess.start(directory, [...flags, ...steadyFlags]);
+  const starting = ServerProcess.start(directory, [...steadyFlags, ...flags], options);
   t.after(async () => {
     await starting.then((server) => server.stop("SIGKILL"), () => undefined);
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });

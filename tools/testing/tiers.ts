@@ -31,7 +31,9 @@ export const longParts: ByPath<readonly string[]> = {
   "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
+  "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
+  "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
 };
 
