@@ -71,7 +71,7 @@ export class Connection implements ClientConnection {
   readonly #relay: Relay | undefined;
   /** While the server traces. */
   readonly #spans: CommandSpans | undefined;
-  /** It goes on at the node that leads, or will: it is not this server's any more. */
+  /** It is passed on to the leader, or will be, so it no longer belongs to this server. */
   #isPassedOn = false;
   /** It waits for a running command, or for capacity. */
   #waiting = false;

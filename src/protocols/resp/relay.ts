@@ -25,7 +25,7 @@ const repeated = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
 const clusterMaps = new Set(["slots", "shards", "nodes"]);
 
-/** No client gets it: its connection goes on at the node that leads. */
+/** No client gets it: its connection is passed on to the leader. */
 export const notInCopy = new ReplyError("TRYAGAIN This node cannot answer it now");
 
 export class Relay {
