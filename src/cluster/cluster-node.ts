@@ -226,7 +226,7 @@ export class ClusterNode {
   /** A leader that cannot expect to get its lease back ends, so that its clients move on. */
   #watchContact(): void {
     const { isCutOff: wasCutOff } = this.#contact;
-    this.#contact.look({ hasLeader: this.leader !== undefined });
+    this.#contact.look({ hasLeader: this.leader !== undefined, ...this.#options.brokers });
     const { isCutOff } = this.#contact;
     if (isCutOff !== wasCutOff) this.#options.onCutOff?.(isCutOff);
     if (this.#log === undefined || !this.#isHopeless) return;

@@ -1,5 +1,6 @@
 /** What a node of a cluster needs of NATS: the streams of log and lease, the way to the others. */
 import { isError } from "../base/any-realm.ts";
+import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { versionProblem } from "./broker-findings.ts";
 import { brokerReport } from "./broker-report.ts";
@@ -48,6 +49,8 @@ export interface NodeConnection {
   readonly logMadeAt: string;
   readonly leases: ShardStream;
   readonly standIn: StandIn | undefined;
+  /** See leave-broker.ts. */
+  readonly brokers: { readonly isInMinority: boolean };
   readonly peers: Peers;
   /** With several shards: the way to the processes of all, and the log of another one. */
   allPeers(name: string): Peers;
@@ -69,8 +72,11 @@ export async function connectNode(
   const connection = await connectNats(servers, place, preference).catch((error: unknown) => {
     throw unreachable(error, place);
   });
+  const brokers = { isInMinority: false };
   if (servers.length > 1) {
-    void leaveCutOffBrokers(natsBrokerChoice(connection, place, preference), new RealClock(), warn);
+    const choice = natsBrokerChoice(connection, place, preference);
+    const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
+    void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
   }
   const replicas = Math.min(servers.length, REPLICAS_MAX);
   const settings = { clusterName, replicas, bytesMax: place.logBytesMax, timeoutMs, warn };
@@ -87,7 +93,9 @@ export async function connectNode(
       const { warn: _, ...stream } = ofLease;
       const news = tellers.flatMap(({ lastNews }) => lastNews ?? []);
       const login = place.credentials?.();
-      return { ...stream, servers: [connection.getServer(), ...servers], tls, login, news };
+      // It is empty while the connection is lost.
+      const current = connection.getServer() || must(servers[0]);
+      return { ...stream, servers: [current, ...servers], tls, login, news };
     };
     const { leaseProgram } = place;
     const standIn = leaseProgram ? new StandInThread(leaseProgram, standInPlace, warn) : undefined;
@@ -102,7 +110,8 @@ export async function connectNode(
       return ofShards;
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
-    return { log, logMadeAt, leases, standIn, peers, allPeers, logOf, report, close, watch };
+    const streams = { log, logMadeAt, leases, logOf };
+    return { ...streams, standIn, brokers, peers, allPeers, report, close, watch };
   } catch (error) {
     await connection.close();
     throw error;

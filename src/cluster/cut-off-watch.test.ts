@@ -33,3 +33,17 @@ for (const [name, all, isCutOff] of cases) {
     assert.deepEqual([watch.isCutOff, watch.leaderlessMs], [false, 0]);
   });
 }
+
+test("CutOffWatch of a node that hears a follower, but few NATS servers", async () => {
+  const clock = new SimulatedClock();
+  const watch = new CutOffWatch(clock, { all: [other("following", 0)] }, TICK_MS);
+  for (let tick = 0; tick < 10; tick++) {
+    await clock.advance(TICK_MS);
+    watch.look({ hasLeader: false });
+  }
+  assert.equal(watch.isCutOff, false);
+  watch.look({ hasLeader: false, isInMinority: true });
+  assert.equal(watch.isCutOff, true);
+  watch.look({ hasLeader: true, isInMinority: true });
+  assert.equal(watch.isCutOff, false);
+});

@@ -5,6 +5,7 @@
  *   the node knows no valid lease, and                   meaning
  *   hears other nodes, none of which leads               nobody leads: waiting is best
  *   hears no other node, or one that holds the lease     it is cut off: clients must move on
+ *   cannot connect to most NATS servers                  the same, together with those it hears
  *
  * No safety rests on it.
  */
@@ -16,6 +17,12 @@ const CUT_OFF_MS = 2_000;
 /** Nodes send news about three times as often. */
 const SILENT_MS = 1_200;
 
+interface Contact {
+  readonly hasLeader: boolean;
+  /** See leave-broker.ts. */
+  readonly isInMinority?: boolean;
+}
+
 export class CutOffWatch {
   readonly #clock: Clock;
   readonly #members: Pick<Members, "all">;
@@ -25,6 +32,7 @@ export class CutOffWatch {
   #knowsOthers = false;
   #leaderlessMs = 0;
   #apartMs = 0;
+  #isInMinority = false;
 
   constructor(clock: Clock, members: Pick<Members, "all">, tickMs: number) {
     this.#clock = clock;
@@ -34,7 +42,7 @@ export class CutOffWatch {
   }
 
   get isCutOff(): boolean {
-    return this.#apartMs >= CUT_OFF_MS;
+    return (this.#isInMinority ? this.#leaderlessMs : this.#apartMs) >= CUT_OFF_MS;
   }
 
   /** For how long the node has run without knowing a valid lease. */
@@ -43,13 +51,14 @@ export class CutOffWatch {
   }
 
   /** To be called at each tick. */
-  look({ hasLeader }: { readonly hasLeader: boolean }): void {
+  look({ hasLeader, isInMinority = false }: Contact): void {
     const now = this.#clock.monotonic();
     // A process that stalled has not read its sockets, so that time says nothing.
     const passedMs = Math.min(now - this.#lookedAt, this.#tickMs);
     this.#lookedAt = now;
     const { all } = this.#members;
     this.#knowsOthers ||= all.length > 0;
+    this.#isInMinority = isInMinority && this.#knowsOthers;
     const heard = all.filter(({ silentMs }) => silentMs < SILENT_MS);
     const isAlone = this.#knowsOthers && heard.length === 0;
     const isApart = !hasLeader && (isAlone || heard.some(({ role }) => role === "leading"));

@@ -5,17 +5,22 @@ import { leaveCutOffBrokers } from "./leave-broker.ts";
 
 test("a connection leaves its server only for one that answers when that does not", async () => {
   const clock = new SimulatedClock();
-  const state = { current: "a" as string | undefined, answering: "abc" };
+  const state = { current: "a" as string | undefined, answering: "abc", running: "abc" };
+  let isInMinority = false;
   const warnings: string[] = [];
   const watching = leaveCutOffBrokers(
     {
       servers: ["a", "b", "c"],
       current: () => state.current,
-      answers: async (server = state.current ?? "") => state.answering.includes(server),
+      answers: async () => state.answering.includes(state.current ?? ""),
+      probe: async (server) => {
+        if (state.answering.includes(server)) return "answers";
+        return state.running.includes(server) ? "connects" : "unreachable";
+      },
       moveTo: async (server) => void (state.current = server),
     },
     clock,
-    (message) => warnings.push(message),
+    { warn: (message) => warnings.push(message), onMinority: (isSo) => (isInMinority = isSo) },
   );
   const steps = [["abc", "a"], ["", "a"], ["c", "c"], ["abc", "c"]] as const;
   for (const [answering, expected] of steps) {
@@ -24,6 +29,12 @@ test("a connection leaves its server only for one that answers when that does no
     assert.equal(state.current, expected, `while "${answering}" answer`);
   }
   assert.match(warnings.join("\n"), /^NATS server a does not reach the streams, but c does.*$/);
+  const outages = [["bc", "", false], ["c", "", true], ["abc", "abc", false]] as const;
+  for (const [running, answering, expected] of outages) {
+    Object.assign(state, { running, answering });
+    await clock.advance(2_000);
+    assert.equal(isInMinority, expected, `while "${running}" run`);
+  }
   state.current = undefined;
   await clock.advance(2_000);
   await watching;

@@ -1,37 +1,54 @@
 /**
  * Moves a node's connection away from a NATS server that is cut off from the others. Such a server
  * keeps its clients, but answers nothing about streams. The node moves only to a server that does
- * answer, so it stays where it is during an election.
+ * answer, so it stays where it is during an election. If it cannot even connect to most of the
+ * servers, there will be no election on its side, which it reports.
  */
 import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 
 const LOOK_MS = 2_000;
 
+/** "connects": it takes connections, but says nothing about the lease's stream. */
+export type BrokerState = "answers" | "connects" | "unreachable";
+
 export interface BrokerChoice {
   /** "host:port" of each. */
   readonly servers: readonly string[];
   /** The one that the connection uses; undefined when it is closed. */
   current(): string | undefined;
-  /** Whether the server answers about the lease's stream; without one, over the connection. */
-  answers(server?: string): Promise<boolean>;
+  /** Whether the connection gets answers about the lease's stream. */
+  answers(): Promise<boolean>;
+  /** Asks over a new connection. */
+  probe(server: string): Promise<BrokerState>;
   moveTo(server: string): Promise<void>;
+}
+
+export interface BrokerReports {
+  readonly warn?: ((message: string) => void) | undefined;
+  /** Called after each look: whether most servers are unreachable. */
+  readonly onMinority: (isInMinority: boolean) => void;
 }
 
 /** Resolves when the connection is closed. */
 export async function leaveCutOffBrokers(
   brokers: BrokerChoice,
   clock: Clock,
-  warn?: (message: string) => void,
+  { warn, onMinority }: BrokerReports,
 ): Promise<void> {
   for (;;) {
     await sleep(clock, LOOK_MS);
     const current = brokers.current();
     if (current === undefined) return;
-    if (await brokers.answers()) continue;
-    const others = brokers.servers.filter((server) => server !== current);
-    const answers = await Promise.all(others.map((server) => brokers.answers(server)));
-    const better = others.find((_, at) => answers[at]);
+    if (await brokers.answers()) {
+      onMinority(false);
+      continue;
+    }
+    const { servers } = brokers;
+    const states = await Promise.all(servers.map((server) => brokers.probe(server)));
+    const better = servers.find((server, at) => server !== current && states[at] === "answers");
+    const unreachable = states.filter((state) => state === "unreachable").length;
+    onMinority(better === undefined && unreachable > servers.length / 2);
     // An election may have ended meanwhile, or the client may have moved by itself.
     if (better === undefined || (await brokers.answers())) continue;
     if (brokers.current() !== current) continue;

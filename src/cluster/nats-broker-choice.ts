@@ -28,10 +28,11 @@ export function natsBrokerChoice(
   return {
     servers: servers.map(hostAndPort),
     current: () => (connection.isClosed() ? undefined : connection.getServer()),
-    async answers(server) {
-      if (server === undefined) return answersOver(connection);
+    answers: () => answersOver(connection),
+    async probe(server) {
       const other = await connectNatsServer([server, ...servers], place).catch(() => undefined);
-      return other !== undefined && answersOver(other).finally(() => other.close());
+      if (other === undefined) return "unreachable";
+      return (await answersOver(other).finally(() => other.close())) ? "answers" : "connects";
     },
     moveTo(server) {
       preference.next = server;

@@ -39,6 +39,8 @@ export interface ClusterNodeOptions {
   /** The stream of the lease (leader-lease.ts). */
   readonly leases: ShardStream;
   readonly standIn?: StandIn | undefined;
+  /** Whether most NATS servers are unreachable. */
+  readonly brokers?: { readonly isInMinority: boolean };
   /** For the claims of the lease. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;
