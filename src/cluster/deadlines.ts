@@ -14,3 +14,6 @@ export const defaultDeadlines: Deadlines = { leaseMs: 2_000, timeoutMs: REQUEST_
 export function leaderWaitMs({ leaseMs }: Pick<Deadlines, "leaseMs"> = defaultDeadlines): number {
   return leaseMs + 13_000;
 }
+
+/** For clients that connected during a hand-over, to send their requests and get the answers. */
+export const LAST_CLIENTS_MS = 250;

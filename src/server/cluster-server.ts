@@ -6,7 +6,7 @@
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
-import { leaderWaitMs } from "../cluster/deadlines.ts";
+import { LAST_CLIENTS_MS, leaderWaitMs } from "../cluster/deadlines.ts";
 import { missingShard } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
@@ -31,9 +31,6 @@ type Follow = NonNullable<OpenNodeOptions["follow"]>;
 const pausedText =
   "Node answers nothing: its lease was not renewed in time. The NATS servers are away or late";
 const cutOffText = "This node is cut off from the cluster: use another node";
-
-/** For clients that connected during the hand-over, to send their requests and get the answers. */
-const LAST_CLIENTS_MS = 250;
 
 export interface ClusterServerOptions {
   readonly config: ServerConfig;
@@ -112,7 +109,7 @@ export class ClusterServer {
     this.#isStopping = true;
     const node = await this.#node;
     const backupsStopped = this.#backups.stop();
-    await this.#handOver(node);
+    if (await this.retire()) await sleep(this.#options.parts.clock, LAST_CLIENTS_MS);
     const closed = this.#ports.close();
     await Promise.all([backupsStopped, node.close()]);
     // A client that does not close its end would keep the port.
@@ -121,15 +118,18 @@ export class ClusterServer {
   }
 
   /**
-   * The ports stay open meanwhile: clients take this node for the leader until another one leads,
-   * and MongoDB's drivers do not repeat an operation whose connection is refused.
+   * The first step of stop(). Resolves with whether it has handed over to another node. The ports
+   * stay open meanwhile: clients take this node for the leader until another one leads, and
+   * MongoDB's drivers do not repeat an operation whose connection is refused.
    */
-  async #handOver(node: OpenNode): Promise<void> {
+  async retire(): Promise<boolean> {
+    this.#isStopping = true;
+    const node = await this.#node;
     const { clock } = this.#options.parts;
     const following = new Promise<void>((resolve) => (this.#onFollowing = resolve));
-    if (!(await node.retire()) || node.leader === undefined) return;
+    if (!(await node.retire()) || node.leader === undefined) return false;
     await within(clock, this.#options.cluster.deadlines.timeoutMs, following);
-    await sleep(clock, LAST_CLIENTS_MS);
+    return true;
   }
 
   #refusal(): string | undefined {

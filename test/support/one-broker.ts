@@ -12,6 +12,8 @@ export interface OneBroker {
   readonly address: string;
   readonly monitor: string;
   log(): string;
+  /** One that the process outlives: SIGSTOP, SIGCONT. */
+  signal(signal: NodeJS.Signals): void;
   /** Replaces the settings that it was started with; resolves when they apply. */
   reload(settings: string): Promise<void>;
   /** `meanwhile` gets the directory of its streams while it is stopped. */
@@ -66,5 +68,6 @@ jetstream { store_dir: "${directory}"${limit} }\n`;
     [child, exit] = start();
     await logged("Server is ready", log.length);
   };
-  return { address, monitor: `http://${monitor}`, log: () => log, reload, restart };
+  const signal = (name: NodeJS.Signals): void => void child.kill(name);
+  return { address, monitor: `http://${monitor}`, log: () => log, signal, reload, restart };
 }

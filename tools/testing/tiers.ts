@@ -34,6 +34,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
+  "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
 };
 

@@ -61,17 +61,19 @@ export type ShardMessage =
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
+  /** On a node: it leads no longer. `hasHandedOver`: it did, and another node does now. */
+  | { readonly kind: "retired"; readonly hasHandedOver: boolean }
   /** Its clients are answered; it still serves those of the others. */
   | { readonly kind: "drained" };
 
 /**
  * The name of a port comes with a socket. "reload" lets the meta shard read the settings; the
  * others get what it has read. "followed" answers each "planned", when no directory will be removed
- * because of it.
+ * because of it. "retire" comes before "drain" on a node of a cluster.
  */
 export type Order =
   | SharedPortName
-  | ("ping" | "reload" | "followed" | "drain" | "close")
+  | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 
 /** Resolves when it is on its way, or the supervisor is gone. */

@@ -66,6 +66,8 @@ export class ShardProcess {
   readonly #serveCopy: ServeCopy;
   /** Port 0 must not become another one. */
   #shardPort: number | undefined;
+  /** On a node of a cluster. Resolves with whether another node has taken the shard over. */
+  #retire: (() => Promise<boolean>) | undefined;
 
   constructor(place: ShardPlace, config: ServerConfig, parts: ShardParts) {
     this.#place = place;
@@ -102,6 +104,10 @@ export class ShardProcess {
       const { code, message } = toCronosError(error);
       await tell({ kind: "failed", code, message });
       return exitCodes.fault;
+    }
+    if (this.#retire !== undefined) {
+      await this.#ordered("retire").promise;
+      await tell({ kind: "retired", hasHandedOver: await this.#retire() });
     }
     await this.#ordered("drain").promise;
     await stop();
@@ -151,6 +157,7 @@ export class ShardProcess {
         serveCopy: this.#serveCopy,
       },
     });
+    this.#retire = () => server.retire();
     return () => server.stop();
   }
 
@@ -160,6 +167,7 @@ export class ShardProcess {
     const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveCopy;
     const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
+    this.#retire = async () => (await node.retire()) && node.leader !== undefined;
     await this.#ready();
     return () => node.close();
   }

@@ -5,9 +5,11 @@
  *
  *   start   the meta shard, which knows how many there are; then all others
  *   change  it starts those that the plan needs, and ends those that are drained
- *   stop    all drain their clients; then all close their shards; those of a node are aligned
+ *   stop    those of a node hand their shards over; the ports close; all drain their clients;
+ *           then all close their shards; those of a node are aligned
  */
 import { toCronosError } from "../../base/errors.ts";
+import { LAST_CLIENTS_MS } from "../../cluster/deadlines.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
 import { furtherShards } from "../../engine/shards/directories.ts";
 import {
@@ -16,6 +18,7 @@ import {
   refuseHalfDetached,
   removeDrained,
 } from "../../engine/shards/own-directories.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { privateDirectory, removeDirectory } from "../../ports/real-directories.ts";
@@ -51,7 +54,7 @@ export class Supervisor {
   /** Those in force. */
   #values: SettingValues;
   #highest = META;
-  #state: "starting" | "ready" | "stopping" = "starting";
+  #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
   /** Plans are followed one after the other. */
   #following = Promise.resolve();
   #isStarted: () => void = () => {};
@@ -105,11 +108,28 @@ export class Supervisor {
   async stop(): Promise<void> {
     const children = [...this.#children.values()];
     const running = children.filter(({ isReady }) => isReady);
+    if (this.#config.cluster !== undefined) await this.#handOver(children);
     await this.#stopAll(children, "in order");
     await this.#following;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
     if (this.#config.cluster !== undefined && children.length > 1) await this.#align();
+  }
+
+  /**
+   * Clients take this node for the leader of a shard until another node leads it, so the ports stay
+   * open until then. The process of the meta shard passes new clients on.
+   */
+  async #handOver(children: readonly Child[]): Promise<void> {
+    this.#state = "handing over";
+    for (const timer of this.#restarts.values()) timer.cancel();
+    for (const child of children) {
+      if (child.isReady) child.order("retire");
+      else child.kill();
+    }
+    await Promise.allSettled(children.map((child) => child.says("retired")));
+    const hasHandedOver = children.some((child) => child.heard("retired")?.hasHandedOver === true);
+    if (hasHandedOver) await sleep(this.#parts.clock, LAST_CLIENTS_MS);
   }
 
   /** So that the directory can be detached or backed up without the cluster. */
@@ -138,7 +158,8 @@ export class Supervisor {
     });
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
     const ready = serving.length > 0 ? serving : awake.filter(([shard]) => shard === META);
-    return this.#state === "ready" ? ready.map(([, child]) => child) : [];
+    const isOpen = this.#state === "ready" || this.#state === "handing over";
+    return isOpen ? ready.map(([, child]) => child) : [];
   }
 
   #forkUpTo(count: number): void {
