@@ -26,7 +26,13 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
   const one = [stream("current")];
   const offline = [stream("current", "current", "offline")];
   const late = [stream("current", "current", "behind")];
+  const second = (changed: Partial<StreamCopies>) => {
+    const whole = stream("current", "current", "current");
+    return [whole, { ...whole, stream: "log-1", ...changed }];
+  };
   const cases = [
+    [{ servers, streams: second({ copies: one[0]?.copies ?? [] }) }, /but log-1 has 1: /],
+    [{ servers, streams: second({ bytesMax: 1_000 }) }, /^Stream log-1 is limited to 1000 bytes/],
     [{ servers: [a], streams: one }, /need 3 copies, but log has 1: .* lost .* --replicas 3`/],
     [{ servers: [a, b, away], streams }, /^NATS server c:4222 \(refused\) cannot be reached/],
     [{ servers: [a, b, server("c", "2.8.4")], streams }, /^c:4222: .* too old.* 2\.9 or newer/],

@@ -5,7 +5,7 @@ import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 export interface BrokerFacts {
   /** In the order of --cluster. */
   readonly servers: readonly BrokerServer[];
-  /** The log, then the lease. */
+  /** For each shard the log, then the lease. */
   readonly streams: readonly StreamCopies[];
 }
 
@@ -210,8 +210,11 @@ function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function smallLog({ streams: [log] }: BrokerFacts): BrokerFinding | undefined {
-  if (log?.bytesMax === undefined || log.bytesMax > LOG_HELD_BYTES_MAX) return undefined;
+function smallLog({ streams }: BrokerFacts): BrokerFinding | undefined {
+  const log = streams.find(({ stream, bytesMax = Infinity }) => {
+    return !stream.endsWith("-lease") && bytesMax <= LOG_HELD_BYTES_MAX;
+  });
+  if (log === undefined) return undefined;
   return {
     kind: "small log",
     text:

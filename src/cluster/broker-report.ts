@@ -40,6 +40,14 @@ export interface BrokerPlace extends NatsOptions {
   readonly shard: string;
   /** URLs of the servers' monitoring ports, in any order. */
   readonly monitors?: readonly string[] | undefined;
+  /** How many shards the cluster has now; absent: only the streams of `shard` are known. */
+  readonly shardCount?: (() => number) | undefined;
+}
+
+/** The names of the logs of all shards. */
+export function shardsOf({ shard, shardCount }: BrokerPlace): string[] {
+  const numbers = Array.from({ length: shardCount?.() ?? 0 }, (_, number) => String(number));
+  return [...new Set([...numbers, shard])];
 }
 
 /** Asks over `connection`, and each server over one of its own. Rejects without an answer. */
@@ -47,9 +55,11 @@ export async function brokerReport(
   connection: NatsConnection,
   place: BrokerPlace,
 ): Promise<BrokerReport> {
-  const { servers: addresses, shard, monitors = [], timeoutMs = REQUEST_MS } = place;
+  const { servers: addresses, monitors = [], timeoutMs = REQUEST_MS } = place;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
-  const names = [shard, `${shard}-lease`].map((name) => streamNameOf(name, place));
+  const names = shardsOf(place)
+    .flatMap((shard) => [shard, `${shard}-lease`])
+    .map((name) => streamNameOf(name, place));
   const [asked, listed, monitored] = await Promise.all([
     Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
     Promise.all(names.map((name) => copiesOf(connection, name, waitMs))),

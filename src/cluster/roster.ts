@@ -88,6 +88,11 @@ export function leaderAmong(replicas: readonly ShardReplica[], shard: number) {
   return own.find(({ role, epoch }) => role === "leading" && epoch === newest);
 }
 
+/** The number of shards that have a process on any node. */
+export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
+  return Math.max(0, ...replicas.map(({ shard }) => shard)) + 1;
+}
+
 /** A shard that has a leader and that the node cannot take over, if it runs shards at all. */
 export function missingShard(replicas: readonly ShardReplica[], node: string): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);

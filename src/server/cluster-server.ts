@@ -7,7 +7,7 @@ import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
 import { LAST_CLIENTS_MS, leaderWaitMs } from "../cluster/deadlines.ts";
-import { missingShard } from "../cluster/roster.ts";
+import { missingShard, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open-node.ts";
@@ -62,6 +62,8 @@ export class ClusterServer {
   #opened: OpenNode | undefined;
   /** The last that was opened. */
   #engine: Engine | undefined;
+  /** The number of shards in the rows that were read last. */
+  #shardsInRows = 1;
   #isReady = false;
   #isStopping = false;
   #isCutOff = false;
@@ -152,11 +154,12 @@ export class ClusterServer {
 
   #open(): Promise<OpenNode> {
     const { config, cluster, patienceMs, parts: { clock, log, leaseProgram } } = this.#options;
+    const shardCount = (): number => this.#knownShards();
     return openNode(config.dataDir, {
       patienceMs,
       clock,
       settings: config.engine,
-      place: { ...clusterPlace(config, cluster), leaseProgram },
+      place: { ...clusterPlace(config, cluster), leaseProgram, shardCount },
       deadlines: cluster.deadlines,
       isShard: this.#options.shards !== undefined,
       warn: (message) => log.warn({}, message),
@@ -218,7 +221,8 @@ export class ClusterServer {
     const refresh: LeaderRoute["refresh"] = (what) => must(engine).refresh(what);
     const isPartial = (): boolean => {
       refresh("keys");
-      return this.#shardCount > 1;
+      this.#shardsInRows = this.#shardCount;
+      return this.#shardsInRows > 1;
     };
     const showAll = async (): Promise<boolean> => {
       refresh("all");
@@ -269,6 +273,12 @@ export class ClusterServer {
 
   get #shardCount(): number {
     return this.#engine === undefined ? 1 : processesNeeded(this.#engine.shardParts.shard.tip);
+  }
+
+  /** A node without processes for the shards knows their number only from its rows. */
+  #knownShards(): number {
+    const replicas = this.#opened?.process?.roster.replicas;
+    return replicas === undefined ? this.#shardsInRows : shardCountOf(replicas);
   }
 
   /** With a shard that was added a moment ago, unless no leader is there to say so. */

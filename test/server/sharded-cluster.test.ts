@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
+import { readCluster } from "../../src/cli/cluster/remote-cluster.ts";
 import { failoverFlags, patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -61,6 +62,10 @@ test("shards are spread over the nodes, handed over, and outlive a node", async 
   const first = named("n1");
   const { shards } = await settledShards(first, 2);
   assert.notEqual(shards[0]?.leader, shards[1]?.leader);
+  const { brokers } = await readCluster(first.url(""));
+  const streams = ["0", "0-lease", "1", "1-lease"].map((name) => `cronosdb-log-${name} 3`);
+  const copies = brokers.streams?.map(({ stream, replicas }) => `${stream} ${replicas?.length}`);
+  assert.deepEqual(copies, streams);
 
   const client = new Redis.Cluster([{ host: "127.0.0.1", port: first.ports.resp }], {
     slotsRefreshTimeout: patient.timeoutMs,

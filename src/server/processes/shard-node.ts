@@ -2,6 +2,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { Role } from "../../cluster/cluster-view.ts";
 import type { Leader } from "../../cluster/node-options.ts";
+import { shardCountOf } from "../../cluster/roster.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { KeptMetrics } from "../../engine/events/spread/topic-loads.ts";
 import { noMetrics } from "../../engine/metrics.ts";
@@ -32,11 +33,12 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     isStopped = role === "stopped";
     opened?.process?.roster.tell();
   };
+  const shardCount = (): number => shardCountOf(opened?.process?.roster.replicas);
   const node: Promise<OpenNode> = openNode(shardDirectory(config.dataDir, shard), {
     clock,
     warn,
     settings: config.engine,
-    place: { ...clusterPlace(config, cluster, shard), leaseProgram },
+    place: { ...clusterPlace(config, cluster, shard), leaseProgram, shardCount },
     deadlines: cluster.deadlines,
     isShard: true,
     info: (message) => log.info({}, message),
