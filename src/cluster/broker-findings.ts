@@ -16,6 +16,8 @@ export interface BrokerServer {
   readonly says: BrokerSays | undefined;
   /** Why it cannot be reached. */
   readonly problem?: string;
+  /** It answers, but does not reach the streams that the other servers do. */
+  readonly isCutOff?: boolean;
   /** Whether it has `sync_interval: always`; undefined: that could not be read. */
   readonly syncsAlways?: boolean | undefined;
 }
@@ -34,7 +36,7 @@ export interface StreamCopies {
   readonly wanted: number;
   /** Its max_bytes; undefined: it has no limit. */
   readonly bytesMax?: number | undefined;
-  /** Those that it has; the first one is the leader's, if there is one now. */
+  /** The first one is the leader's. Empty without a leader, because only that knows them. */
   readonly copies: readonly StreamCopy[];
 }
 
@@ -55,6 +57,8 @@ export interface BrokerFinding {
     | "small messages"
     | "small log"
     | "server away"
+    | "server cut off"
+    | "no leader"
     | "stranded copies"
     | "late sync"
     | "sync not verified";
@@ -81,6 +85,8 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
     fewCopies,
     strandedCopies,
     serversAway,
+    serversCutOff,
+    noLeader,
     lateCopies,
     smallMessages,
     smallLog,
@@ -90,6 +96,11 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
   ];
   const findings = finders.map((find) => find(facts));
   return findings.filter((finding) => finding !== undefined);
+}
+
+/** The number of copies that each stream gets on these servers. */
+export function replicasOn(servers: readonly unknown[]): number {
+  return Math.min(servers.length, COPIES_WANTED);
 }
 
 /** Why a server of this version cannot keep the log; undefined: it can. */
@@ -126,7 +137,7 @@ function oldVersion({ servers }: BrokerFacts): BrokerFinding | undefined {
 
 function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
   const few = streams.filter(({ copies, wanted }) => {
-    return Math.min(copies.length, wanted) < COPIES_WANTED;
+    return copies.length > 0 && Math.min(copies.length, wanted) < COPIES_WANTED;
   });
   if (few.length === 0) return undefined;
   const counts = few.map(({ stream, copies }) => `${stream} has ${copies.length}`);
@@ -165,28 +176,60 @@ function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
 
 function serversAway(facts: BrokerFacts): BrokerFinding | undefined {
   const { servers, streams } = facts;
-  const former = formerServers(facts);
+  const explained = explainedServers(facts);
   const away = servers.filter(({ says }) => says === undefined);
   const copies = streams.flatMap((stream) => stream.copies);
   const offline = copies.filter(({ server, state }) => {
-    return state === "offline" && !former.includes(server);
+    return state === "offline" && !explained.includes(server);
   });
   const names = away.map(({ address, problem }) => `${address} (${problem ?? ""})`);
   // What is offline has no address here, so it is said only if it may not be one of those.
   if (names.length === 0) names.push(...new Set(offline.map(({ server }) => server)));
   if (names.length === 0) return undefined;
+  const advice =
+    2 * away.length >= servers.length
+      ? "the database needs more than half of the servers. Start them. If they run, this " +
+        "machine is cut off from them: ask another node"
+      : "when one more stops, the database does, too. Start it, or correct its address in " +
+        "--cluster";
+  const text = `NATS server ${names.join(", ")} cannot be reached: ${advice}`;
+  return { kind: "server away", text };
+}
+
+function serversCutOff({ servers }: BrokerFacts): BrokerFinding | undefined {
+  const addresses = servers.filter(({ isCutOff }) => isCutOff).map(({ address }) => address);
+  if (addresses.length === 0) return undefined;
   return {
-    kind: "server away",
+    kind: "server cut off",
     text:
-      `NATS server ${names.join(", ")} cannot be reached: when one more stops, the database ` +
-      "does, too. Start it, or correct its address in --cluster",
+      `NATS server ${addresses.join(", ")} runs, but is cut off from the others: when one more ` +
+      "stops, the database does, too. Check its `routes` and the network between the servers",
   };
 }
 
+function noLeader({ streams }: BrokerFacts): BrokerFinding | undefined {
+  const names = streams.filter(({ copies }) => copies.length === 0).map(({ stream }) => stream);
+  if (names.length === 0) return undefined;
+  return {
+    kind: "no leader",
+    text:
+      `The NATS servers report no leader for stream ${names.join(", ")}: writes wait or fail. An ` +
+      "election takes up to 10 s, and needs more than half of the servers to reach each other",
+  };
+}
+
+/** The servers whose outdated copies have a finding that names the cause. */
+function explainedServers(facts: BrokerFacts): string[] {
+  const cutOff = facts.servers.flatMap(({ says, isCutOff }) => (says && isCutOff ? says.name : []));
+  return [...formerServers(facts), ...cutOff];
+}
+
 function lateCopies(facts: BrokerFacts): BrokerFinding | undefined {
-  const former = formerServers(facts);
+  const explained = explainedServers(facts);
   const copies = facts.streams.flatMap((stream) => stream.copies);
-  const late = copies.filter(({ server, state }) => state === "behind" && !former.includes(server));
+  const late = copies.filter(({ server, state }) => {
+    return state === "behind" && !explained.includes(server);
+  });
   if (late.length === 0) return undefined;
   const names = [...new Set(late.map(({ server }) => server))].join(", ");
   return {

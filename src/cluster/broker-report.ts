@@ -6,7 +6,6 @@
  * Each server is asked for itself, since limits may differ. Whether it syncs each write
  * (`sync_interval`) is known only if its monitoring port is named.
  */
-import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
@@ -14,7 +13,7 @@ import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import { brokerFindings } from "./broker-findings.ts";
+import { brokerFindings, replicasOn } from "./broker-findings.ts";
 import type {
   BrokerFacts,
   BrokerFinding,
@@ -23,6 +22,8 @@ import type {
   StreamCopy,
 } from "./broker-findings.ts";
 import { lastSequenceAt, readMonitor } from "./broker-monitor.ts";
+import { agreedView, haveSameLeader, readStreamView } from "./stream-views.ts";
+import type { StreamView } from "./stream-views.ts";
 
 /** Nothing is asked again here, so a request has this many times the timeout. */
 const REPORT_TIMEOUTS = 5;
@@ -50,7 +51,7 @@ export function shardsOf({ shard, shardCount }: BrokerPlace): string[] {
   return [...new Set([...numbers, shard])];
 }
 
-/** Asks over `connection`, and each server over one of its own. Rejects without an answer. */
+/** Asks each server over a connection of its own; `connection` only if none accepts one. */
 export async function brokerReport(
   connection: NatsConnection,
   place: BrokerPlace,
@@ -60,59 +61,53 @@ export async function brokerReport(
   const names = shardsOf(place)
     .flatMap((shard) => [shard, `${shard}-lease`])
     .map((name) => streamNameOf(name, place));
-  const [asked, listed, monitored] = await Promise.all([
-    Promise.all(addresses.map((address) => askServer([address, ...addresses], place))),
-    Promise.all(names.map((name) => copiesOf(connection, name, waitMs))),
+  const readViews: ReadViews = (over) => {
+    return Promise.all(names.map((name) => readStreamView(over, name, waitMs)));
+  };
+  const [asked, monitored] = await Promise.all([
+    Promise.all(addresses.map((address) => askServer([address, ...addresses], place, readViews))),
     Promise.all(monitors.map((url) => readMonitor(url, waitMs))),
   ]);
-  const servers = asked.map((server): BrokerServer => {
+  const answers = asked.map(({ views }) => views).filter((views) => views !== undefined);
+  if (answers.length === 0) answers.push(await readViews(connection));
+  const agreed = names.map((_, at) => agreedView(answers.map((views) => views[at])));
+  const servers = asked.map(({ views, ...server }): BrokerServer => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
-    return { ...server, syncsAlways: seen?.syncsAlways };
+    const agrees = views?.some((view, at) => haveSameLeader(view, agreed[at]));
+    const isCutOff = agrees === false && agreed.some((view) => view !== undefined);
+    return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
   });
   // A stream's leader knows only its own sequence, and may call a copy current that stands still.
-  const streams = listed.map((each): StreamCopies => {
-    const copies = each.copies.map((copy): StreamCopy => {
+  const streams = names.map((stream, at): StreamCopies => {
+    const view = agreed[at] ?? { stream, wanted: replicasOn(addresses), copies: [] };
+    const copies = view.copies.map((copy): StreamCopy => {
       const seen = monitored.find((server) => server?.name === copy.server);
-      const lastSequence = seen && lastSequenceAt(seen, each.stream);
+      const lastSequence = seen && lastSequenceAt(seen, stream);
       return lastSequence === undefined ? copy : { ...copy, lastSequence };
     });
-    return { ...each, copies };
+    return { ...view, copies };
   });
   return { servers, streams, findings: brokerFindings({ servers, streams }) };
 }
+
+type ReadViews = (connection: NatsConnection) => Promise<StreamView[]>;
 
 /** The first of the addresses; user and password may be in another one. */
 async function askServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
-): Promise<BrokerServer> {
+  readViews: ReadViews,
+): Promise<BrokerServer & { readonly views?: readonly StreamView[] }> {
   const address = shownAddress(servers[0]);
   try {
     const connection = await connectNatsServer(servers, options);
     const { info } = connection;
-    await connection.close();
+    const views = await readViews(connection).finally(() => connection.close());
     if (info === undefined) return { address, says: undefined, problem: "it said nothing" };
     const { server_name: name, version, max_payload: payloadBytesMax } = info;
-    return { address, says: { name, version, payloadBytesMax } };
+    return { address, says: { name, version, payloadBytesMax }, views };
   } catch (error) {
     const problem = isError(error) ? error.message : String(error);
     return { address, says: undefined, problem };
   }
-}
-
-async function copiesOf(
-  connection: NatsConnection,
-  stream: string,
-  timeout: number,
-): Promise<StreamCopies> {
-  const manager = await jetstreamManager(connection, { timeout, checkAPI: false });
-  const { config, cluster, state } = await manager.streams.info(stream);
-  const leader = cluster?.leader ?? connection.info?.server_name;
-  const others = (cluster?.replicas ?? []).map(({ name, current, offline = false }): StreamCopy => {
-    return { server: name, state: offline ? "offline" : current ? "current" : "behind" };
-  });
-  const lastSequence = state.last_seq;
-  const first: StreamCopy[] = leader ? [{ server: leader, state: "current", lastSequence }] : [];
-  const bytesMax = config.max_bytes > 0 ? config.max_bytes : undefined;
-  return { stream, wanted: config.num_replicas, bytesMax, copies: [...first, ...others] };
 }

@@ -2,7 +2,7 @@
 import { isError } from "../base/any-realm.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import { versionProblem } from "./broker-findings.ts";
+import { replicasOn, versionProblem } from "./broker-findings.ts";
 import { brokerReport } from "./broker-report.ts";
 import type { BrokerPlace, BrokerReport } from "./broker-report.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
@@ -22,8 +22,6 @@ import type { Peers } from "./peers.ts";
 import { StandInThread } from "./stand-in-thread.ts";
 import { watchConnection } from "./watch-connection.ts";
 
-/** Copies of each stream, if there are as many servers. */
-const REPLICAS_MAX = 3;
 /** In an account that requires limits. A lease stream keeps less than 100 kB. */
 const LEASE_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -78,7 +76,7 @@ export async function connectNode(
     const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
     void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
   }
-  const replicas = Math.min(servers.length, REPLICAS_MAX);
+  const replicas = replicasOn(servers);
   const settings = { clusterName, replicas, bytesMax: place.logBytesMax, timeoutMs, warn };
   const openLog = (name: string) => openNatsLogStream(connection, { ...settings, shard: name });
   try {

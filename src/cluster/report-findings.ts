@@ -1,11 +1,13 @@
 /**
  * Reports what is weak about the NATS servers: at the start of a node, and when it changes. A copy
- * that is behind for a moment is nothing, so it is reported when it was so twice.
+ * that is behind for a moment, or an election, is normal: these are reported when seen twice.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
+import type { BrokerFinding } from "./broker-findings.ts";
 import type { BrokerReport } from "./broker-report.ts";
 
 const LOOK_MS = 60_000;
+const passingKinds = new Set<BrokerFinding["kind"]>(["late copies", "no leader", "server cut off"]);
 
 export class FindingsReporter {
   readonly #clock: Clock;
@@ -41,7 +43,7 @@ export class FindingsReporter {
     if (report === undefined) return;
     const texts = new Set(report.findings.map(({ text }) => text));
     for (const { kind, text } of report.findings) {
-      const isSure = kind !== "late copies" || this.#before.has(text);
+      const isSure = !passingKinds.has(kind) || this.#before.has(text);
       if (!isSure || this.#reported.has(text)) continue;
       this.#reported.add(text);
       this.#warn(text);

@@ -32,6 +32,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
+  "test/server/emergencies.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
