@@ -163,8 +163,11 @@ function rebuildCommand(): Command {
     .description("Make one node's data directory the database, after the NATS servers lost the log")
     .option("--yes", "Remove what is left of the log, and accept the loss of newer records")
     .exitOverride();
-  const names = settingNames.filter((name) => /^(?:data-dir|node-id|cluster)/.test(name));
-  const sourcesOf = addSettingFlags(command, names);
+  // All flags are accepted, so that those of the node's `serve` can be copied.
+  const sourcesOf = addSettingFlags(command, settingNames);
+  for (const option of command.options) {
+    option.hideHelp(!/^(?:yes|config|data-dir|node-id|cluster)/.test(option.name()));
+  }
   return command.action(async ({ yes, ...options }: Readonly<Record<string, unknown>>) => {
     process.exitCode = await run(async () => {
       const { serverConfig } = await import("../server/config/server-config.ts");

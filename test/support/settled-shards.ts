@@ -8,7 +8,10 @@ import { until } from "./until.ts";
 export const twoShards: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
 
 /** Waits until nothing moves, and each shard has a leader and so many followers. */
-export function settledShards(node: NodeProcess, followers: number): Promise<ShardsStatus> {
+export function settledShards(
+  node: Pick<NodeProcess, "url"> & { readonly log?: string },
+  followers: number,
+): Promise<ShardsStatus> {
   let last: unknown;
   const probe = async (): Promise<ShardsStatus | false> => {
     const status = await readShards(node.url("")).catch((error: unknown) => {
@@ -23,5 +26,5 @@ export function settledShards(node: NodeProcess, followers: number): Promise<Sha
     });
     return !status.isMoving && ready.length === 2 && status;
   };
-  return until(probe, { explain: () => `${JSON.stringify(last)}\n${node.log}` });
+  return until(probe, { explain: () => `${JSON.stringify(last)}\n${node.log ?? ""}` });
 }

@@ -10,9 +10,10 @@ import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { RespConnection } from "../../../test/support/resp-connection.ts";
 import { runCommand, ServerProcess } from "../../../test/support/server-process.ts";
+import { settledShards, twoShards } from "../../../test/support/settled-shards.ts";
 import { until } from "../../../test/support/until.ts";
 
-async function oneBroker(t: TestContext, program: string) {
+async function oneBroker(t: TestContext, program: string, own: readonly string[] = []) {
   const broker = await startBroker(t, { program });
   const root = await mkdtemp(join(tmpdir(), "cronosdb-rebuild-"));
   const servers: ServerProcess[] = [];
@@ -21,7 +22,7 @@ async function oneBroker(t: TestContext, program: string) {
     await rm(root, { recursive: true, force: true });
   });
   const at = (name: string): string => join(root, name);
-  const flags = (node: string) => ["--cluster", broker.address, "--node-id", node];
+  const flags = (node: string) => ["--cluster", broker.address, "--node-id", node, ...own];
   const serve = async (directory: string, given: readonly string[] = []) => {
     servers.push(await ServerProcess.start(at(directory), given));
     return servers.at(-1) as ServerProcess;
@@ -113,4 +114,36 @@ test("a killed node is the last copy of a lost log, and rebuilds the cluster", a
   await check(n1, "EXISTS key", ":1");
   const n2 = await start("n2", "following", "n2-new");
   await until(async () => (await runCommand(["cluster", "verify", n2.url("")])).code === 0);
+});
+
+test("a killed node with two shards rebuilds the cluster", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const { broker, at, start, command } = await oneBroker(t, program, twoShards);
+  const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
+  const setAll = `MSET ${keys.join(" 1 ")} 1`;
+  const first = await start("n1", "leading");
+  await settledShards(first, 0);
+  await check(first, setAll, "+OK");
+  // As above: the second change of the file shows that the first flush has ended.
+  const files = ["n1/history", "n1/shards/1/history"].map(at);
+  const histories = () => Promise.all(files.map((file) => readFile(file, "utf8").catch(() => "")));
+  for (let flushes = 0; flushes < 2; flushes++) {
+    const before = await histories();
+    await check(first, setAll, "+OK");
+    await until(async () => (await histories()).every((text, shard) => text !== before[shard]));
+  }
+  await first.stop("SIGKILL");
+  // Shard 0 alone would be no reason to rebuild.
+  await broker.restart((store) => remove(join(store, "$G/streams/cronosdb-log-1")));
+
+  const rebuilt = await command("cluster rebuild", "n1", "--yes");
+  assert.match(rebuilt.stdout, /^REMOVED Stream cronosdb-log-1-lease$/m, rebuilt.stderr);
+  const n1 = await start("n1", "leading");
+  await start("n2", "following", "n2-new");
+  await settledShards(n1, 1);
+  await check(n1, `EXISTS ${keys.join(" ")}`, `:${keys.length}`);
+  await check(n1, setAll, "+OK");
+  const verified = await runCommand(["cluster", "verify", n1.url("")]);
+  assert.equal(verified.code, 0, verified.stdout + verified.stderr);
 });
