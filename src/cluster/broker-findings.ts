@@ -261,8 +261,8 @@ function smallLog({ streams }: BrokerFacts): BrokerFinding | undefined {
   return {
     kind: "small log",
     text:
-      `Stream ${log.stream} is limited to ${log.bytesMax} bytes, but up to 1 GiB is kept for a ` +
-      "missing node: writes can fail with DISK_FULL then. Raise the limit with " +
+      `Stream ${log.stream} is limited to ${log.bytesMax} bytes, so it is trimmed at half of ` +
+      "that, and a missing node has to copy the rows sooner. Raise the limit with " +
       `\`nats stream edit ${log.stream} --max-bytes 2GB\``,
   };
 }

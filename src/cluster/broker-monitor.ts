@@ -19,6 +19,8 @@ interface MonitoredStream {
 }
 
 interface Jsz {
+  readonly config?: { readonly max_storage?: unknown };
+  readonly storage?: unknown;
   readonly account_details?: readonly { readonly stream_detail?: readonly MonitoredStream[] }[];
 }
 
@@ -32,27 +34,40 @@ export async function readMonitor(
   url: string,
   timeoutMs: number,
 ): Promise<MonitoredServer | undefined> {
-  const abort = new AbortController();
-  const timer = new RealClock().after(timeoutMs, () => abort.abort());
-  const read = async (path: string): Promise<unknown> => {
-    return (await fetch(`${url}${path}`, { signal: abort.signal })).json();
-  };
-  try {
-    const { server_name: name, jetstream } = (await read("/varz")) as Varz;
-    if (typeof name !== "string" || jetstream?.config === undefined) return undefined;
-    const jsz = (await read("/jsz?accounts=true&streams=true").catch(() => ({}))) as Jsz;
-    const streams = jsz.account_details?.flatMap((account) => account.stream_detail ?? []) ?? [];
-    return { name, syncsAlways: jetstream.config.sync_always === true, streams };
-  } catch {
-    // The report then says that the setting is not verified.
-    return undefined;
-  } finally {
-    timer.cancel();
-  }
+  const [varz, jsz] = (await Promise.all([
+    readJson(`${url}/varz`, timeoutMs),
+    readJson(`${url}/jsz?accounts=true&streams=true`, timeoutMs),
+  ])) as [Varz | undefined, Jsz | undefined];
+  const { server_name: name, jetstream } = varz ?? {};
+  // The report then says that the setting is not verified.
+  if (typeof name !== "string" || !jetstream?.config) return undefined;
+  const streams = jsz?.account_details?.flatMap((account) => account.stream_detail ?? []) ?? [];
+  return { name, syncsAlways: jetstream.config.sync_always === true, streams };
+}
+
+/** What is left of the server's `max_file_store`; Infinity if it does not answer. */
+export async function readFreeBytes(url: string, timeoutMs: number): Promise<number> {
+  const jsz = (await readJson(`${url}/jsz`, timeoutMs)) as Jsz | undefined;
+  const [limit, used] = [jsz?.config?.max_storage, jsz?.storage];
+  const isKnown = typeof limit === "number" && typeof used === "number" && limit > 0;
+  return isKnown ? limit - used : Infinity;
 }
 
 /** Undefined if the server has no copy, or several accounts have a stream of this name. */
 export function lastSequenceAt(server: MonitoredServer, stream: string): number | undefined {
   const copies = server.streams.filter(({ name }) => name === stream);
   return copies.length === 1 ? copies[0]?.state?.last_seq : undefined;
+}
+
+/** Undefined without an answer. */
+async function readJson(url: string, timeoutMs: number): Promise<unknown> {
+  const abort = new AbortController();
+  const timer = new RealClock().after(timeoutMs, () => abort.abort());
+  try {
+    return await (await fetch(url, { signal: abort.signal })).json();
+  } catch {
+    return undefined;
+  } finally {
+    timer.cancel();
+  }
 }

@@ -7,6 +7,7 @@
  */
 import { createInbox, headers, PermissionViolationError } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
+import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
@@ -20,6 +21,9 @@ const invalidRequest = "permission check";
 const nobody = "~check";
 
 export const permissionsAdvice = "docs/security.md lists the permissions that a node needs";
+
+/** The limits of the account (broker-space.ts). A node works without them. */
+export const accountInfoSubject = "$JS.API.INFO";
 
 interface Probe {
   readonly operation: PermissionViolationError["operation"];
@@ -44,6 +48,13 @@ export async function checkPermissions(
   const text = `The NATS user may not ${[...new Set(missing)].join(", ")}: ${permissionsAdvice}`;
   if (denied.every(({ isOptional }) => isOptional)) return warn?.(text);
   throw new CronosError("INVALID_ARGUMENT", text, { details: { missing } });
+}
+
+/** Whether a request has failed for lack of a permission. */
+export function isDenied(error: unknown): boolean {
+  // The client wraps some errors of a request in others.
+  const cause = isError(error) ? error.cause : undefined;
+  return [error, cause].some((each) => each instanceof PermissionViolationError);
 }
 
 /** Publishing news is not tried, because all nodes would get it. The first real news follows. */

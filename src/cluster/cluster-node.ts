@@ -106,6 +106,7 @@ export class ClusterNode {
       stream: options.log,
       log: () => this.#log,
       applied: () => ({ own: base.appliedIndex, others: this.#members.appliedOfLive }),
+      held: (index) => this.#holds.oldest(index),
     });
     const stream = this.#room.watch(options.leases);
     const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);

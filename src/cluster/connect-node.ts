@@ -5,6 +5,8 @@ import { CronosError } from "../base/errors.ts";
 import { replicasOn, versionProblem } from "./broker-findings.ts";
 import { brokerReport } from "./broker-report.ts";
 import type { BrokerPlace, BrokerReport } from "./broker-report.ts";
+import { NatsBrokerSpace } from "./broker-space.ts";
+import type { BrokerSpace } from "./broker-space.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import type { NatsTls } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
@@ -50,6 +52,7 @@ export interface NodeConnection {
   /** See leave-broker.ts. */
   readonly brokers: { readonly isInMinority: boolean };
   readonly peers: Peers;
+  readonly brokerSpace: BrokerSpace;
   /** With several shards: the way to the processes of all, and the log of another one. */
   allPeers(name: string): Peers;
   logOf(shard: number): Promise<ShardStream>;
@@ -109,7 +112,8 @@ export async function connectNode(
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
     const streams = { log, logMadeAt, leases, logOf };
-    return { ...streams, standIn, brokers, peers, allPeers, report, close, watch };
+    const brokerSpace = new NatsBrokerSpace(connection, place);
+    return { ...streams, standIn, brokers, brokerSpace, peers, allPeers, report, close, watch };
   } catch (error) {
     await connection.close();
     throw error;

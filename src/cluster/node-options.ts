@@ -10,6 +10,7 @@ import type { FollowedRows } from "../shard/following-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeadingParts } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
+import type { BrokerSpace } from "./broker-space.ts";
 import type { ClientAddresses, Role } from "./cluster-view.ts";
 import type { CopyPlaceFile } from "./copy-rows.ts";
 import type { Deadlines } from "./deadlines.ts";
@@ -44,6 +45,7 @@ export interface ClusterNodeOptions {
   /** For the claims of the lease. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;
+  readonly brokerSpace?: BrokerSpace | undefined;
   readonly deadlines?: Deadlines | undefined;
   /** Stays open when the node is closed. */
   readonly base: BaseTree;

@@ -2,7 +2,7 @@
 import { PermissionViolationError } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
 import type { Clock } from "../ports/clock.ts";
-import { permissionsAdvice } from "./check-permissions.ts";
+import { accountInfoSubject, permissionsAdvice } from "./check-permissions.ts";
 
 /** An error comes again with each message or attempt, so it is logged once in this time. */
 const REPEAT_MS = 60_000;
@@ -28,6 +28,7 @@ export async function watchConnection(
       since = clock.monotonic();
     }
     const { error } = status;
+    if (error instanceof PermissionViolationError && error.subject === accountInfoSubject) continue;
     // The subjects of replies end in random tokens.
     const kind = error.message.replaceAll(/[0-9A-Za-z]{22}/g, "");
     if (logged.has(kind) || logged.size === ERRORS_MAX) continue;

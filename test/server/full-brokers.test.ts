@@ -1,12 +1,19 @@
 /** A broker that is full, because the log is kept for a node that is missing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { createClient } from "redis";
+import { connectNode } from "../../src/cluster/connect-node.ts";
+import { patient } from "../support/cluster-deadlines.ts";
+import { accountWith, withoutAccountInfo } from "../support/nats-permissions.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
+import { settledShards, twoShards } from "../support/settled-shards.ts";
 import { startNode } from "../support/start-node.ts";
 import { until } from "../support/until.ts";
+
+const MB = 2 ** 20;
 
 test("a full broker is trimmed, while reads go on", async (t) => {
   const program = requireServer(t, "nats-server");
@@ -43,4 +50,52 @@ test("a full broker is trimmed, while reads go on", async (t) => {
 
   await startNode(t, flags("n2"), "following");
   await until(isEqual);
+});
+
+/** A node with two shards, which keeps their logs because it has never heard of another node. */
+async function twoLogs(t: TestContext, flags: readonly string[]) {
+  const own = ["--node-id=n1", "--memtable-size=1MB", ...twoShards];
+  const { server } = await startNode(t, [...flags, ...own]);
+  await settledShards(server, 0);
+  const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
+  client.on("error", () => {});
+  t.after(() => client.destroy());
+  await client.connect();
+  // Slots 3300 and 15495.
+  const set = (shard: number) => client.set(shard === 0 ? "b" : "a", "x".repeat(MB / 4));
+  return { server, set };
+}
+
+test("with a known limit no write is refused, whichever shard's log has the space", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const broker = await startBroker(t, { program, storeMax: "32MB" });
+  const flags = [`--cluster=${broker.address}`, `--cluster-monitor=${broker.monitor}`];
+  const { server, set } = await twoLogs(t, flags);
+  for (const shard of [1, 0]) for (let count = 0; count < 160; count++) await set(shard);
+  const { stderr } = await server.stop();
+  for (const shard of [0, 1]) assert.match(stderr, new RegExp(`MB left, .*-log-${shard}\\. `));
+  assert.doesNotMatch(stderr, /are full/);
+});
+
+test("at an unknown limit, a refused shard has the log of an idle one trimmed", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const settings = accountWith("max_file: 32MB", withoutAccountInfo);
+  const broker = await startBroker(t, { program, settings });
+  const { server, set } = await twoLogs(t, [`--cluster=u:p@${broker.address}`]);
+  const megabytesOf = async (shard: number): Promise<number> => {
+    const place = { ...patient, servers: [`u:p@${broker.address}`], node: "n", isReader: true };
+    const connection = await connectNode({ ...place, shard: String(shard) });
+    return (await connection.log.state().finally(() => connection.close())).bytes / MB;
+  };
+  for (let count = 0; count < 112; count++) await set(1);
+  assert.ok((await megabytesOf(1)) > 28);
+  await until(() => set(0).then(() => false, () => true));
+  await until(async () => (await megabytesOf(1)) < 8);
+  await until(() => set(0).then(Boolean, () => false));
+  for (let count = 0; count < 160; count++) await set(0);
+  const { stderr } = await server.stop();
+  assert.match(stderr, /are full, with 32 MB in the logs/);
+  assert.doesNotMatch(stderr, /permission/i);
 });

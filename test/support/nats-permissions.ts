@@ -16,3 +16,12 @@ export function usersWith(permissions: Readonly<Record<string, string>>): string
   });
   return `authorization { users: [\n${users.join("\n")}\n] }\n`;
 }
+
+/** All is allowed but to ask for the limits of the account. */
+export const withoutAccountInfo = 'permissions { publish: { deny: "$JS.API.INFO" } }';
+
+/** Settings of a server with one account that has these limits. Its user is "u:p". */
+export function accountWith(limits: string, permissions = ""): string {
+  const users = `users: [{ user: u, password: p\n${permissions}\n}]`;
+  return `accounts { limited: { jetstream: { ${limits} }, ${users} } }`;
+}

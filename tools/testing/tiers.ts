@@ -29,6 +29,7 @@ export const endToEnd: readonly string[] = [
 export const longParts: ByPath<readonly string[]> = {
   "bench/": ["bench/"],
   "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
+  "src/cluster/broker-space.test.ts": ["src/cluster/"],
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
