@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterWorld } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
+import { CronosError } from "../base/errors.ts";
+import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { LogRoom } from "./log-room.ts";
 
 const value = "x".repeat(100_000);
 
@@ -49,4 +53,32 @@ test("a node trims the log when not even a claim of the lease fits", async () =>
   const next = await world.when(() => world.leader, 10_000);
   assert.equal((await world.until(next.engine?.keys.get("key")))?.length, value.length);
   assert.equal(await write(), true);
+});
+
+test("a log that is larger than the room is trimmed, past a backup only if refused", async () => {
+  const clock = new SimulatedClock();
+  const error = new CronosError("DISK_FULL", "Full");
+  const stream = {
+    state: async () => ({ firstSequence: 1, lastSequence: 100, bytes: 5_000_000 }),
+    publish: async () => ({ kind: "refused", error }),
+  } as Partial<ShardStream> as ShardStream;
+  const trims: number[] = [];
+  let freeBytes = 6_000_000;
+  const sizes = { freeBytes: async () => freeBytes, otherLogsBytes: async () => 0 };
+  const room = new LogRoom({
+    stream,
+    clock,
+    brokerSpace: { ...sizes, reportFull: () => {}, onFull: () => {} },
+    log: () => ({ trim: async (before) => void trims.push(before) }),
+    applied: () => ({ own: 90, others: [80] }),
+    held: (index) => Math.min(index, 50),
+  });
+  for (freeBytes of [6_000_000, 4_000_000]) {
+    room.tick();
+    await clock.advance(5_000);
+  }
+  assert.deepEqual(trims, [51]);
+  await room.watch(stream).publish(101, 0, Buffer.from("more"));
+  await clock.advance(1);
+  assert.deepEqual(trims, [51, 81]);
 });

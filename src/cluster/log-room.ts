@@ -120,7 +120,9 @@ export class LogRoom {
     if (!isRefused) this.#warn(state);
     const { own, others } = applied();
     const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= PATIENCE_MS;
-    await this.#trim((isUrgent ? own : held(Math.min(own, ...others))) + 1);
+    const needed = Math.min(own, ...(isUrgent ? [] : others));
+    // As long as nothing is refused, there is no reason to break a backup of this node.
+    await this.#trim((isRefused ? needed : held(needed)) + 1);
   }
 
   async #freeBytes(bytes: number): Promise<number> {
