@@ -17,7 +17,9 @@ const REQUEST_MS = 30_000;
 export async function removeStreams(place: NodePlace, isDryRun: boolean): Promise<string[]> {
   const connection = await connectNats(place.servers, place);
   try {
-    const { streams } = await jetstreamManager(connection, { timeout: REQUEST_MS });
+    // The check would need a permission that nodes do not.
+    const options = { timeout: REQUEST_MS, checkAPI: false };
+    const { streams } = await jetstreamManager(connection, options);
     const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {
       return ["", "-lease", "-parts"].map((suffix) => streamNameOf(`${shard}${suffix}`, place));
     });
