@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { ClusterClients } from "./cluster-clients.ts";
-import { ClusterWorld } from "./cluster-world.ts";
+import { ClusterWorld, partialNetworks } from "./cluster-world.ts";
 import type { Machine } from "./cluster-world.ts";
 
 type Heal = () => Promise<void> | void;
@@ -28,6 +28,7 @@ const failures: readonly Failure[] = [
       machine.isCutOff = false;
     };
   },
+  ...partialNetworks.map((part) => (machine: Machine) => machine.keepOnly(part)),
   // The servers of the log: nobody reaches them, or anybody else.
   (_, { world: { machines } }) => {
     for (const machine of machines) machine.isCutOff = true;

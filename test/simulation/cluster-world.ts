@@ -26,6 +26,12 @@ import type { SimulatedStreamConnection, StreamFaults } from "../support/simulat
 export const ordinary: StreamFaults = { ...noFaults, delayMsMax: 8, stalledFeed: 0.002 };
 /** Nothing arrives, nothing is answered. */
 const cutOff: StreamFaults = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
+/** Messages are stored, but their sender never learns it. */
+const unanswered: StreamFaults = { ...ordinary, lostAnswer: 1, noAnswerToRead: 1 };
+
+/** What is left of the network of a machine. */
+export const partialNetworks = ["sends", "receives", "reaches nodes", "reaches streams"] as const;
+export type PartialNetwork = (typeof partialNetworks)[number];
 
 const settings: Partial<EngineSettings> = {
   partitionCount: 2,
@@ -163,6 +169,21 @@ export class Machine {
     this.hasServers = !isCutOff;
     if (isCutOff) this.#world.network.cutOff.add(this.name);
     else this.#world.network.cutOff.delete(this.name);
+  }
+
+  /** Breaks all of its network but one part. Returns the function that repairs it. */
+  keepOnly(part: PartialNetwork): () => void {
+    const { cannotSend, cannotReceive } = this.#world.network;
+    if (part === "receives" || part === "reaches streams") cannotSend.add(this.name);
+    if (part === "sends" || part === "reaches streams") cannotReceive.add(this.name);
+    // A stream only answers requests, so a machine that cannot send receives nothing from it.
+    const faults = part === "reaches streams" ? ordinary : part === "sends" ? unanswered : cutOff;
+    for (const connection of this.#connections) connection.faults = faults;
+    return () => {
+      cannotSend.delete(this.name);
+      cannotReceive.delete(this.name);
+      this.hasServers = true;
+    };
   }
 }
 

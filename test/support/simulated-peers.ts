@@ -16,12 +16,21 @@ interface Node {
   readonly messages: ((message: Buffer) => void)[];
 }
 
+interface Asker {
+  readonly sends: () => boolean;
+  readonly receives: () => boolean;
+  readonly clock: Clock;
+}
+
 export class SimulatedNetwork {
   readonly #random: Random;
   readonly #messageMs: number;
   readonly #nodes = new Map<string, Node>();
   /** Nodes that nobody reaches. */
   readonly cutOff = new Set<string>();
+  /** Nodes whose messages are lost, and nodes that receive none. The other direction works. */
+  readonly cannotSend = new Set<string>();
+  readonly cannotReceive = new Set<string>();
 
   /** `messageMs`: how long what is sent to one node takes. */
   constructor(random: Random, messageMs = delayMsMax) {
@@ -33,22 +42,24 @@ export class SimulatedNetwork {
   connect(name: string, clock: Clock): Peers {
     const node: Node = { clock, news: [], answer: undefined, messages: [] };
     this.#nodes.set(name, node);
-    const isHere = (): boolean => this.#nodes.get(name) === node && !this.cutOff.has(name);
+    const isOpen = (): boolean => this.#nodes.get(name) === node;
+    const sends = (): boolean => isOpen() && this.#sends(name);
+    const receives = (): boolean => isOpen() && this.#receives(name);
     return {
       tell: (news) => {
-        if (!isHere()) return;
+        if (!sends()) return;
         for (const [other, { news: listeners }] of this.#nodes) {
           if (other === name) continue;
           this.#send(other, () => listeners.forEach((hear) => hear(Buffer.from(news))));
         }
       },
       onNews: (listener) => void node.news.push(listener),
-      ask: (other, question) => this.#ask({ isHere, clock }, other, question),
+      ask: (other, question) => this.#ask({ sends, receives, clock }, other, question),
       onQuestion: (answer) => {
         node.answer = answer;
       },
       send: (other, message) => {
-        if (!isHere()) return;
+        if (!sends()) return;
         const copy = Buffer.from(message);
         // In order, as over one connection.
         this.#deliver(other, () => {
@@ -62,20 +73,24 @@ export class SimulatedNetwork {
     };
   }
 
-  #ask(
-    { isHere, clock }: { readonly isHere: () => boolean; readonly clock: Clock },
-    other: string,
-    question: Uint8Array,
-  ): Promise<Buffer> {
+  #sends(name: string): boolean {
+    return !this.cutOff.has(name) && !this.cannotSend.has(name);
+  }
+
+  #receives(name: string): boolean {
+    return !this.cutOff.has(name) && !this.cannotReceive.has(name);
+  }
+
+  #ask({ sends, receives, clock }: Asker, other: string, question: Uint8Array): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const error = new CronosError("UNAVAILABLE", `Node ${other} does not answer`);
       clock.after(answerMsMax, () => reject(error));
-      if (!isHere()) return;
+      if (!sends()) return;
       this.#send(other, () => {
         const answered = this.#nodes.get(other)?.answer?.(Buffer.from(question));
         answered?.then(
           (answer) => {
-            if (!isHere() || this.cutOff.has(other)) return;
+            if (!receives() || !this.#sends(other)) return;
             clock.after(this.#random.below(delayMsMax), () => resolve(Buffer.from(answer)));
           },
           () => undefined,
@@ -86,13 +101,13 @@ export class SimulatedNetwork {
 
   #deliver(to: string, arrive: () => void): void {
     this.#nodes.get(to)?.clock.after(this.#messageMs, () => {
-      if (!this.cutOff.has(to)) arrive();
+      if (this.#receives(to)) arrive();
     });
   }
 
   #send(to: string, arrive: () => void): void {
     this.#nodes.get(to)?.clock.after(this.#random.below(delayMsMax), () => {
-      if (!this.cutOff.has(to)) arrive();
+      if (this.#receives(to)) arrive();
     });
   }
 }
