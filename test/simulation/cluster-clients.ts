@@ -7,6 +7,9 @@
  *
  * Clients ask any machine whose process runs, also one that was just woken and does not know yet
  * that another one leads. A call without an answer may have been done or not.
+ *
+ * When the brokers lose records, all this still holds for the records that are left, and for the
+ * answers of leaders that took over after the loss.
  */
 import assert from "node:assert/strict";
 import { isCronosError } from "../../src/base/errors.ts";
@@ -44,13 +47,27 @@ export class ClusterClients {
   readonly world: ClusterWorld;
   readonly #counters = new Map<string, Counter>();
   readonly #events = new Map<string, Published>();
+  /** How to take back each expectation, and the newest record that it may depend on. */
+  readonly #expectations: { readonly index: number; readonly undo: () => void }[] = [];
+  /** ClusterWorld.lossCount when the takeover of each engine began. */
+  readonly #lossesBefore = new WeakMap<Engine, number>();
   #failure: unknown;
   readonly counts = { written: 0, read: 0, refused: 0, delivered: 0, again: 0 };
 
   constructor(world: ClusterWorld) {
     this.world = world;
     for (const key of keys) this.#counters.set(key, { floor: 0, tried: 0, writing: undefined });
-    world.onLead = (machine, engine) => void this.#consume(machine, engine);
+    world.onLead = (machine, engine) => {
+      this.#lossesBefore.set(engine, machine.lossesAtTakeover);
+      void this.#consume(machine, engine);
+    };
+  }
+
+  /** The records after this one are lost: nothing is expected of them any more. */
+  forgetAfter(keptIndex: number): void {
+    const first = this.#expectations.findIndex(({ index }) => index > keptIndex);
+    if (first < 0) return;
+    for (const { undo } of this.#expectations.splice(first).reverse()) undo();
   }
 
   /** Throws what was found wrong. */
@@ -74,11 +91,12 @@ export class ClusterClients {
   read(machine: Machine, key = "a"): void {
     const counter = this.#counter(key);
     const { floor } = counter;
-    this.#ask(machine, (engine) => engine.keys.get(key), (value) => {
+    this.#ask(machine, (engine) => engine.keys.get(key), (value, engine) => {
       const seen = Number(value ?? 0);
-      assert.ok(seen >= floor, `${machine.name} shows ${key}=${seen} after ${floor}`);
+      const isNewEnough = seen >= floor || !this.#isTrusted(engine);
+      assert.ok(isNewEnough, `${machine.name} shows ${key}=${seen} after ${floor}`);
       assert.ok(seen <= counter.tried, `${key}=${seen} was never written`);
-      counter.floor = Math.max(counter.floor, seen);
+      this.#raiseFloor(counter, seen, engine);
       this.counts.read++;
     });
   }
@@ -116,8 +134,9 @@ export class ClusterClients {
     const end = (): void => {
       if (counter.tried === value) counter.writing = undefined;
     };
-    this.#ask(machine, (engine) => engine.keys.set(key, String(value)).finally(end), () => {
-      counter.floor = Math.max(counter.floor, value);
+    const set = (engine: Engine) => engine.keys.set(key, String(value)).finally(end);
+    this.#ask(machine, set, (_, engine) => {
+      this.#raiseFloor(counter, value, engine);
       this.counts.written++;
     });
   }
@@ -127,35 +146,60 @@ export class ClusterClients {
     const at = machine.clock.now() + this.world.random.below(15_000);
     const event: Published = { at, state: "unknown" };
     this.#events.set(id, event);
-    this.#ask(machine, (engine) => engine.events.publish({ topic, id, at, payload: id }), () => {
-      if (event.state === "unknown") event.state = "stored";
+    const publish = (engine: Engine) => engine.events.publish({ topic, id, at, payload: id });
+    this.#ask(machine, publish, (_, engine) => {
+      if (event.state === "unknown") this.#setState(event, "stored", engine);
     });
+  }
+
+  /** A leader from before a loss may answer from the lost records. */
+  #isTrusted(engine: Engine): boolean {
+    return this.#lossesBefore.get(engine) === this.world.lossCount;
+  }
+
+  #raiseFloor(counter: Counter, value: number, engine: Engine): void {
+    const { floor } = counter;
+    if (value <= floor || !this.#isTrusted(engine)) return;
+    counter.floor = value;
+    this.#expect(engine, () => (counter.floor = floor));
+  }
+
+  #setState(event: Published, state: Published["state"], engine: Engine): void {
+    if (!this.#isTrusted(engine)) return;
+    const before = event.state;
+    event.state = state;
+    this.#expect(engine, () => (event.state = before));
+  }
+
+  #expect(engine: Engine, undo: () => void): void {
+    this.#expectations.push({ index: engine.durableRows.index, undo });
   }
 
   async #consume(machine: Machine, engine: Engine): Promise<void> {
     try {
       for await (const event of engine.events.subscribe({ topic, group: "g", credits: 20 })) {
-        this.#handed(event);
+        this.#handed(event, engine);
         await event.ack();
         const known = this.#events.get(event.id);
-        if (known !== undefined) known.state = "acknowledged";
+        if (known !== undefined) this.#setState(known, "acknowledged", engine);
       }
     } catch (error) {
-      this.#excuse(error);
+      this.#excuse(error, engine);
       // The process goes on, and so does its consumer.
       if (machine.engine !== engine) return;
       machine.clock.after(1_000, () => void this.#consume(machine, engine));
     }
   }
 
-  #handed({ id }: EventDelivery): void {
+  #handed({ id }: EventDelivery, engine: Engine): void {
     const { machines } = this.world;
     this.#guard(() => {
       const event = this.#events.get(id);
       assert.ok(event !== undefined, `${id} was never published`);
       const early = event.at - Math.max(...machines.map(({ clock }) => clock.now()));
       assert.ok(early <= 0, `${id} came ${early} ms early`);
-      assert.notEqual(event.state, "acknowledged", `${id} came again after its acknowledgement`);
+      const isAgain = event.state === "acknowledged" && this.#isTrusted(engine);
+      assert.ok(!isAgain, `${id} came again after its acknowledgement`);
       this.counts.delivered++;
     });
   }
@@ -163,19 +207,21 @@ export class ClusterClients {
   #ask<T>(
     machine: Machine,
     call: (engine: Engine) => Promise<T>,
-    onAnswer: (answer: T) => void,
+    onAnswer: (answer: T, engine: Engine) => void,
   ): void {
     const { engine } = machine;
     if (engine === undefined) return;
     new Promise<T>((resolve) => resolve(call(engine))).then(
-      (answer) => this.#guard(() => onAnswer(answer)),
-      (error: unknown) => this.#excuse(error),
+      (answer) => this.#guard(() => onAnswer(answer, engine)),
+      (error: unknown) => this.#excuse(error, engine),
     );
   }
 
-  #excuse(error: unknown): void {
+  #excuse(error: unknown, engine: Engine): void {
     this.counts.refused++;
     this.#guard(() => {
+      // That is how a leader reports that its records are gone.
+      if (isCronosError(error, "CORRUPTION") && !this.#isTrusted(engine)) return;
       if (!isCronosError(error) || !excusable.has(error.code)) throw error;
     });
   }

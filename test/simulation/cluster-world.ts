@@ -41,16 +41,24 @@ const settings: Partial<EngineSettings> = {
   memtableBytes: 4_000,
 };
 
+function emptyDisk() {
+  const rows = new MemoryTreeStorage();
+  return { rows, place: memoryStateFile<CopyPlace>(), history: memoryStateFile<RecordMark>() };
+}
+
 /** One machine: what outlives its processes, and the process that runs. */
 export class Machine {
   readonly name: string;
   readonly #world: ClusterWorld;
   readonly #offsetMs: number;
-  #storage = new MemoryTreeStorage();
-  #place = memoryStateFile<CopyPlace>();
-  #history = memoryStateFile<RecordMark>();
+  disk = emptyDisk();
   /** The rows that it kept when it had diverged. */
   readonly setAside: string[][] = [];
+  /** The newest record of the last of them. */
+  markSetAside: RecordMark | undefined;
+  /** ClusterWorld.lossCount when its process started, and when it last began to take over. */
+  lossesAtStart = 0;
+  lossesAtTakeover = 0;
   #connections: SimulatedStreamConnection[] = [];
   clock: NodeClock;
   node: ClusterNode | undefined;
@@ -72,13 +80,14 @@ export class Machine {
     const clock = new NodeClock(time, this.#offsetMs);
     this.clock = clock;
     this.refusesClients = false;
+    this.lossesAtStart = this.#world.lossCount;
     const faults = ordinary;
     this.#connections = [log, leases].map((stream) => stream.connect({ clock, random, faults }));
     const [toLog, toLeases] = this.#connections as [
       SimulatedStreamConnection,
       SimulatedStreamConnection,
     ];
-    const base = openMemoryTree(this.#storage);
+    const base = openMemoryTree(this.disk.rows);
     this.node = await ClusterNode.start({
       name: this.name,
       clock,
@@ -87,9 +96,12 @@ export class Machine {
       leases: toLeases,
       peers: network.connect(this.name, clock),
       base,
-      copyPlace: this.#place,
-      historyFile: this.#history,
-      setAside: async () => `aside-${this.setAside.push(rowsOf(base.snapshot()))}`,
+      copyPlace: this.disk.place,
+      historyFile: this.disk.history,
+      setAside: async () => {
+        this.markSetAside = await this.disk.history.read();
+        return `aside-${this.setAside.push(rowsOf(base.snapshot()))}`;
+      },
       memtableBytesMax: 4_000,
       lead: async (opened, leading) => {
         const engine = await Engine.start({
@@ -118,6 +130,9 @@ export class Machine {
           },
         };
       },
+      onRole: (role) => {
+        if (role === "taking over") this.lossesAtTakeover = this.#world.lossCount;
+      },
       onCutOff: (isCutOff) => void (this.refusesClients = isCutOff),
       onError: (error) => errors.push(`${this.name}: ${error.code} ${error.message}`),
     });
@@ -130,7 +145,7 @@ export class Machine {
     this.#connections = [];
     this.node = undefined;
     this.engine = undefined;
-    openMemoryTree(this.#storage);
+    openMemoryTree(this.disk.rows);
   }
 
   /** Ends the process in order. */
@@ -149,20 +164,23 @@ export class Machine {
 
   /** Changes a row on the disk of a stopped machine, as a bug or a bad restore would. */
   async changeRow(key: string, value: string): Promise<void> {
-    const tree = openMemoryTree(this.#storage);
+    const tree = openMemoryTree(this.disk.rows);
     await tree.write([{ kind: "put", key, value: Buffer.from(value) }], tree.appliedIndex);
   }
 
   loseDisk(): void {
     assert.equal(this.node, undefined);
-    this.#storage = new MemoryTreeStorage();
-    this.#place = memoryStateFile();
-    this.#history = memoryStateFile();
+    this.disk = emptyDisk();
+  }
+
+  /** Of its connections to the streams, until it is started again. */
+  set faults(faults: StreamFaults) {
+    for (const connection of this.#connections) connection.faults = faults;
   }
 
   /** Whether the servers of log and lease answer it. */
   set hasServers(hasServers: boolean) {
-    for (const connection of this.#connections) connection.faults = hasServers ? ordinary : cutOff;
+    this.faults = hasServers ? ordinary : cutOff;
   }
 
   set isCutOff(isCutOff: boolean) {
@@ -177,8 +195,7 @@ export class Machine {
     if (part === "receives" || part === "reaches streams") cannotSend.add(this.name);
     if (part === "sends" || part === "reaches streams") cannotReceive.add(this.name);
     // A stream only answers requests, so a machine that cannot send receives nothing from it.
-    const faults = part === "reaches streams" ? ordinary : part === "sends" ? unanswered : cutOff;
-    for (const connection of this.#connections) connection.faults = faults;
+    this.faults = part === "reaches streams" ? ordinary : part === "sends" ? unanswered : cutOff;
     return () => {
       cannotSend.delete(this.name);
       cannotReceive.delete(this.name);
@@ -195,6 +212,8 @@ export class ClusterWorld {
   readonly network: SimulatedNetwork;
   readonly machines: readonly Machine[];
   readonly errors: string[] = [];
+  /** How often the log has lost messages or was replaced: see broker-losses.ts. */
+  lossCount = 0;
   /** Called when a database is open on a machine. */
   onLead: (machine: Machine, engine: Engine) => void = () => {};
 

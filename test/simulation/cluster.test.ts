@@ -6,7 +6,7 @@ import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { decodeRecord } from "../../src/log/record.ts";
 import type { SimulatedStream } from "../support/simulated-stream.ts";
-import { ClusterWorld } from "./cluster-world.ts";
+import { ClusterWorld, ordinary } from "./cluster-world.ts";
 import type { Machine } from "./cluster-world.ts";
 
 const notLeading = (error: unknown): boolean => isCronosError(error, "UNAVAILABLE");
@@ -196,6 +196,8 @@ test("a leader fails its calls when the servers stay away, and leads again later
 
 test("another node leads when any is asked to have it so, and requests are answered", async () => {
   const world = await ClusterWorld.start();
+  // A follower whose feed stalls at the wrong moment rightly refuses to take over.
+  for (const machine of world.machines) machine.faults = { ...ordinary, stalledFeed: 0 };
   let written = 0;
   const writer = { isStopped: false };
   const write = async (engine: Engine): Promise<void> => {

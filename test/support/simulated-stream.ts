@@ -64,6 +64,7 @@ export class SimulatedStream {
 
   /** Whether the servers have no room for so many bytes. */
   isFull: (bytes: number) => boolean = () => false;
+  onStored: (message: StreamMessage) => void = () => {};
 
   get bytes(): number {
     let bytes = 0;
@@ -94,7 +95,9 @@ export class SimulatedStream {
     if (this.isFull(data.length)) {
       return { kind: "refused", error: new CronosError("DISK_FULL", "The servers are full") };
     }
-    this.messages.set(sequence, { sequence, fence, data: Buffer.from(data) });
+    const message = { sequence, fence, data: Buffer.from(data) };
+    this.messages.set(sequence, message);
+    this.onStored(message);
     this.#change({ firstSequence: this.firstSequence, lastSequence: sequence });
     return { kind: "stored" };
   }

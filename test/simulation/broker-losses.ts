@@ -1,0 +1,133 @@
+/**
+ * The brokers of a simulated cluster lose data, and the operator follows "The log is lost" in
+ * docs/cluster.md. In contrast to a real node, a simulated one does not look at when its stream was
+ * created, so only the comparison of histories keeps it from joining a new one.
+ */
+import assert from "node:assert/strict";
+import { must } from "../../src/base/assert.ts";
+import { epoch, logIndex } from "../../src/base/ids.ts";
+import { lacksRows } from "../../src/cluster/cluster-view.ts";
+import { moveLog } from "../../src/cluster/move-log.ts";
+import { beginLog } from "../../src/log/segments/begin-log.ts";
+import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
+import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
+import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import type { SimulatedStream } from "../support/simulated-stream.ts";
+import { ordinary } from "./cluster-world.ts";
+import type { ClusterWorld, Machine } from "./cluster-world.ts";
+import { LogVersions } from "./log-versions.ts";
+import type { Version } from "./log-versions.ts";
+
+/** No node has had usable rows for so long: the operator rebuilds the cluster. */
+const OPERATOR_MS = 3_000;
+
+export class BrokerLosses {
+  readonly versions = new LogVersions();
+  readonly counts = { forks: 0, lostLogs: 0, rebuilds: 0 };
+  /** Monotonic ms of the latest loss. */
+  lastAt = 0;
+  readonly #world: ClusterWorld;
+  readonly #onLoss: (keptIndex: number) => void;
+  #trimmedIndexMax = 0;
+  #stuckSince: number | undefined;
+
+  /** `onLoss` gets the newest record that the histories before and after a loss have in common. */
+  constructor(world: ClusterWorld, onLoss: (keptIndex: number) => void) {
+    this.#world = world;
+    this.#onLoss = onLoss;
+    world.log.onStored = (message) => this.versions.add(message);
+  }
+
+  /** The newest record that any history has trimmed. */
+  get trimmedIndexMax(): number {
+    const trimmed = this.versions.indexAt(this.#world.log.firstSequence - 1);
+    return Math.max(this.#trimmedIndexMax, trimmed);
+  }
+
+  /** A power cut: the newest messages of the log are gone, and maybe those of the lease. */
+  fork(): void {
+    const { log, leases, random } = this.#world;
+    // A trim is older than the messages that are lost, so the oldest message stays.
+    const someEnd = ({ firstSequence, lastSequence }: SimulatedStream): number => {
+      return Math.min(lastSequence, firstSequence + random.below(lastSequence - firstSequence + 1));
+    };
+    this.counts.forks++;
+    if (random.below(2) === 0) leases.loseAfter(someEnd(leases));
+    const end = someEnd(log);
+    this.#lose(end, () => this.versions.loseAfter(end));
+  }
+
+  /** Both streams are created again, empty. */
+  loseLog(): void {
+    this.counts.lostLogs++;
+    this.#world.leases.loseAfter(0);
+    this.#lose(0, () => this.versions.loseAfter(0));
+  }
+
+  /** To be called after each step while all nodes run. */
+  async rebuildIfStuck(): Promise<void> {
+    const { machines, time, lossCount } = this.#world;
+    const isStuck = lossCount > 0 && machines.every(({ node }) => node && lacksRows(node.role));
+    this.#stuckSince = isStuck ? (this.#stuckSince ?? time.monotonic()) : undefined;
+    if (this.#stuckSince === undefined || time.monotonic() < this.#stuckSince + OPERATOR_MS) return;
+    this.#stuckSince = undefined;
+    await this.#rebuild();
+  }
+
+  async #rebuild(): Promise<void> {
+    const { machines, leases } = this.#world;
+    this.counts.rebuilds++;
+    for (const machine of machines) await machine.stop();
+    const whole: Machine[] = [];
+    for (const machine of machines) {
+      if ((await machine.disk.place.read()) === undefined) whole.push(machine);
+    }
+    const [source] = whole.sort((a, b) => b.disk.rows.appliedIndex - a.disk.rows.appliedIndex);
+    assert.ok(source !== undefined, "no node has rows from which the cluster can be rebuilt");
+    const newest = await source.disk.history.read();
+    const isNeeded = newest !== undefined && !this.versions.isCurrent(newest);
+    assert.ok(isNeeded, `no node leads, although the log has all records of ${source.name}`);
+    const base = openMemoryTree(source.disk.rows);
+    const version = this.versions.find(base.appliedIndex, base);
+    assert.ok(version !== undefined, `the disk of ${source.name} has rows that no history has`);
+    leases.loseAfter(0);
+    this.#lose(0, () => this.versions.beginAfter(version));
+    const mark = must(await this.#world.until(this.#moveLog(source, version)));
+    await base.write([], mark.index);
+    await source.disk.history.write(mark);
+    // It is the directory of a new cluster: what it has lost before no longer counts.
+    source.disk = { ...source.disk };
+    await source.start();
+    for (const machine of machines.filter((each) => each !== source)) {
+      machine.loseDisk();
+      await machine.start();
+    }
+  }
+
+  /** As after `cluster rebuild`: an empty log that continues the rows moves to the stream. */
+  async #moveLog({ name: node }: Machine, { index }: Version) {
+    const { time: clock, random, log, leases } = this.#world;
+    const disk = new SimulatedDisk(random);
+    const before = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
+    await beginLog(disk, { directory: "/records", before, random });
+    const own = await openSegmentLog("/records", { disk, clock, random });
+    const options = { clock, random, faults: ordinary };
+    const streams = { stream: log.connect(options), leases: leases.connect(options) };
+    await moveLog({ ...streams, own, node, clock, random });
+    const mark = { index: own.head, crc: await own.crcBefore(logIndex(own.head + 1)) };
+    await own.close();
+    return mark;
+  }
+
+  #lose(end: number, moveVersions: () => void): void {
+    const world = this.#world;
+    this.#trimmedIndexMax = this.trimmedIndexMax;
+    let kept = this.versions.head;
+    world.log.loseAfter(end);
+    moveVersions();
+    while (!this.versions.isCurrent(kept)) kept = must(kept.parent);
+    world.lossCount++;
+    this.lastAt = world.time.monotonic();
+    this.#onLoss(kept.index);
+  }
+}

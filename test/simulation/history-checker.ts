@@ -1,0 +1,122 @@
+/**
+ * What the nodes of a cluster must do when the brokers lose records:
+ *
+ * - The rows that a node serves are those after one record of one history, never a mixture.
+ * - That history is the stream's. Only a follower that ran before a loss, or a leader that took
+ *   over before it, may serve lost records, and only until it has had time to notice.
+ * - A node with lost records on disk sets its rows aside before it serves again, unless the log
+ *   was trimmed so far that it cannot compare.
+ * - No writer adds a record that does not continue the log.
+ */
+import assert from "node:assert/strict";
+import type { BrokerLosses } from "./broker-losses.ts";
+import type { ClusterWorld, Machine } from "./cluster-world.ts";
+import type { Version } from "./log-versions.ts";
+
+/** A leader waits 20 s for a broker that may only be behind, a follower 10 s. */
+const NOTICE_MS_MAX = 25_000;
+/** Hashing all rows is slow, so a node that goes on in the same role is only sampled. */
+const SAMPLE_MS = 1_000;
+
+interface Served {
+  /** The engine of a leader, the node of a follower. */
+  readonly by: object;
+  readonly version: Version;
+  /** Monotonic ms. */
+  readonly checkedAt: number;
+  /** Since when it has served lost records and could have noticed. */
+  readonly lostSince: number | undefined;
+}
+
+/** Lost records on a disk, and how often that machine had set rows aside before. */
+interface LostOnDisk {
+  readonly disk: object;
+  readonly mark: Pick<Version, "index" | "crc">;
+  readonly asideCount: number;
+}
+
+export class HistoryChecker {
+  readonly #world: ClusterWorld;
+  readonly #losses: BrokerLosses;
+  readonly #served = new Map<Machine, Served>();
+  readonly #lostOnDisk = new Map<Machine, LostOnDisk>();
+
+  constructor(world: ClusterWorld, losses: BrokerLosses) {
+    this.#world = world;
+    this.#losses = losses;
+  }
+
+  /** Whether all nodes serve the history of the stream. */
+  get isSettled(): boolean {
+    return this.#world.machines.every((machine) => {
+      const served = this.#served.get(machine);
+      return served !== undefined && this.#losses.versions.isCurrent(served.version);
+    });
+  }
+
+  /** To be called after each step. While a failure lasts, nodes need not notice a loss. */
+  async check({ hasFailure }: { readonly hasFailure: boolean }): Promise<void> {
+    assert.deepEqual(this.#losses.versions.strays, [], "the log has records of another history");
+    for (const machine of this.#world.machines) {
+      await this.#noteDisk(machine);
+      const served = this.#look(machine, hasFailure);
+      if (served === undefined) this.#served.delete(machine);
+      else this.#served.set(machine, served);
+    }
+  }
+
+  #look(machine: Machine, hasFailure: boolean): Served | undefined {
+    const { node, engine, name } = machine;
+    if (node === undefined || machine.clock.isPaused) return undefined;
+    const leading = node.answers ? engine : undefined;
+    const snapshot = node.snapshot();
+    try {
+      const rows = leading?.durableRows ?? (snapshot && { index: node.index, view: snapshot });
+      if (rows === undefined) return undefined;
+      const by = leading ?? node;
+      const now = this.#world.time.monotonic();
+      const before = this.#served.get(machine);
+      if (before?.by === by && now < before.checkedAt + SAMPLE_MS) return before;
+      const version = this.#losses.versions.find(rows.index, rows.view);
+      assert.ok(version !== undefined, `${name} serves rows at ${rows.index} that no history has`);
+      if (this.#losses.versions.isCurrent(version)) {
+        this.#checkSetAside(machine, version);
+        return { by, version, checkedAt: now, lostSince: undefined };
+      }
+      const problem = `${name} ${leading ? "leads with" : "serves"} lost record ${rows.index}`;
+      const knownLosses = leading ? machine.lossesAtTakeover : machine.lossesAtStart;
+      assert.ok(knownLosses < this.#world.lossCount, `${problem}, and began after the loss`);
+      const lostSince = hasFailure ? now : Math.max(before?.lostSince ?? now, this.#losses.lastAt);
+      assert.ok(now - lostSince <= NOTICE_MS_MAX, `${problem} for ${now - lostSince} ms`);
+      return { by, version, checkedAt: now, lostSince };
+    } finally {
+      snapshot?.release();
+    }
+  }
+
+  async #noteDisk(machine: Machine): Promise<void> {
+    const { disk, setAside } = machine;
+    if (this.#lostOnDisk.get(machine)?.disk === disk) return;
+    this.#lostOnDisk.delete(machine);
+    const mark = await disk.history.read();
+    if (mark === undefined || this.#losses.versions.isCurrent(mark)) return;
+    // An unfinished copy is not worth keeping.
+    if ((await disk.place.read()) !== undefined) return;
+    // It may have set these very rows aside since the last step.
+    const asideCount = setAside.length - (machine.markSetAside === mark ? 1 : 0);
+    this.#lostOnDisk.set(machine, { disk, mark, asideCount });
+  }
+
+  #checkSetAside(machine: Machine, served: Version): void {
+    const lost = this.#lostOnDisk.get(machine);
+    this.#lostOnDisk.delete(machine);
+    // A writer may have sent the lost record again, or a rebuild has brought it back.
+    if (lost === undefined || this.#losses.versions.isCurrent(lost.mark)) return;
+    if (machine.setAside.length > lost.asideCount) return;
+    const { index } = lost.mark;
+    assert.ok(
+      this.#losses.trimmedIndexMax > index,
+      `${machine.name} serves record ${served.index}, and has not kept its lost record ${index}`,
+    );
+  }
+}
