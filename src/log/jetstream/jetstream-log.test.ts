@@ -88,6 +88,21 @@ test("JetstreamLog.trim() is kept over openings, with the newest record", async 
   }
 });
 
+for (const newRecords of [0, 5, 40]) {
+  test(`JetstreamLog.trim() leaves another history of ${newRecords} records alone`, async () => {
+    const stream = new SimulatedStream();
+    const { log: old } = await open(stream);
+    await fill(old, 1, 30);
+    stream.loseAfter(0);
+    const { log } = await open(stream, 2);
+    for (const index of sequence(1, newRecords)) {
+      await untilSettled(clock, log.append({ ...recordOf(index), epoch: epoch(2) }));
+    }
+    await untilSettled(clock, old.trim(logIndex(20)));
+    assert.equal(stream.firstSequence, 1);
+  });
+}
+
 test("JetstreamLog.read() is OUT_OF_RANGE when it is overtaken by trim()", async () => {
   const { log } = await open(new SimulatedStream());
   await fill(log, 1, 30);

@@ -28,7 +28,7 @@ import type { OutgoingRecord } from "./append-queue.ts";
 import { fenceSpan, writerIdBytes } from "./fence.ts";
 import { loadRuns } from "./fenced-runs.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
-import { streamCorruption } from "./message.ts";
+import { recordOf, streamCorruption } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import { knownMessages } from "./known-messages.ts";
 import { openNatsLogStream } from "./nats-log-stream.ts";
@@ -188,7 +188,11 @@ class JetstreamLog implements StreamLog {
     // The newest record stays: it has the time, epoch and crc for the next opening of the log.
     const first = logIndex(Math.min(before, this.#head.index));
     if (first <= this.#runs.first) return;
-    await this.#options.stream.purgeBefore(this.#runs.sequenceOf(first));
+    const sequence = this.#runs.sequenceOf(first);
+    // A purge has no condition. If the servers have lost our records, it would remove those of the
+    // next writer, or all. The next append reports the loss.
+    if (!(await this.#hasOwnHead())) return;
+    await this.#options.stream.purgeBefore(sequence);
     if (first > this.#runs.first) this.#runs.trim(first);
   }
 
@@ -244,6 +248,15 @@ class JetstreamLog implements StreamLog {
   abandon(): void {
     this.#isClosed = true;
     this.#queue.giveUp();
+  }
+
+  /** Whether the stream has our newest record, and so our history. */
+  async #hasOwnHead(): Promise<boolean> {
+    const crc = this.#headCrc;
+    const { stream } = this.#options;
+    const message = await stream.get(this.#runs.sequenceOf(this.head), "leader");
+    // Only records are written under a fence.
+    return message !== null && message.fence > 0 && recordOf(stream, message).crc === crc;
   }
 
   #newQueue(): AppendQueue {
