@@ -82,6 +82,8 @@ export class AppendQueue {
   #isDoubtful = false;
   /** Since when the stream seems to end before messages that it has acknowledged. */
   #shortSince: number | undefined;
+  /** The newest record that was acknowledged. */
+  #previous: Pick<OutgoingRecord, "sequence" | "crc"> | undefined;
   #onEmpty: (() => void) | undefined;
 
   constructor(options: AppendQueueOptions) {
@@ -164,6 +166,7 @@ export class AppendQueue {
     const entry = this.#entries.shift();
     assert(entry !== undefined, "The oldest append must be in the queue");
     this.#shortSince = undefined;
+    this.#previous = { sequence: entry.record.sequence, crc: entry.record.crc };
     this.#options.onDurable(entry.record, this.#options.clock.monotonic() - entry.queuedAt);
     entry.resolve();
     if (this.#entries.length === 0) this.#onEmpty?.();
@@ -177,6 +180,8 @@ export class AppendQueue {
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
       await sleep(this.#options.clock, retryMs);
+      // After a loss another writer fills the stream again, and the condition would hold once.
+      if (this.#shortSince !== undefined) continue;
       for (const entry of this.#entries) {
         if (isStored(entry)) continue;
         entry.sending = undefined;
@@ -221,8 +226,16 @@ export class AppendQueue {
     if (state === undefined) return undefined;
     if (state.lastSequence < sequence - 1) return this.#loss(state.lastSequence);
     this.#shortSince = undefined;
-    if (state.firstSequence <= sequence) return undefined;
+    if (state.firstSequence <= sequence) return this.#replacement();
     return this.#unknownError("another writer has taken over the stream and removed its records");
+  }
+
+  /** Fails if the stream has lost our newest record, and has another message in its place. */
+  async #replacement(): Promise<CronosError | undefined> {
+    const previous = this.#previous;
+    if (previous === undefined) return undefined;
+    const message = await this.#options.stream.get(previous.sequence, "leader").catch(() => null);
+    return message === null ? undefined : this.#mismatch(previous, message);
   }
 
   /** Acknowledged messages seem to be gone, and nothing can be stored after them. */
@@ -233,7 +246,10 @@ export class AppendQueue {
     return streamCorruption(this.#options.stream.name, lastSequence, problem);
   }
 
-  #mismatch(record: OutgoingRecord, message: StreamMessage): CronosError | undefined {
+  #mismatch(
+    record: Pick<OutgoingRecord, "sequence" | "crc">,
+    message: StreamMessage,
+  ): CronosError | undefined {
     const { stream, fence, epoch } = this.#options;
     if (message.fence !== fence) return fencedError(stream, { epoch });
     try {

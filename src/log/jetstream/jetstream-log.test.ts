@@ -103,6 +103,20 @@ for (const newRecords of [0, 5, 40]) {
   });
 }
 
+test("JetstreamLog does not send an append again into another history", async () => {
+  const stream = new SimulatedStream();
+  const { log: old } = await open(stream);
+  await fill(old, 1, 30);
+  const end = stream.lastSequence;
+  stream.loseAfter(end - 25);
+  const refused = assert.rejects(old.append(recordOf(31)), hasCode("FENCED"));
+  await clock.advance(1_000);
+  const { log } = await open(stream, 2);
+  while (stream.lastSequence < end) await fill(log, log.head + 1, log.head + 1);
+  await untilSettled(clock, refused);
+  assert.equal(stream.lastSequence, end);
+});
+
 test("JetstreamLog.read() is OUT_OF_RANGE when it is overtaken by trim()", async () => {
   const { log } = await open(new SimulatedStream());
   await fill(log, 1, 30);
