@@ -7,6 +7,7 @@
  * A transaction whose keys are known at the beginning, such as EXEC, has its lock from then on and
  * meets no conflicts. Any other takes it at the end, and is checked then.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -168,6 +169,8 @@ export class Branch {
       stamp: undefined,
       isEnding: false,
     };
+    // Otherwise Decisions could abort one branch, and the other could still commit.
+    assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
     this.#open = open;
     this.#host.open.set(open.id, this);
     await routes.reached(open.version);
@@ -293,6 +296,7 @@ export class Branch {
       const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
       const place = await this.session.commit(transaction, token, async (operation) => {
         this.#stillOpen(open);
+        assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
         let result: ReturnType<typeof operation> | undefined;
         const apply = (tx: Transaction): void => void (result = operation(tx));
         const stored = () => namespaces.assuming(assumedPaths, () => store(apply, open, lock));

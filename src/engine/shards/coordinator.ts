@@ -13,6 +13,7 @@
  * A transaction that has used one shard commits there as if there were no others. One that only
  * reads is checked on each.
  */
+import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
@@ -23,6 +24,7 @@ import { META } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { isBug } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
@@ -298,11 +300,8 @@ export class Coordinator implements Transactions {
       await Promise.all(checks).catch((error: unknown) => Promise.reject(notDone(error)));
       return { place: undefined, results: [] };
     }
-    const finish = (isCommitted: boolean | undefined): Promise<unknown> => {
-      const calls = shards.map((each) => this.#service.call(each, "finish", open.id, isCommitted));
-      // A shard that does not hear it asks.
-      return Promise.allSettled(calls);
-    };
+    assert(token === undefined || decider === META, "A token must be stored with the decision");
+    const finish = (isCommitted: boolean | undefined) => this.#finish(open, shards, isCommitted);
     const stamp = await this.#prepare(open, shards, decider).catch(async (error: unknown) => {
       await finish(false);
       throw notDone(error);
@@ -315,18 +314,31 @@ export class Coordinator implements Transactions {
     return committed;
   }
 
+  /** A shard that does not get the outcome asks for it, so only a failed assertion is an error. */
+  async #finish({ id }: Open, shards: readonly number[], isCommitted: boolean | undefined) {
+    const calls = shards.map((shard) => this.#service.call(shard, "finish", id, isCommitted));
+    for (const outcome of await Promise.allSettled(calls)) {
+      if (outcome.status === "rejected" && isBug(outcome.reason)) throw outcome.reason;
+    }
+  }
+
   /** Locks that are taken only now must be taken in order. Resolves with the best stamp. */
   async #prepare(open: Open, shards: readonly number[], decider: number) {
     const stamps: (ClaimedStamp | undefined)[] = [];
+    let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
+      // The decider locks last. Any other order than from the highest shard down can deadlock.
+      assert(shard > decider, "The lowest shard of a transaction must decide");
       const call = this.#service.call(shard, "prepare", this.client, decider);
       stamps[shard] = await this.#ending(open, shard, call);
+      preparedCount++;
     };
     if (!open.isLocked) for (const shard of shards) await prepare(shard);
     const outcomes = await Promise.allSettled(open.isLocked ? shards.map(prepare) : []);
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     if (this.#open !== open) throw voided("its client is gone");
     if (!this.#isIntact(open, decider)) throw voided(`shard ${decider} was not running`);
+    assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
   }
 

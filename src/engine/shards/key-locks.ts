@@ -7,6 +7,7 @@
  * A transaction takes one lock on each of its shards, from the highest number down, so nobody
  * waits in a circle. Whoever holds none, as a single command, takes one only to wait in line.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLocked } from "../../shard/spread.ts";
@@ -56,6 +57,12 @@ export class KeyLocks {
     if (names === undefined) return ![...this.#entries].some(isInTheWay);
     for (const entry of this.#ofAll) if (isInTheWay(entry)) return false;
     return !names.some((name) => this.#byName.get(name)?.some(isInTheWay));
+  }
+
+  /** Whether it was granted, and not released since. */
+  isHeld(lock: KeyLock): boolean {
+    const entry = lock as Entry;
+    return this.#entries.has(entry) && entry.before === 0;
   }
 
   take({ names: given, isWrite }: LockRequest): KeyLock {
@@ -149,6 +156,7 @@ export class KeyLocks {
         else queue.splice(queue.indexOf(entry), 1);
       }
       for (const next of entry.behind) {
+        assert(next.before > 0, "A lock must not be granted before those that it waits for end");
         if (--next.before > 0) continue;
         next.grant?.();
         if (next.isReleased) gone.push(next);

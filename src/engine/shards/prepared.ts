@@ -7,7 +7,7 @@
  * The decider is asked after a restart, when the coordinator is gone or does not know, and when it
  * takes too long.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -36,6 +36,8 @@ interface Entry extends Promised {
   /** Of the namespaces, when quotas counted it. */
   readonly version: number;
   isAsking: boolean;
+  /** The decision, once it is known here. */
+  isCommitted: boolean | undefined;
   finishing: Promise<void> | undefined;
 }
 
@@ -76,6 +78,7 @@ export class Prepared {
    */
   add(promised: Promised, operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
+    assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#trials.run(shard.now, shard.tip, operation);
     shard.guard?.(trial.operation);
     const row = encodePrepared(promised, trial, shard.tip);
@@ -105,6 +108,10 @@ export class Prepared {
   finish(id: string, isCommitted: boolean): Promise<void> | undefined {
     const entry = this.#entries.get(id);
     if (entry === undefined) return undefined;
+    // The coordinator and the decider may both report it.
+    entry.isCommitted ??= isCommitted;
+    assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
+    assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
     entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
       void persist(this.#own, () => this.#finish(entry, isCommitted));
     });
@@ -116,10 +123,18 @@ export class Prepared {
     const entry = this.#entries.get(id);
     if (entry === undefined || entry.isAsking) return;
     entry.isAsking = true;
-    void persist(this.#own, async () => {
+    void this.#ask(entry);
+  }
+
+  async #ask(entry: Entry): Promise<void> {
+    const { id, decider } = entry;
+    let isCommitted: boolean | undefined;
+    await persist(this.#own, async () => {
       if (entry.finishing !== undefined || !this.#entries.has(id)) return;
-      await this.finish(id, await this.#decisions.outcomeOf(id, entry.decider));
+      isCommitted = await this.#decisions.outcomeOf(id, decider);
     });
+    // Outside of persist(), which would hide a failed assertion.
+    if (isCommitted !== undefined) await this.finish(id, isCommitted);
   }
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
@@ -141,7 +156,8 @@ export class Prepared {
   #remember(promised: Promised, hooks: Entry["hooks"]): Entry {
     const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
     const { version } = this.#own.namespaces;
-    const entry = { ...promised, hooks, timer, version, isAsking: false, finishing: undefined };
+    const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
+    const entry = { ...promised, ...state, hooks, timer, version };
     this.#entries.set(promised.id, entry);
     this.count++;
     return entry;
