@@ -5,6 +5,7 @@
  *
  * It opens by itself after a time: the leader may be gone.
  */
+import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 
@@ -55,6 +56,7 @@ export class ApplyGate {
   /** The follower must not apply this record while it gets a promise. */
   before(index: number): Promise<void> | undefined {
     if (index <= this.#limit) return undefined;
+    assert(this.#timer !== undefined, "A gate that holds a follower must have a time limit");
     return new Promise((resolve) => (this.#wakeFollower = resolve));
   }
 

@@ -9,6 +9,7 @@
  *
  * What was copied stays after an interruption: the place is written behind the rows.
  */
+import { assert } from "../base/assert.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
@@ -62,8 +63,10 @@ export async function copyRows(options: CopyOptions): Promise<CopyPlace> {
   }
   while (place.next !== undefined) {
     const rows = new Memtable();
+    const { appliedIndex } = base;
     const { next, from } = await fetchPages(options, { start: place.next, rows });
-    await base.write(imageMutations(rows.image()), base.appliedIndex);
+    assert(base.appliedIndex === appliedIndex, "Nothing else may write rows during a copy");
+    await base.write(imageMutations(rows.image()), appliedIndex);
     place = {
       next,
       from: Math.min(place.from ?? from, from),

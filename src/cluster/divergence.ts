@@ -3,6 +3,7 @@
  * its rows. While no other node leads, it leaves them as they are, so that the cluster can be
  * rebuilt from them. Once another one does, it keeps a copy of them and joins the new history.
  */
+import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Members } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
@@ -25,6 +26,7 @@ export class Divergence {
   /** To be called each time that the stream is found to differ; the rows may be discarded then. */
   async handle(cause: CronosError): Promise<void> {
     const rows = this.#rows;
+    assert(!rows.isChecked, "Rows that have diverged must not be served");
     await rows.flush();
     // A leader that is ahead of the stream has not noticed the loss yet.
     const head = Number(cause.details["head"] ?? Infinity);
@@ -34,6 +36,8 @@ export class Divergence {
       const state = "The node serves nothing and keeps its rows, which can rebuild the cluster";
       return this.#report(cause, state);
     }
+    // The copy is made of the base tree alone.
+    assert(rows.replica.store.frozenCount === 0, "Rows must be on disk before they are set aside");
     const directory = await this.#options.setAside();
     const state = `The node keeps its rows in ${directory} and copies those of ${leader}`;
     this.#report(cause, state);

@@ -1,4 +1,5 @@
 /** Applies the log that another node writes to the rows, and serves them once they may be shown. */
+import { assert } from "../base/assert.ts";
 import { isCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -35,6 +36,8 @@ export class Following {
   async run(): Promise<void> {
     const { clock, log: stream } = this.#options;
     const { rows, servers, gate, onChecked, onEpoch } = this.#parts;
+    assert(this.follower === undefined, "Only one follower may apply records at a time");
+    assert(!rows.mustCopy, "Records must not be applied to discarded rows");
     const { replica, history } = rows;
     const onFlushError = (error: CronosError): void => this.#flushFailed(error);
     const follower = new Follower({ ...this.#options, replica, history, onFlushError });
@@ -57,6 +60,8 @@ export class Following {
         for (const record of await source.next()) {
           await follower.room();
           for (let held; (held = gate.before(record.index)); ) await held;
+          // Otherwise a flush could write rows that the saved history does not cover.
+          assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");
           follower.apply(record);
           gate.applied();
           onEpoch(record.epoch);

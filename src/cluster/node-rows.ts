@@ -7,6 +7,7 @@
  *       v                      ^                        │
  *   diverged ── set aside ─────┘ <──────────────────────┘ the stream has lost records
  */
+import { assert } from "../base/assert.ts";
 import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
@@ -69,6 +70,8 @@ export class NodeRows {
 
   /** Goes on where an earlier call ended with an error. */
   async copy(sources: CopySources): Promise<void> {
+    assert(this.#mustCopy, "Only discarded rows may be overwritten by a copy");
+    assert(!this.isChecked, "Rows must not be served while they are copied");
     const { base, memtableBytesMax } = this.#options;
     const place = await checkedCopy(this.#options, this.history, sources);
     this.replica = openReplica(base, memtableBytesMax);

@@ -6,7 +6,7 @@
  * A node whose hash is not that of the majority *differs* until it was equal for a whole pass over
  * the keys. Without a majority, the leader's hash counts.
  */
-import { must } from "../base/assert.ts";
+import { assert, must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
@@ -105,7 +105,12 @@ export class ReplicaCheck {
       return marked(async () => JSON.stringify(await this.#inTurn(request.start)));
     }
     if (request.kind !== "hash") return undefined;
-    const hash = (): string => hashRange(must(this.#parts.followed()).view, request.start).hash;
+    const hash = (): string => {
+      const { index, view } = must(this.#parts.followed());
+      // A hash of another record would raise a false alarm.
+      assert(index === request.index, "The gate must hold the follower at the compared record");
+      return hashRange(view, request.start).hash;
+    };
     return marked(() => this.gate.readAt(request.index, hash));
   }
 

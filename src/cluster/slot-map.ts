@@ -4,6 +4,7 @@
  *
  *   settled ── towards(): a new version ──▶ moving ── settled(): the same version ──▶ settled
  */
+import { assert } from "../base/assert.ts";
 import { SLOTS } from "../base/crc16.ts";
 
 export const SHARDS_MAX = 64;
@@ -70,6 +71,9 @@ export class SlotMap {
 
   /** Settled: these shards have equal shares, and as few slots have another owner as possible. */
   evenlyOver(shards: readonly number[]): SlotMap {
+    // Otherwise the shares do not add up, and the search for an owner below never ends.
+    assert(shards.length > 0, "Slots must have at least one shard");
+    assert(new Set(shards).size === shards.length, "A shard must have only one share");
     const lacking = new Map(
       shards.map((shard, at) => [shard, Math.floor((SLOTS + at) / shards.length)]),
     );
@@ -94,6 +98,8 @@ export class SlotMap {
 
   /** Of a settled map: the next version, whose slots move to the owners of another; or itself. */
   towards(wanted: SlotMap): SlotMap {
+    // A slot has one source: keys that are still at an earlier one would be lost.
+    assert(!this.isMoving, "A move of slots must end before the next one begins");
     const ranges = rangesOf((slot) => {
       const [owner, source] = [wanted.ownerOf(slot), this.ownerOf(slot)];
       return owner === source ? [owner] : [owner, source];
