@@ -67,7 +67,7 @@ export class ClusterClients {
   forgetAfter(keptIndex: number): void {
     const first = this.#expectations.findIndex(({ index }) => index > keptIndex);
     if (first < 0) return;
-    for (const { undo } of this.#expectations.splice(first).reverse()) undo();
+    for (const { undo } of this.#expectations.splice(first).toReversed()) undo();
   }
 
   /** Throws what was found wrong. */

@@ -1,7 +1,7 @@
 /** Random programs of failures on a simulated cluster: see cluster-program.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replayable, seeds } from "../support/torture.ts";
+import { replayable, seeds, testSeed } from "../support/torture.ts";
 import { ClusterProgram } from "./cluster-program.ts";
 
 function run(seed: number, losesData: boolean): Promise<string> {
@@ -15,13 +15,18 @@ test("a cluster keeps its promises whatever happens to its nodes", async (t) => 
   }
 });
 
+/** The counts of runs with losses, by seed: the replay needs only one more run. */
+const countsWithLosses = new Map<number, string>();
+
 test("a cluster has one history whatever its brokers lose", async (t) => {
   for (const seed of seeds(3, 200)) {
     const counts = await replayable(seed, () => run(seed, true));
+    countsWithLosses.set(seed, counts);
     t.diagnostic(`seed ${seed}: ${counts}`);
   }
 });
 
 test("a seed replays the run of a cluster", async () => {
-  assert.equal(await run(3, true), await run(3, true));
+  const first = countsWithLosses.get(testSeed) ?? (await run(testSeed, true));
+  assert.equal(await run(testSeed, true), first);
 });
