@@ -6,6 +6,7 @@ import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { until, untilEqual } from "../../test/support/until.ts";
 import { connectNode } from "./connect-node.ts";
+import type { NodeConnection } from "./connect-node.ts";
 
 test("brokerReport() has each server and each copy, while a server is replaced", async (t) => {
   const program = requireServer(t, "nats-server");
@@ -32,7 +33,14 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   const ofVersion = syncs.includes(false) ? ["unsafe version"] : [];
   assert.deepEqual(others.map(({ kind }) => kind), ofVersion);
 
-  assert.deepEqual(await connection.log.publish(1, 0, Buffer.from("one")), { kind: "stored" });
+  // The other servers learn of a new stream's subject a moment later; until then, nobody answers.
+  const append = ({ log }: NodeConnection, sequence: number) => {
+    return until(async () => {
+      await log.publish(sequence, 0, Buffer.from("more"));
+      return (await log.state().catch(() => undefined))?.lastSequence === sequence;
+    });
+  };
+  await append(connection, 1);
   const madeAt = connection.logMadeAt;
   await cluster.kill("n2");
   const again = await connectNode(place);
@@ -46,13 +54,7 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   assert.ok(away.text.includes(`${addresses[1] ?? ""} (connection refused)`), away.text);
 
   // The steps of "Replace a NATS server" in docs/cluster.md.
-  const append = (sequence: number) => {
-    return until(async () => {
-      await again.log.publish(sequence, 0, Buffer.from("more"));
-      return (await again.log.state().catch(() => undefined))?.lastSequence === sequence;
-    });
-  };
-  await append(2);
+  await append(again, 2);
   await cluster.loseDisk("n2");
   await cluster.restart("n2");
   await untilEqual(async () => {
@@ -60,7 +62,7 @@ test("brokerReport() has each server and each copy, while a server is replaced",
     return log?.copies.map(({ state, lastSequence }) => `${state} ${lastSequence}`);
   }, Array(3).fill("current 2"));
   await cluster.kill("n1");
-  await append(3);
+  await append(again, 3);
 });
 
 test("brokerReport() never takes sync_interval for granted", async (t) => {
