@@ -11,10 +11,12 @@
  */
 import type { NodeConnection } from "../cluster/connect-node.ts";
 import { copyPlaceFile } from "../cluster/copy-place-file.ts";
+import { History, historyFile } from "../cluster/history.ts";
 import { isSameLog, nodeFile } from "../cluster/node-file.ts";
 import type { NodeState, StoppedAt } from "../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { epoch, logIndex } from "../base/ids.ts";
+import { hasDiverged } from "../log/jetstream/own-history.ts";
 import { positionInStream } from "../log/jetstream/position-in-stream.ts";
 import { within } from "../log/jetstream/sleep.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
@@ -155,15 +157,15 @@ async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
 /** Applies what the log of the cluster has behind the rows. */
 async function catchUp(
   path: string,
-  { base, state, clock, memtableBytesMax }: Found,
+  { base, state, disk, clock, memtableBytesMax }: Found,
   { log: stream, logMadeAt }: LogConnection,
 ): Promise<StoppedAt> {
   if (!isSameLog(logMadeAt, state.log)) throw otherLog(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
-  return applyLog(path, newest, { base, stream, clock, memtableBytesMax });
+  return applyLog(path, newest, { base, stream, disk, clock, memtableBytesMax });
 }
 
-export interface ApplyParts extends Pick<DetachOptions, "clock" | "memtableBytesMax"> {
+export interface ApplyParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
   readonly base: BaseTree;
   readonly stream: LogConnection["log"];
   /** Each wait for the servers passes through it, so that it can reject instead. */
@@ -174,8 +176,9 @@ export interface ApplyParts extends Pick<DetachOptions, "clock" | "memtableBytes
 export async function applyLog(path: string, to: number, parts: ApplyParts): Promise<StoppedAt> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
-  const follower = new Follower({ replica, clock });
-  const source = new StreamFollower({ stream, clock, from: logIndex(replica.index + 1) });
+  const history = await History.open(historyFile(parts.disk, path), stream.name);
+  const follower = new Follower({ replica, clock, history });
+  const source = new StreamFollower({ stream, clock, history, from: logIndex(replica.index + 1) });
   try {
     while (replica.index < to) {
       for (const record of await inTime(source.next())) {
@@ -185,11 +188,13 @@ export async function applyLog(path: string, to: number, parts: ApplyParts): Pro
       }
     }
   } catch (error) {
+    if (hasDiverged(error)) throw forked(path, error);
     throw isCronosError(error, "OUT_OF_RANGE") ? tooOld(path, error) : error;
   } finally {
     source.close();
     await follower.close();
   }
+  await history.save();
   await flush(clock, replica);
   return inTime(whereStopped(clock, stream, replica.index));
 }
@@ -200,6 +205,15 @@ function missingText(path: string, index: number, newest: number | undefined): s
       ? `Writes that the cluster acknowledged behind record ${index} are not in ${path}, if any`
       : `Records ${index + 1} to ${newest}, which the cluster had acknowledged, are not in ${path}`;
   return `${missing}. To have them, restore a backup of the cluster, or detach another node`;
+}
+
+function forked(path: string, cause: CronosError): CronosError {
+  return new CronosError(
+    "INVALID_ARGUMENT",
+    `Node in ${path} has records that the NATS servers have lost, so their log does not continue ` +
+      "its rows. `cronosdb repair --yes` makes a single server of the rows as they are",
+    { cause, details: { path } },
+  );
 }
 
 export function lacksShard(path: string, shard: number): CronosError {

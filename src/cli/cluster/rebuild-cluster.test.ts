@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { steadyFlags } from "../../../test/support/cluster-deadlines.ts";
+import { documentedPermissions, usersWith } from "../../../test/support/nats-permissions.ts";
 import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { RespConnection } from "../../../test/support/resp-connection.ts";
@@ -14,7 +15,10 @@ import { settledShards, twoShards } from "../../../test/support/settled-shards.t
 import { until } from "../../../test/support/until.ts";
 
 async function oneBroker(t: TestContext, program: string, own: readonly string[] = []) {
-  const broker = await startBroker(t, { program });
+  // What the manual says that nodes and the command need.
+  const permissions = documentedPermissions().replace("$JS.API.INFO", "$JS.API.STREAM.DELETE.*");
+  const broker = await startBroker(t, { program, settings: usersWith({ node: permissions }) });
+  const cluster = `node:secret@${broker.address}`;
   const root = await mkdtemp(join(tmpdir(), "cronosdb-rebuild-"));
   const servers: ServerProcess[] = [];
   t.after(async () => {
@@ -22,7 +26,7 @@ async function oneBroker(t: TestContext, program: string, own: readonly string[]
     await rm(root, { recursive: true, force: true });
   });
   const at = (name: string): string => join(root, name);
-  const flags = (node: string) => ["--cluster", broker.address, "--node-id", node, ...own];
+  const flags = (node: string) => ["--cluster", cluster, "--node-id", node, ...own];
   const serve = async (directory: string, given: readonly string[] = []) => {
     servers.push(await ServerProcess.start(at(directory), given));
     return servers.at(-1) as ServerProcess;
@@ -35,7 +39,7 @@ async function oneBroker(t: TestContext, program: string, own: readonly string[]
   const command = (words: string, node: string, ...more: string[]) => {
     return runCommand([...words.split(" "), "--data-dir", at(node), ...flags(node), ...more]);
   };
-  return { broker, at, serve, start, command };
+  return { broker, at, flags, serve, start, command };
 }
 
 async function check(server: ServerProcess, command: string, expected: string): Promise<void> {
@@ -48,7 +52,7 @@ const remove = (path: string) => rm(path, { recursive: true });
 test("a node with records that the broker has lost keeps them, and is copied again", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const { broker, at, serve, start, command } = await oneBroker(t, program);
+  const { broker, at, flags, serve, start, command } = await oneBroker(t, program);
   let n2 = await start("n2", "leading");
   await check(n2, "SET kept 1", "+OK");
   await n2.stop();
@@ -66,6 +70,9 @@ test("a node with records that the broker has lost keeps them, and is copied aga
   await check(n1, "SET new 1", "+OK");
   const refused = await command("cluster rebuild", "n2", "--yes");
   assert.match(refused.stderr, /A node leads the cluster: stop all nodes first/);
+  await check(n1, "SET new 1", "+OK");
+  const detaching = serve("n2", ["--detach", ...flags("n2")]);
+  await assert.rejects(detaching, /has records that the NATS servers have lost.*repair --yes/);
   n2 = await start("n2", "diverged");
   await n2.logged("the NATS servers have lost writes. The node keeps its rows in", "ever");
   await until(async () => {
