@@ -59,7 +59,7 @@ export async function brokerReport(
   const { servers: addresses, monitors = [], timeoutMs = REQUEST_MS } = place;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
   const names = shardsOf(place)
-    .flatMap((shard) => [shard, `${shard}-lease`])
+    .flatMap((shard) => [shard, `${shard}-lease`, `${shard}-parts`])
     .map((name) => streamNameOf(name, place));
   const readViews: ReadViews = (over) => {
     return Promise.all(names.map((name) => readStreamView(over, name, waitMs)));
@@ -78,7 +78,9 @@ export async function brokerReport(
     return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
   });
   // A stream's leader knows only its own sequence, and may call a copy current that stands still.
-  const streams = names.map((stream, at): StreamCopies => {
+  const streams = names.flatMap((stream, at): StreamCopies | [] => {
+    // It exists only after the first large record.
+    if (stream.endsWith("-parts") && agreed[at] === undefined) return [];
     const view = agreed[at] ?? { stream, wanted: replicasOn(addresses), copies: [] };
     const copies = view.copies.map((copy): StreamCopy => {
       const seen = monitored.find((server) => server?.name === copy.server);

@@ -56,6 +56,8 @@ test("a cluster takes transactions and documents as large as a single server", a
   await until(trimmed);
   const n3 = (await startNode(t, flags("n3"), "following")).server;
   await until(async () => (await runCommand(["cluster", "verify", n3.url("")])).code === 0);
+  const { stdout } = await runCommand(["cluster", "status", n1.url("")]);
+  assert.match(stdout, /^cronosdb-log-0-parts +1 of 1/m);
   assert.equal((await runCommand(["cluster", "transfer", n1.url(""), "--to", "n3"])).code, 0);
   await n3.logged("Node is leading", "ever");
   assert.ok((await documentsOf(t, n3).findOne({ _id: 1 }))?.text === text);
