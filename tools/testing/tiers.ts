@@ -31,12 +31,17 @@ export const longParts: ByPath<readonly string[]> = {
   "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "src/cluster/broker-space.test.ts": ["src/cluster/"],
   "test/console/pages.test.ts": ["console/", "test/console/"],
+  "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
+  "test/server/client-cluster.test.ts": ["src/client/", "src/cluster/"],
+  "test/server/detach-shards.test.ts": ["src/cluster/", "src/engine/shards/", "src/server/detach"],
   "test/server/emergencies.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
+  "test/server/into-cluster.test.ts": ["src/cluster/", "src/engine/enter-", "src/engine/leave-"],
   "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
+  "test/server/try-cluster.test.ts": ["deploy/nats.conf", "src/cli/cluster/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
 };
 
@@ -118,7 +123,6 @@ const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
 export const budgetSecondsByPath: ByPath<number> = {
   "test/crash/kill-events.test.ts": 9,
   "test/rights/rights.test.ts": 55,
-  "test/server/detach-shards.test.ts": 35,
   "test/simulation/shards.fuzz.test.ts": 60,
 };
 
