@@ -82,3 +82,33 @@ test("a log that is larger than the room is trimmed, past a backup only if refus
   await clock.advance(1);
   assert.deepEqual(trims, [51, 81]);
 });
+
+test("records that outrun the trimming are refused before the limit, claims are not", async () => {
+  const clock = new SimulatedClock();
+  const limitBytes = 16_000_000;
+  let [bytes, isFlushed] = [0, false];
+  const stream = {
+    name: "log",
+    state: async () => ({ firstSequence: 1, lastSequence: 100, bytes }),
+    publish: async (_sequence, _fence, data) => ((bytes += data.length), { kind: "stored" }),
+  } as Partial<ShardStream> as ShardStream;
+  const sizes = { freeBytes: async () => limitBytes - bytes, otherLogsBytes: async () => 0 };
+  const room = new LogRoom({
+    stream,
+    clock,
+    brokerSpace: { ...sizes, reportFull: () => assert.fail(), onFull: () => {} },
+    log: () => ({ trim: async () => void (bytes = isFlushed ? 0 : bytes) }),
+    applied: () => ({ own: 90, others: [] }),
+    held: (index) => index,
+  });
+  const send = async (fence: number, size: number) => {
+    const { kind } = await room.watch(stream).publish(101, fence, Buffer.alloc(size));
+    await clock.advance(1);
+    return kind;
+  };
+  while ((await send(1, 500_000)) === "stored") assert.ok(bytes < limitBytes);
+  assert.equal(bytes, 14_000_000);
+  assert.equal(await send(0, 100), "stored");
+  isFlushed = true;
+  assert.deepEqual([await send(1, 500_000), await send(1, 500_000)], ["refused", "stored"]);
+});

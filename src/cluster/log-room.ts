@@ -6,11 +6,15 @@
  * below half of a limit, and of several the largest is trimmed first. The room is what the known
  * limits leave (broker-space.ts). An unknown limit shows in the first refusal: from then on, the
  * size that the logs of all shards had at that moment counts as one more limit.
+ *
+ * If writes are faster than the trimming, records are refused here shortly before a limit. That
+ * keeps room for the lease, and servers of a cluster would not recover from being full.
  */
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { runsOfTail } from "../log/jetstream/fenced-runs.ts";
-import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import { appendRefusal } from "../log/jetstream/publish-outcome.ts";
+import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.ts";
 import { readTail } from "../log/jetstream/stream-tail.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -23,6 +27,8 @@ const BYTES_MIN = 1024 * 1024;
 /** The room is measured this often, and when an eighth of it, but at least this, has been sent. */
 const MEASURE_MS = 5_000;
 const SENT_BYTES_MIN = BYTES_MIN / 8;
+/** Records leave an eighth of a limit free, but no more than this. */
+const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface LogRoomParts {
   readonly stream: ShardStream;
@@ -46,7 +52,11 @@ export class LogRoom {
   #sentBytesMax = SENT_BYTES_MIN;
   /** Since the size of the log was last asked for. */
   #sentBytes = 0;
-  #isRefused = false;
+  /** What records may still take. */
+  #allowedBytes = Infinity;
+  #unansweredBytes = 0;
+  /** "here": to keep the reserve. */
+  #refusedBy: "servers" | "here" | undefined;
   /** Monotonic ms of the first and the last of the refusals that follow each other closely. */
   #refusals = { first: 0, last: -Infinity };
   #isBusy = false;
@@ -64,14 +74,9 @@ export class LogRoom {
       dataBytesMax: stream.dataBytesMax,
       isClosed: () => stream.isClosed(),
       publish: (sequence, fence, data) => {
-        const publishing = stream.publish(sequence, fence, data);
-        this.#sentBytes += data.length;
-        if (this.#sentBytes > this.#sentBytesMax) this.tick();
-        void publishing.then((outcome) => {
-          if (outcome.kind === "refused" && outcome.error.code === "DISK_FULL") this.#refused();
-          return undefined;
-        });
-        return publishing;
+        // Claims of the lease and fences are not written under a fence.
+        if (fence > 0 && data.length > this.#allowedBytes) return this.#refuse(stream);
+        return this.#count(data.length, stream.publish(sequence, fence, data));
       },
       get: (sequence, from) => stream.get(sequence, from),
       follow: (sequence) => stream.follow(sequence),
@@ -80,9 +85,28 @@ export class LogRoom {
     };
   }
 
+  async #refuse({ name }: ShardStream): Promise<PublishOutcome> {
+    this.#refused("here");
+    return { kind: "refused", error: appendRefusal("DISK_FULL", name, "too little room is left") };
+  }
+
+  #count(bytes: number, publishing: Promise<PublishOutcome>): Promise<PublishOutcome> {
+    this.#sentBytes += bytes;
+    this.#allowedBytes -= bytes;
+    this.#unansweredBytes += bytes;
+    if (this.#sentBytes > this.#sentBytesMax) this.tick();
+    void publishing.then((outcome) => {
+      this.#unansweredBytes -= bytes;
+      const isFull = outcome.kind === "refused" && outcome.error.code === "DISK_FULL";
+      if (isFull) this.#refused("servers");
+      return undefined;
+    });
+    return publishing;
+  }
+
   /** To be called often. */
   tick(): void {
-    if (this.#isBusy || !(this.#isRefused || this.#isDue)) return;
+    if (this.#isBusy || (this.#refusedBy === undefined && !this.#isDue)) return;
     this.#isBusy = true;
     this.#sentBytes = 0;
     this.#dueAtMs = this.#parts.clock.monotonic() + MEASURE_MS;
@@ -98,31 +122,41 @@ export class LogRoom {
     return this.#sentBytes > this.#sentBytesMax || clock.monotonic() >= this.#dueAtMs;
   }
 
-  #refused(): void {
+  #refused(by: "servers" | "here"): void {
     const now = this.#parts.clock.monotonic();
     const { first, last } = this.#refusals;
     this.#refusals = { first: now - last > PATIENCE_MS / 2 ? now : first, last: now };
-    this.#isRefused = true;
+    if (this.#refusedBy !== "servers") this.#refusedBy = by;
     this.tick();
   }
 
   async #makeRoom(): Promise<void> {
     const { stream, applied, held } = this.#parts;
-    const isRefused = this.#isRefused;
-    this.#isRefused = false;
-    const { bytes } = await stream.state();
-    if (isRefused) await this.#learnLimit(bytes);
-    const freeBytes = isRefused ? 0 : await this.#freeBytes(bytes);
-    // Under load, all the room of a small limit is used up between two ticks.
-    this.#sentBytesMax = Math.max(bytes < BYTES_MIN ? 0 : freeBytes / 8, SENT_BYTES_MIN);
+    const [isRefused, isFull] = [this.#refusedBy !== undefined, this.#refusedBy === "servers"];
+    this.#refusedBy = undefined;
+    if (isFull) await this.#learnLimit((await stream.state()).bytes);
+    const { bytes, freeBytes } = await this.#measure();
     if (!isRefused && bytes <= freeBytes) return;
     const state = `have ${inMb(freeBytes)} left, with ${inMb(bytes)} in stream ${stream.name}`;
-    if (!isRefused) this.#warn(state);
+    if (!isFull) this.#warn(state);
     const { own, others } = applied();
     const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= PATIENCE_MS;
     const needed = Math.min(own, ...(isUrgent ? [] : others));
     // As long as nothing is refused, there is no reason to break a backup of this node.
     await this.#trim((isRefused ? needed : held(needed)) + 1);
+    await this.#measure();
+  }
+
+  async #measure(): Promise<{ readonly bytes: number; readonly freeBytes: number }> {
+    // The answer may lack what is on its way now, and what is sent meanwhile.
+    const countedBytes = this.#sentBytes - this.#unansweredBytes;
+    const { bytes } = await this.#parts.stream.state();
+    const freeBytes = await this.#freeBytes(bytes);
+    const reserveBytes = Math.min((bytes + freeBytes) / 8, RESERVE_BYTES_MAX);
+    this.#allowedBytes = freeBytes - reserveBytes - (this.#sentBytes - countedBytes);
+    // Under load, all the room of a small limit is used up between two ticks.
+    this.#sentBytesMax = Math.max(bytes < BYTES_MIN ? 0 : freeBytes / 8, SENT_BYTES_MIN);
+    return { bytes, freeBytes };
   }
 
   async #freeBytes(bytes: number): Promise<number> {

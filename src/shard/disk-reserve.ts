@@ -143,7 +143,9 @@ export class DiskReserve {
 
   /** The log could not be written for want of space, whatever was known of the disk. */
   failed(cause: CronosError): void {
-    this.#become(this.#fullError(cause.message, { cause }));
+    // The log of a cluster is not on this disk, so the advice would be wrong.
+    const isElsewhere = cause.details["stream"] !== undefined;
+    this.#become(isElsewhere ? cause : this.#fullError(cause.message, { cause }));
     this.#lookLater();
   }
 

@@ -21,17 +21,26 @@ const refusalCodes: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>(
   [10077, "DISK_FULL"], // the stream could not store it: its limit of bytes is reached
 ]);
 
+const FULL_ADVICE = "; the NATS servers are full. If that lasts, allow JetStream more storage";
+
 /** The outcome of a publish to `stream` that ended with `error`. */
 export function outcomeOfError(stream: string, error: unknown): PublishOutcome {
   if (error instanceof JetStreamApiError && isOutOfTurn(error)) return { kind: "out of turn" };
   const code = certainCode(error);
   if (code === undefined) return { kind: "unknown", cause: error };
   const text = isError(error) ? error.message : String(error);
-  const refusal = new CronosError(code, `Cannot append to stream ${stream}: ${text}`, {
-    cause: error,
-    details: { stream },
-  });
-  return { kind: "refused", error: refusal };
+  return { kind: "refused", error: appendRefusal(code, stream, text, error) };
+}
+
+export function appendRefusal(
+  code: ErrorCode,
+  stream: string,
+  reason: string,
+  cause?: unknown,
+): CronosError {
+  const advice = code === "DISK_FULL" ? FULL_ADVICE : "";
+  const text = `Cannot append to stream ${stream}: ${reason}${advice}`;
+  return new CronosError(code, text, { cause, details: { stream } });
 }
 
 function isOutOfTurn({ code }: JetStreamApiError): boolean {
