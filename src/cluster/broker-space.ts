@@ -3,7 +3,7 @@
  *
  *   max_bytes of the stream          always
  *   storage of the account           if the NATS user may ask for it
- *   max_file_store of each server    from the ports of --cluster-monitor
+ *   max_file_store of each server    from the ports of --cluster-monitor, or by probe-storage.ts
  *
  * The last two are shared with the other shards and with foreign streams, and the servers report
  * what all of them use. A limit that cannot be read shows only as a refusal, to whichever shard
@@ -12,12 +12,31 @@
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
-import { streamNameOf } from "../log/jetstream/stream-config.ts";
+import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
+import type { Clock } from "../ports/clock.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 import { readFreeBytes } from "./broker-monitor.ts";
 import { shardsOf } from "./broker-report.ts";
 import type { BrokerPlace } from "./broker-report.ts";
 import { isDenied } from "./check-permissions.ts";
 import { NatsPeers } from "./nats-peers.ts";
+import { probeFreeBytes } from "./probe-storage.ts";
+
+/** Servers that are short of room log a warning for each probe. */
+const PROBE_MS = 600_000;
+
+const unknownLimit =
+  "The max_file_store of the NATS servers cannot be read. If they reach it, the database stops " +
+  "until it is raised. Name the monitoring port of each server in --cluster-monitor";
+
+interface Probed {
+  /** What the logs of all shards may have together. */
+  readonly limitBytes: number;
+  /** It is probed again at this time (monotonic), or when the logs have this size. */
+  readonly untilMs: number;
+  readonly untilBytes: number;
+}
 
 export interface BrokerSpace {
   /** How much the log can grow until the nearest known limit; Infinity if none is known. */
@@ -36,8 +55,16 @@ export class NatsBrokerSpace implements BrokerSpace {
   readonly #everyShard: NatsPeers;
   /** The servers log each denied request, so there is only one. */
   #isAccountDenied = false;
+  readonly #clock: Clock = new RealClock();
+  readonly #warn: ((message: string) => void) | undefined;
+  #probed: Probed = { limitBytes: Infinity, untilMs: -Infinity, untilBytes: 0 };
 
-  constructor(connection: NatsConnection, place: BrokerPlace & { readonly node: string }) {
+  constructor(
+    connection: NatsConnection,
+    place: BrokerPlace & { readonly node: string },
+    warn?: (message: string) => void,
+  ) {
+    this.#warn = warn;
     this.#connection = connection;
     this.#place = place;
     this.#timeoutMs = place.timeoutMs ?? REQUEST_MS;
@@ -47,20 +74,19 @@ export class NatsBrokerSpace implements BrokerSpace {
   async freeBytes(): Promise<number> {
     const { shard, monitors = [] } = this.#place;
     const { config, state } = await this.#streamOf(shard);
-    const shared = await Promise.all([
+    const [inAccount, ...monitored] = await Promise.all([
       this.#freeInAccount(config.num_replicas),
       ...monitors.map((url) => readFreeBytes(url, this.#timeoutMs)),
     ]);
-    return Math.min(config.max_bytes > 0 ? config.max_bytes - state.bytes : Infinity, ...shared);
+    const known = Math.min(inAccount, ...monitored);
+    // The servers reserve max_bytes, and a single one recovers from being full.
+    if (config.max_bytes > 0) return Math.min(known, config.max_bytes - state.bytes);
+    if (config.num_replicas === 1 || monitored.some(Number.isFinite)) return known;
+    return Math.min(known, await this.#freeOnServers(inAccount < Infinity));
   }
 
-  async otherLogsBytes(): Promise<number> {
-    const others = shardsOf(this.#place).filter((shard) => shard !== this.#place.shard);
-    // A stream without a leader must not keep this one from being trimmed.
-    const streams = await Promise.allSettled(others.map((shard) => this.#streamOf(shard)));
-    return streams.reduce((sum, each) => {
-      return sum + (each.status === "fulfilled" ? each.value.state.bytes : 0);
-    }, 0);
+  otherLogsBytes(): Promise<number> {
+    return this.#logsBytes(shardsOf(this.#place).filter((shard) => shard !== this.#place.shard));
   }
 
   reportFull(logsBytes: number): void {
@@ -72,6 +98,41 @@ export class NatsBrokerSpace implements BrokerSpace {
       const logsBytes = Number(news.toString());
       if (Number.isSafeInteger(logsBytes)) listener(logsBytes);
     });
+  }
+
+  async #logsBytes(shards: readonly string[]): Promise<number> {
+    const names = shards.flatMap((shard) => [shard, `${shard}-parts`]);
+    // A stream without a leader must not keep this one from being trimmed.
+    const streams = await Promise.allSettled(names.map((name) => this.#streamOf(name)));
+    return streams.reduce((sum, each) => {
+      return sum + (each.status === "fulfilled" ? each.value.state.bytes : 0);
+    }, 0);
+  }
+
+  /** The servers report their usage to each other every 10 s, so a probe is not current. */
+  async #freeOnServers(hasAccountLimit: boolean): Promise<number> {
+    const logsBytes = await this.#logsBytes(shardsOf(this.#place));
+    const { untilMs, untilBytes } = this.#probed;
+    if (this.#clock.monotonic() >= untilMs || logsBytes >= untilBytes) {
+      // During an election the earlier figure stays, and the next call asks again.
+      this.#probed = await this.#probe(logsBytes, hasAccountLimit).catch(() => this.#probed);
+    }
+    return this.#probed.limitBytes - logsBytes;
+  }
+
+  async #probe(logsBytes: number, hasAccountLimit: boolean): Promise<Probed> {
+    const place = this.#place;
+    const { streams } = await this.#manager();
+    const room = `${place.shard}-room`;
+    const probe = { streams, name: streamNameOf(room, place), subject: subjectOf(room, place) };
+    const enoughBytes = 2 * Math.max(LOG_HELD_BYTES_MAX * shardsOf(place).length, logsBytes);
+    const freeBytes = await probeFreeBytes(probe, enoughBytes);
+    if (freeBytes === undefined) {
+      if (!hasAccountLimit) this.#warn?.(unknownLimit);
+      return { limitBytes: Infinity, untilMs: Infinity, untilBytes: Infinity };
+    }
+    const untilMs = this.#clock.monotonic() + PROBE_MS;
+    return { limitBytes: logsBytes + freeBytes, untilMs, untilBytes: logsBytes + enoughBytes / 2 };
   }
 
   async #freeInAccount(replicas: number): Promise<number> {

@@ -112,7 +112,7 @@ export async function connectNode(
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
     const streams = { log, logMadeAt, leases, logOf };
-    const brokerSpace = new NatsBrokerSpace(connection, place);
+    const brokerSpace = new NatsBrokerSpace(connection, place, warn);
     return { ...streams, standIn, brokers, brokerSpace, peers, allPeers, report, close, watch };
   } catch (error) {
     await connection.close();

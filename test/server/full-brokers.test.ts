@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { createClient } from "redis";
 import { connectNode } from "../../src/cluster/connect-node.ts";
 import { patient } from "../support/cluster-deadlines.ts";
+import { NatsCluster } from "../support/nats-cluster.ts";
 import { accountWith, withoutAccountInfo } from "../support/nats-permissions.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -50,6 +51,24 @@ test("a full broker is trimmed, while reads go on", async (t) => {
 
   await startNode(t, flags("n2"), "following");
   await until(isEqual);
+});
+
+test("three brokers never get full, also without their monitoring ports", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const nats = await NatsCluster.start(program, { storeMax: "24MB" });
+  t.after(() => nats.stop());
+  // The log is kept because the node has never heard of another one.
+  const flags = [`--cluster=${nats.addresses.join()}`, "--node-id=n1", "--memtable-size=1MB"];
+  const { server } = await startNode(t, flags);
+  const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
+  client.on("error", () => {});
+  t.after(() => client.destroy());
+  await client.connect();
+  const set = () => client.set("key", "x".repeat(MB / 4)).then(Boolean, () => false);
+  for (let count = 0; count < 200; count++) await until(set);
+  await server.logged("MB left, with", "ever");
+  for (const name of nats.serverNames) assert.doesNotMatch(await nats.log(name), /limits exceeded/);
 });
 
 /** A node with two shards, which keeps their logs because it has never heard of another node. */

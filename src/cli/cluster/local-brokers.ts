@@ -53,6 +53,8 @@ export interface BrokerOptions {
   readonly between?: BrokerRoutes;
   /** In process groups of their own, so that Ctrl-C does not end them before their clients. */
   readonly isDetached?: boolean;
+  /** The `max_file_store` of each. Default: "2GB". */
+  readonly storeMax?: string;
 }
 
 interface ServerPlan {
@@ -197,7 +199,7 @@ export async function natsVersion(program: string): Promise<string> {
 async function planServers(
   directory: string,
   version: string,
-  { access, between, isDetached = false }: BrokerOptions,
+  { access, between, isDetached = false, storeMax = "2GB" }: BrokerOptions,
 ): Promise<ServerPlan[]> {
   const ports = await Promise.all(Array.from({ length: serverCount * 3 }, ownPort));
   const plans: ServerPlan[] = [];
@@ -222,7 +224,7 @@ async function planServers(
       routeListen: `127.0.0.1:${plan.routePort}`,
       routes: await routesOf(plan, plans, between),
       storeDirectory,
-      jetstream: ["max_memory_store: 64MB", "max_file_store: 2GB"],
+      jetstream: ["max_memory_store: 64MB", `max_file_store: ${storeMax}`],
       cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
     };
     const log = `log_file: "${storeDirectory}/server.log"\n`;

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { JetStreamApiError } from "@nats-io/jetstream";
+import { probeFreeBytes } from "./probe-storage.ts";
+import type { StorageProbe } from "./probe-storage.ts";
+
+const MB = 2 ** 20;
+
+function refusal(code: number, description: string): JetStreamApiError {
+  return new JetStreamApiError({ code: 400, err_code: code, description });
+}
+
+function serversThat(answer: (bytes: number) => Error | undefined) {
+  const calls: string[] = [];
+  const streams = {
+    async add({ max_bytes: bytes }: { max_bytes: number }) {
+      calls.push(`add ${bytes}`);
+      const error = answer(bytes);
+      if (error !== undefined) throw error;
+    },
+    delete: async () => calls.push("delete") > 0,
+  };
+  return { calls, probe: { streams, name: "room", subject: "room" } as unknown as StorageProbe };
+}
+
+function withRoom(freeBytes: number) {
+  return serversThat((bytes) => {
+    const reason = bytes > freeBytes ? ", insufficient storage" : "";
+    return refusal(10005, `no suitable peers for placement${reason}`);
+  });
+}
+
+test("probeFreeBytes() is at most a tenth below the room, with few requests", async () => {
+  for (const freeBytes of [MB, 24 * MB, 1_000 * MB, 2_047 * MB]) {
+    const { probe, calls } = withRoom(freeBytes);
+    const found = (await probeFreeBytes(probe, 2_048 * MB)) ?? NaN;
+    assert.ok(found <= freeBytes && found * 1.1 >= freeBytes, `${found} of ${freeBytes}`);
+    assert.ok(calls.length <= 9);
+  }
+  assert.equal(await probeFreeBytes(withRoom(1_000).probe, 2_048 * MB), 0);
+  assert.equal(await probeFreeBytes(withRoom(3_000 * MB).probe, 2_048 * MB), Infinity);
+});
+
+test("probeFreeBytes() removes the stream if five servers have created it", async () => {
+  const { probe, calls } = serversThat(() => undefined);
+  assert.equal(await probeFreeBytes(probe, 2_048 * MB), undefined);
+  assert.deepEqual(calls, [`add ${MB}`, "delete"]);
+});
+
+test("probeFreeBytes() takes neither an account's limit nor an election for the room", async () => {
+  const limited = serversThat(() => refusal(10047, "insufficient storage resources available"));
+  assert.equal(await probeFreeBytes(limited.probe, 2_048 * MB), undefined);
+  const electing = serversThat(() => refusal(10008, "temporarily unavailable"));
+  await assert.rejects(probeFreeBytes(electing.probe, 2_048 * MB), /unavailable/);
+});
