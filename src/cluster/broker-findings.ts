@@ -1,4 +1,5 @@
 /** What is wrong or weak about the NATS servers of a cluster, each with its effect and remedy. */
+import { missingStreamsText } from "../log/jetstream/ensure-stream.ts";
 import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 
 /** What a node sees of the NATS servers. */
@@ -36,6 +37,8 @@ export interface StreamCopies {
   readonly wanted: number;
   /** Its max_bytes; undefined: it has no limit. */
   readonly bytesMax?: number | undefined;
+  /** Most servers say that it does not exist. */
+  readonly isMissing?: boolean;
   /** The first one is the leader's. Empty without a leader, because only that knows them. */
   readonly copies: readonly StreamCopy[];
 }
@@ -59,6 +62,7 @@ export interface BrokerFinding {
     | "server away"
     | "server cut off"
     | "no leader"
+    | "streams lost"
     | "stranded copies"
     | "late sync"
     | "sync not verified";
@@ -80,6 +84,7 @@ export const natsDownloads = "https://github.com/nats-io/nats-server/releases";
 
 export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
   const finders = [
+    streamsLost,
     oldVersion,
     unsafeVersion,
     fewCopies,
@@ -207,14 +212,21 @@ function serversCutOff({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
+function streamsLost({ streams }: BrokerFacts): BrokerFinding | undefined {
+  const names = streams.filter(({ isMissing }) => isMissing).map(({ stream }) => stream);
+  return names.length === 0 ? undefined : { kind: "streams lost", text: missingStreamsText(names) };
+}
+
 function noLeader({ streams }: BrokerFacts): BrokerFinding | undefined {
-  const names = streams.filter(({ copies }) => copies.length === 0).map(({ stream }) => stream);
+  const leaderless = streams.filter(({ copies, isMissing }) => copies.length === 0 && !isMissing);
+  const names = leaderless.map(({ stream }) => stream);
   if (names.length === 0) return undefined;
   return {
     kind: "no leader",
     text:
       `The NATS servers report no leader for stream ${names.join(", ")}: writes wait or fail. An ` +
-      "election takes up to 10 s, and needs more than half of the servers to reach each other",
+      "election takes up to 10 s, and needs more than half of the servers to reach each other. " +
+      "Servers at their `max_file_store` elect none, which their logs report",
   };
 }
 

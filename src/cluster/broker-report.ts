@@ -71,17 +71,18 @@ export async function brokerReport(
   const answers = asked.map(({ views }) => views).filter((views) => views !== undefined);
   if (answers.length === 0) answers.push(await readViews(connection));
   const agreed = names.map((_, at) => agreedView(answers.map((views) => views[at])));
+  const led = agreed.map((view) => (view?.isMissing ? undefined : view));
   const servers = asked.map(({ views, ...server }): BrokerServer => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
-    const agrees = views?.some((view, at) => haveSameLeader(view, agreed[at]));
-    const isCutOff = agrees === false && agreed.some((view) => view !== undefined);
+    const agrees = views?.some((view, at) => haveSameLeader(view, led[at]));
+    const isCutOff = agrees === false && led.some((view) => view !== undefined);
     return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
   });
   // A stream's leader knows only its own sequence, and may call a copy current that stands still.
   const streams = names.flatMap((stream, at): StreamCopies | [] => {
     // It exists only after the first large record.
-    if (stream.endsWith("-parts") && agreed[at] === undefined) return [];
-    const view = agreed[at] ?? { stream, wanted: replicasOn(addresses), copies: [] };
+    if (stream.endsWith("-parts") && led[at] === undefined) return [];
+    const view = led[at] ?? { ...agreed[at], stream, wanted: replicasOn(addresses), copies: [] };
     const copies = view.copies.map((copy): StreamCopy => {
       const seen = monitored.find((server) => server?.name === copy.server);
       const lastSequence = seen && lastSequenceAt(seen, stream);

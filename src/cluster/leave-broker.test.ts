@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sleep } from "../log/jetstream/sleep.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
 
@@ -37,5 +38,28 @@ test("a connection leaves its server only for one that answers when that does no
   }
   state.current = undefined;
   await clock.advance(2_000);
+  await watching;
+});
+
+test("a connection does not move to a cut-off leader that answers a moment longer", async () => {
+  const clock = new SimulatedClock();
+  let current: string | undefined = "a";
+  const watching = leaveCutOffBrokers(
+    {
+      servers: ["a", "b", "c"],
+      current: () => current,
+      answers: () => sleep(clock, 1_000).then(() => false),
+      async probe(server) {
+        return server === "b" && clock.monotonic() < 3_500 ? "answers" : "connects";
+      },
+      moveTo: async (server) => void (current = server),
+    },
+    clock,
+    { onMinority: () => {} },
+  );
+  await clock.advance(10_000);
+  assert.equal(current, "a");
+  current = undefined;
+  await clock.advance(5_000);
   await watching;
 });

@@ -1,15 +1,15 @@
 /**
  * Moves a node's connection away from a NATS server that is cut off from the others. Such a server
- * keeps its clients, but answers nothing about streams. The node moves only to a server that does
- * answer, so it stays where it is during an election. If it cannot even connect to most of the
- * servers, there will be no election on its side, which it reports.
+ * keeps its clients, but knows no leader of the streams that has a quorum. The node moves only to a
+ * server that does, so it stays where it is during an election. If it cannot even connect to most
+ * of the servers, there will be no election on its side, which it reports.
  */
 import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 
 const LOOK_MS = 2_000;
 
-/** "connects": it takes connections, but says nothing about the lease's stream. */
+/** "connects": it takes connections, but the lease's stream does not work there. */
 export type BrokerState = "answers" | "connects" | "unreachable";
 
 export interface BrokerChoice {
@@ -17,7 +17,7 @@ export interface BrokerChoice {
   readonly servers: readonly string[];
   /** The one that the connection uses; undefined when it is closed. */
   current(): string | undefined;
-  /** Whether the connection gets answers about the lease's stream. */
+  /** Whether the connection reaches a leader of the lease's stream that has a quorum. */
   answers(): Promise<boolean>;
   /** Asks over a new connection. */
   probe(server: string): Promise<BrokerState>;
@@ -51,7 +51,8 @@ export async function leaveCutOffBrokers(
     onMinority(better === undefined && unreachable > servers.length / 2);
     // An election may have ended meanwhile, or the client may have moved by itself.
     if (better === undefined || (await brokers.answers())) continue;
-    if (brokers.current() !== current) continue;
+    // If the other one is the cut-off leader, it had not yet missed its peers at the first probe.
+    if ((await brokers.probe(better)) !== "answers" || brokers.current() !== current) continue;
     warn?.(`NATS server ${current} does not reach the streams, but ${better} does: moving there`);
     await brokers.moveTo(better).catch(() => undefined);
   }

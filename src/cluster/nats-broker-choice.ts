@@ -1,13 +1,15 @@
 /** The NATS servers of a connection, for leave-broker.ts. */
-import { JetStreamApiCodes, JetStreamApiError, jetstreamManager } from "@nats-io/jetstream";
+import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { ServerPreference } from "../log/jetstream/connect-nats.ts";
+import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { BrokerPlace } from "./broker-report.ts";
 import type { BrokerChoice } from "./leave-broker.ts";
+import { hasQuorum } from "./stream-views.ts";
 
 /** `preference` is the one that the connection was made with. */
 export function natsBrokerChoice(
@@ -19,10 +21,9 @@ export function natsBrokerChoice(
   const answersOver = async (over: NatsConnection): Promise<boolean> => {
     try {
       const { streams } = await jetstreamManager(over, { timeout, checkAPI: false });
-      await streams.info(streamNameOf(`${shard}-lease`, place));
-      return true;
+      return hasQuorum((await streams.info(streamNameOf(`${shard}-lease`, place))).cluster);
     } catch (error) {
-      return error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound;
+      return isStreamMissing(error);
     }
   };
   return {

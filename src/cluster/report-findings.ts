@@ -7,7 +7,13 @@ import type { BrokerFinding } from "./broker-findings.ts";
 import type { BrokerReport } from "./broker-report.ts";
 
 const LOOK_MS = 60_000;
-const passingKinds = new Set<BrokerFinding["kind"]>(["late copies", "no leader", "server cut off"]);
+const passingKinds = new Set<BrokerFinding["kind"]>([
+  "late copies",
+  "no leader",
+  "server cut off",
+  // The streams of a shard that is just starting.
+  "streams lost",
+]);
 
 export class FindingsReporter {
   readonly #clock: Clock;

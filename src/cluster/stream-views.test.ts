@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { agreedView } from "./stream-views.ts";
+import { agreedView, hasQuorum } from "./stream-views.ts";
 import type { StreamView } from "./stream-views.ts";
 
 function ledBy(server: string): StreamView {
@@ -13,4 +13,14 @@ test("agreedView() ignores a server that the others contradict", () => {
   for (const [leaders, expected] of Object.entries(cases)) {
     assert.deepEqual(agreedView(Array.from(leaders, ledBy)), ledBy(expected), leaders);
   }
+});
+
+test("hasQuorum() counts the servers that the leader has just heard, current or not", () => {
+  const heardAgo = (...ms: number[]) => {
+    const peer = { name: "b", current: true, offline: false, lag: 0 };
+    return hasQuorum({ replicas: ms.map((each) => ({ ...peer, active: each * 1e6 })) });
+  };
+  assert.deepEqual([heardAgo(900, 900), heardAgo(900, 9_000), heardAgo()], [true, true, true]);
+  assert.deepEqual([heardAgo(3_000, 3_000), heardAgo(0, 0)], [false, false]);
+  assert.equal(hasQuorum(undefined), true);
 });

@@ -1,6 +1,6 @@
-/** "No node leads" and "Replicas differ" under "Emergencies" in docs/cluster.md, step by step. */
+/** The diagnoses under "Emergencies" in docs/cluster.md, step by step. */
 import assert from "node:assert/strict";
-import { rename } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -16,6 +16,7 @@ import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
+import { startNode } from "../support/start-node.ts";
 import { until } from "../support/until.ts";
 
 const portOf = (address: string): number => Number(address.split(":").at(-1));
@@ -85,6 +86,7 @@ test("status names the brokers that fail, and service returns with them", async 
     const cutOff = await statusWith(each, /runs, but is cut off/, /^cronosdb-log-0 +2 of 3/m);
     assert.equal(blamed(cutOff), own, cutOff);
   }
+  await check(await cluster.settled(), "GET key", "$1\r\n1");
   setFirst("open");
   await statusWith(node, /^cronosdb-log-0 +3 of 3/m, /^cronosdb-log-0-lease +3 of 3/m);
 
@@ -98,6 +100,18 @@ test("status names the brokers that fail, and service returns with them", async 
 
   await Promise.all(["n2", "n3"].map((name) => cluster.nats.restart(name)));
   await check(await cluster.settled(), "INCR key", ":2");
+});
+
+test("streams that are lost under a running node are named in its log and status", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const broker = await startBroker(t, { program });
+  const { server } = await startNode(t, [`--cluster=${broker.address}`, "--node-id=n1"]);
+  await broker.restart((store) => rm(store, { recursive: true }));
+  await server.logged("The NATS servers no longer have stream cronosdb-log-0", "ever");
+  const status = shownStatus(await readStatus(server.url("")));
+  assert.match(status, /no longer have stream cronosdb-log-0, cronosdb-log-0-lease: .*log is lost/);
+  assert.doesNotMatch(status, /election/);
 });
 
 test("verify names a node with a changed row, until it has been copied again", async (t) => {

@@ -95,7 +95,7 @@ async function findOrCreate(
   try {
     return await find();
   } catch (error) {
-    if (!hasCode(error, JetStreamApiCodes.StreamNotFound)) throw error;
+    if (!isStreamMissing(error)) throw error;
   }
   try {
     const creating = await streams(CREATE_MS_MAX);
@@ -135,6 +135,18 @@ function isDenied(error: unknown): boolean {
   // The client wraps some errors of a request in others.
   const cause = isError(error) ? error.cause : undefined;
   return [error, cause].some((each) => each instanceof PermissionViolationError);
+}
+
+export function isStreamMissing(error: unknown): boolean {
+  return hasCode(error, JetStreamApiCodes.StreamNotFound);
+}
+
+/** For the log and the status. */
+export function missingStreamsText(streams: readonly string[]): string {
+  return (
+    `The NATS servers no longer have stream ${streams.join(", ")}: it was deleted, or they have ` +
+    'lost their files. Keep all data directories, and see "The log is lost" in docs/cluster.md'
+  );
 }
 
 function hasCode(error: unknown, code: number): boolean {

@@ -13,7 +13,7 @@ import { CronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { inboxPrefixOf } from "./cluster-name.ts";
 import type { InCluster } from "./cluster-name.ts";
-import { ensureStream } from "./ensure-stream.ts";
+import { ensureStream, isStreamMissing, missingStreamsText } from "./ensure-stream.ts";
 import type { StreamServers } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
 import { fenceHeader } from "./nats-message.ts";
@@ -46,7 +46,7 @@ export interface NatsStreamOptions extends ShardStreamSettings, Pick<StreamServe
   readonly timeoutMs?: number | undefined;
 }
 
-interface OpenedStream extends InCluster {
+interface OpenedStream extends InCluster, Pick<StreamServers, "warn"> {
   readonly shard: string;
   readonly dataBytesMax: number;
   readonly madeAt: string;
@@ -64,6 +64,8 @@ export class NatsShardStream implements ShardStream {
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
   readonly #publishMsMax: number;
+  readonly #warn: StreamServers["warn"];
+  #wasMissing = false;
 
   private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {
     this.name = streamNameOf(place.shard, place);
@@ -75,6 +77,7 @@ export class NatsShardStream implements ShardStream {
     this.#publisher = jetstream(connection);
     this.#manager = manager;
     this.#publishMsMax = PUBLISH_TIMEOUTS * place.timeoutMs;
+    this.#warn = place.warn;
   }
 
   /**
@@ -97,7 +100,7 @@ export class NatsShardStream implements ShardStream {
     const madeAt = await ensureStream({ clock: new RealClock(), streams, warn }, options);
     const manager = await managerOf(timeoutMs);
     const dataBytesMax = Math.min(payloadBytesMax, PAYLOAD_BYTES_MAX) - headerBytesMax;
-    const opened = { shard, clusterName, dataBytesMax, madeAt, timeoutMs };
+    const opened = { shard, clusterName, dataBytesMax, madeAt, timeoutMs, warn };
     return new NatsShardStream(connection, manager, opened);
   }
 
@@ -154,6 +157,11 @@ export class NatsShardStream implements ShardStream {
     try {
       return await request();
     } catch (error) {
+      // Callers take UNAVAILABLE for an election, and try again in silence.
+      if (isStreamMissing(error) && !this.#wasMissing) {
+        this.#wasMissing = true;
+        this.#warn?.(missingStreamsText([this.name]));
+      }
       const text = isError(error) ? error.message : String(error);
       throw new CronosError("UNAVAILABLE", `Stream ${this.name}: cannot ${what}: ${text}`, {
         cause: error,
