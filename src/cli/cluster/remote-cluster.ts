@@ -7,6 +7,7 @@ import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
 
 const ANSWER_MS_MAX = 30_000;
+const NOT_COMPARED = "not all rows could be compared: the node is joining, stopped or overloaded";
 
 /** The NATS servers that keep the log. */
 export interface ClusterBrokers {
@@ -60,7 +61,7 @@ export async function verifyCluster(url: string): Promise<{ text: string; isEqua
     const request = { method: "POST", body: JSON.stringify({ after }), headers };
     const step = (await ask(url, "/api/v1/cluster/verify", request)) as Verification;
     for (const node of step.differing) problems.add(`${node}: its rows differ from the others'`);
-    for (const node of step.notCompared) problems.add(`${node}: not all rows could be compared`);
+    for (const node of step.notCompared) problems.add(`${node}: ${NOT_COMPARED}`);
     rows += step.rows;
     after = step.next;
   } while (after !== undefined);

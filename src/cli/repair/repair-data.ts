@@ -218,8 +218,8 @@ class DataRepair implements RepairReport {
 function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
   const lost = { first: appliedIndex + 1, last: undefined };
   const reason =
-    "they are in the log of the cluster, which this directory leaves. While its NATS servers " +
-    "are there, `cronosdb serve --detach --cluster …` loses nothing";
+    "they are in the log of the cluster, which this directory leaves. While NATS has the " +
+    "whole log, `cronosdb serve --detach --cluster …` loses nothing";
   return { lost, reason };
 }
 

@@ -22,7 +22,7 @@ import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts"
 
 const loss =
   "Records that are only in the logs of the cluster, and parts of transactions over shards. " +
-  "While its NATS servers are there, `cronosdb serve --detach --cluster …` loses nothing";
+  "While NATS has the whole log, `cronosdb serve --detach --cluster …` loses nothing";
 
 export async function isNodeWithShards(disk: Disk, dataDir: string): Promise<boolean> {
   if ((await furtherShards(disk, dataDir)).length === 0) return false;
