@@ -87,7 +87,8 @@ export class LogRoom {
 
   async #refuse({ name }: ShardStream): Promise<PublishOutcome> {
     this.#refused("here");
-    return { kind: "refused", error: appendRefusal("DISK_FULL", name, "too little room is left") };
+    const error = appendRefusal("DISK_FULL", name, { text: "too little room is left" });
+    return { kind: "refused", error };
   }
 
   #count(bytes: number, publishing: Promise<PublishOutcome>): Promise<PublishOutcome> {

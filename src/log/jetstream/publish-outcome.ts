@@ -29,18 +29,17 @@ export function outcomeOfError(stream: string, error: unknown): PublishOutcome {
   const code = certainCode(error);
   if (code === undefined) return { kind: "unknown", cause: error };
   const text = isError(error) ? error.message : String(error);
-  return { kind: "refused", error: appendRefusal(code, stream, text, error) };
+  return { kind: "refused", error: appendRefusal(code, stream, { text, cause: error }) };
 }
 
 export function appendRefusal(
   code: ErrorCode,
   stream: string,
-  reason: string,
-  cause?: unknown,
+  reason: { readonly text: string; readonly cause?: unknown },
 ): CronosError {
   const advice = code === "DISK_FULL" ? FULL_ADVICE : "";
-  const text = `Cannot append to stream ${stream}: ${reason}${advice}`;
-  return new CronosError(code, text, { cause, details: { stream } });
+  const text = `Cannot append to stream ${stream}: ${reason.text}${advice}`;
+  return new CronosError(code, text, { cause: reason.cause, details: { stream } });
 }
 
 function isOutOfTurn({ code }: JetStreamApiError): boolean {
