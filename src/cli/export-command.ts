@@ -4,46 +4,20 @@ import type { BullmqExportGiven } from "./transfer/export-bullmq.ts";
 import type { MongoGiven } from "./transfer/mongo-links.ts";
 import type { RedisGiven } from "./transfer/redis-links.ts";
 import type { ExportGiven } from "./transfer/run-export.ts";
-import { serverHelp, withServer } from "./transfer/transfer-options.ts";
-import type { TransferTally } from "./transfer/transfer-tally.ts";
-
-const noFile = "without it, standard output";
+import { runTask } from "./transfer/run-lazily.ts";
+import { exportTableCommand } from "./transfer/table-commands.ts";
+import { formatCommand, noFile } from "./transfer/transfer-options.ts";
 
 export function exportCommand(): Command {
   return new Command("export")
     .description("Write data of a running server into files and other databases")
     .exitOverride()
-    .addCommand(rowsCommand("csv"))
-    .addCommand(rowsCommand("ndjson"))
+    .addCommand(exportTableCommand("csv"))
+    .addCommand(exportTableCommand("ndjson"))
     .addCommand(influxCommand())
     .addCommand(redisCommand())
     .addCommand(mongodbCommand())
     .addCommand(bullmqCommand());
-}
-
-function formatCommand(format: string, text: string): Command {
-  return withServer(new Command(format)).description(text).addHelpText("after", serverHelp);
-}
-
-async function run(what: string, task: (tally: TransferTally) => Promise<void>): Promise<void> {
-  const { runTransfer } = await import("./transfer/run-transfer.ts");
-  process.exitCode = await runTransfer({ what, given: {} }, task);
-}
-
-function rowsCommand(format: "csv" | "ndjson"): Command {
-  const what = format === "csv" ? "a table" : "lines of JSON";
-  return formatCommand(format, `Documents of a bucket, or the result of a query, as ${what}`)
-    .argument("[file]", `File; ${noFile}`, "-")
-    .option("--bucket <name>", "Bucket of the documents")
-    .option("--namespace <name>", "Namespace of the bucket")
-    .option("--filter <json>", 'Only documents that match, such as {"age": {"$gt": 30}}')
-    .option("--query <text>", "Statement of InfluxQL")
-    .option("--db <name>", "Database of the query")
-    .action(async (file: string, given: Omit<ExportGiven, "format">) => {
-      const { runExport } = await import("./transfer/run-export.ts");
-      const noun = "query" in given ? "rows" : "documents";
-      await run(noun, (tally) => runExport(file, { ...given, format }, tally));
-    });
 }
 
 function influxCommand(): Command {
@@ -52,7 +26,8 @@ function influxCommand(): Command {
     .option("--db <name>", "Only this database")
     .action(async (target: string, given: Omit<ExportGiven, "format">) => {
       const { runExport } = await import("./transfer/run-export.ts");
-      await run("points", (tally) => runExport(target, { ...given, format: "influx" }, tally));
+      const all = { ...given, format: "influx" } as const;
+      await runTask("points", (tally) => runExport(target, all, tally));
     });
 }
 
@@ -64,7 +39,7 @@ function redisCommand(): Command {
     .option("--resp <host:port>", "Redis protocol of the server; default: port 5484 of its host")
     .action(async (target: string, given: RedisGiven) => {
       const { exportRedis } = await import("./transfer/export-redis.ts");
-      await run("keys", (tally) => exportRedis(target, given, tally));
+      await runTask("keys", (tally) => exportRedis(target, given, tally));
     });
 }
 
@@ -76,7 +51,7 @@ function mongodbCommand(): Command {
     .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 of its host")
     .action(async (target: string, given: MongoGiven) => {
       const { exportMongodb } = await import("./transfer/export-mongodb.ts");
-      await run("documents", (tally) => exportMongodb(target, given, tally));
+      await runTask("documents", (tally) => exportMongodb(target, given, tally));
     });
 }
 
@@ -88,6 +63,6 @@ function bullmqCommand(): Command {
     .option("--prefix <text>", "Prefix of the queues in Redis", "bull")
     .action(async (url: string, given: BullmqExportGiven) => {
       const { exportBullmq } = await import("./transfer/export-bullmq.ts");
-      await run("jobs", (tally) => exportBullmq(url, given, tally));
+      await runTask("jobs", (tally) => exportBullmq(url, given, tally));
     });
 }

@@ -4,58 +4,22 @@ import type { BullmqGiven } from "./transfer/import-bullmq.ts";
 import type { InfluxGiven } from "./transfer/import-influx.ts";
 import type { MongoGiven } from "./transfer/mongo-links.ts";
 import type { RedisGiven } from "./transfer/redis-links.ts";
-import type { RowsGiven } from "./transfer/import-rows.ts";
-import { choice, serverHelp, withServer } from "./transfer/transfer-options.ts";
+import { runImport } from "./transfer/run-lazily.ts";
+import { importTableCommand } from "./transfer/table-commands.ts";
+import { choice, resumeHelp, serverHelp, withServer } from "./transfer/transfer-options.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
-
-const resumeHelp = "Go on where the same import was interrupted";
-
-const runImport: typeof import("./transfer/run-transfer.ts").runImport = async (...all) => {
-  return (await import("./transfer/run-transfer.ts")).runImport(...all);
-};
 
 export function importCommand(): Command {
   return new Command("import")
     .description("Write data of files and other databases into a running server")
     .addHelpText("after", "\nAn import can be run again: it doubles nothing.")
     .exitOverride()
-    .addCommand(rowsCommand("csv"))
-    .addCommand(rowsCommand("ndjson"))
+    .addCommand(importTableCommand("csv"))
+    .addCommand(importTableCommand("ndjson"))
     .addCommand(influxCommand())
     .addCommand(redisCommand())
     .addCommand(mongodbCommand())
     .addCommand(bullmqCommand());
-}
-
-function rowsCommand(format: "csv" | "ndjson"): Command {
-  const input = format === "csv" ? "Rows of a table" : "Lines of JSON";
-  const command = withServer(new Command(format))
-    .description(`${input} as documents of a bucket, or points of a measurement`)
-    .argument("<file>", "File, also compressed with gzip; - is standard input")
-    .option("--dry-run", "Read and check the input, and write nothing")
-    .option("--resume", resumeHelp)
-    .option("--bucket <name>", "Write documents into this bucket")
-    .option("--namespace <name>", "Namespace of the bucket")
-    .option("--id <column>", "Column that is the _id of the documents")
-    .option("--series <database.measurement>", "Write points of this measurement")
-    .option("--time <column>", "Column with the time of the points")
-    .option("--types <column=type,…>", "text, integer, float, boolean, date, or tag of a point")
-    .option("--encoding <name>", "Encoding of the text; found out for UTF and Windows-1252")
-    .addHelpText("after", serverHelp);
-  if (format === "csv") {
-    command
-      .option("--delimiter <sign>", "What separates cells: one character, or tab")
-      .option("--columns <name,…>", "Names of the columns, if there is no line with them")
-      .addOption(choice("--decimal <sign>", "Decimal mark", [".", ","]))
-      .addOption(choice("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]));
-  }
-  return command.action(async (file: string, given: RowsGiven) => {
-    const { importRows } = await import("./transfer/import-rows.ts");
-    const what = given.series === undefined ? "documents" : "points";
-    process.exitCode = await runImport({ what, format, source: file, given }, (tally) => {
-      return importRows(format, { file, given }, tally);
-    });
-  });
 }
 
 function influxCommand(): Command {

@@ -1,6 +1,5 @@
 /** The flags that imports and exports share. */
-import { InvalidArgumentError, Option } from "commander";
-import type { Command } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import type { ServerPlace } from "./server-link.ts";
 
 export const serverHelp = `
@@ -26,4 +25,11 @@ export function choice(flag: string, text: string, values: readonly string[]): O
 export interface TransferGiven extends ServerPlace {
   readonly dryRun?: boolean;
   readonly resume?: boolean;
+}
+
+export const noFile = "without it, standard output";
+export const resumeHelp = "Go on where the same import was interrupted";
+
+export function formatCommand(format: string, text: string): Command {
+  return withServer(new Command(format)).description(text).addHelpText("after", serverHelp);
 }

@@ -1,0 +1,14 @@
+/** Runs a transfer. Its code is loaded only then, so that other commands start quickly. */
+import type { TransferTally } from "./transfer-tally.ts";
+
+export const runImport: typeof import("./run-transfer.ts").runImport = async (...all) => {
+  return (await import("./run-transfer.ts")).runImport(...all);
+};
+
+export async function runTask(
+  what: string,
+  task: (tally: TransferTally) => Promise<void>,
+): Promise<void> {
+  const { runTransfer } = await import("./run-transfer.ts");
+  process.exitCode = await runTransfer({ what, given: {} }, task);
+}

@@ -1,0 +1,54 @@
+/** The commands that import and export tables and lines of JSON. */
+import { Command } from "commander";
+import type { RowsGiven } from "./import-rows.ts";
+import type { ExportGiven } from "./run-export.ts";
+import { runImport, runTask } from "./run-lazily.ts";
+import { choice, formatCommand, noFile, resumeHelp } from "./transfer-options.ts";
+import { serverHelp, withServer } from "./transfer-options.ts";
+
+export function importTableCommand(format: "csv" | "ndjson"): Command {
+  const input = format === "csv" ? "Rows of a table" : "Lines of JSON";
+  const command = withServer(new Command(format))
+    .description(`${input} as documents of a bucket, or points of a measurement`)
+    .argument("<file>", "File, also compressed with gzip; - is standard input")
+    .option("--dry-run", "Read and check the input, and write nothing")
+    .option("--resume", resumeHelp)
+    .option("--bucket <name>", "Write documents into this bucket")
+    .option("--namespace <name>", "Namespace of the bucket")
+    .option("--id <column>", "Column that is the _id of the documents")
+    .option("--series <database.measurement>", "Write points of this measurement")
+    .option("--time <column>", "Column with the time of the points")
+    .option("--types <column=type,…>", "text, integer, float, boolean, date, or tag of a point")
+    .option("--encoding <name>", "Encoding of the text; found out for UTF and Windows-1252")
+    .addHelpText("after", serverHelp);
+  if (format === "csv") {
+    command
+      .option("--delimiter <sign>", "What separates cells: one character, or tab")
+      .option("--columns <name,…>", "Names of the columns, if there is no line with them")
+      .addOption(choice("--decimal <sign>", "Decimal mark", [".", ","]))
+      .addOption(choice("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]));
+  }
+  return command.action(async (file: string, given: RowsGiven) => {
+    const { importRows } = await import("./import-rows.ts");
+    const what = given.series === undefined ? "documents" : "points";
+    process.exitCode = await runImport({ what, format, source: file, given }, (tally) => {
+      return importRows(format, { file, given }, tally);
+    });
+  });
+}
+
+export function exportTableCommand(format: "csv" | "ndjson"): Command {
+  const what = format === "csv" ? "a table" : "lines of JSON";
+  return formatCommand(format, `Documents of a bucket, or the result of a query, as ${what}`)
+    .argument("[file]", `File; ${noFile}`, "-")
+    .option("--bucket <name>", "Bucket of the documents")
+    .option("--namespace <name>", "Namespace of the bucket")
+    .option("--filter <json>", 'Only documents that match, such as {"age": {"$gt": 30}}')
+    .option("--query <text>", "Statement of InfluxQL")
+    .option("--db <name>", "Database of the query")
+    .action(async (file: string, given: Omit<ExportGiven, "format">) => {
+      const { runExport } = await import("./run-export.ts");
+      const noun = "query" in given ? "rows" : "documents";
+      await runTask(noun, (tally) => runExport(file, { ...given, format }, tally));
+    });
+}
