@@ -16,9 +16,9 @@ test("ownPort() gives ports that can be listened on, each once", async () => {
 test("ownPort() keeps ports from other processes, and does not keep its own alive", async () => {
   const port = await ownPort();
   const code = `
-    const server = require("node:net").createServer();
+    const server = require("node:dgram").createSocket("udp4").unref();
     server.on("error", ({ code }) => console.log(code));
-    server.listen("\\0cronosdb-port-${port}", () => server.close());
+    server.bind(${port}, "127.0.0.1");
     import(${JSON.stringify(new URL("own-port.js", import.meta.url).href)})
       .then(({ ownPort }) => ownPort());`;
   const printed = execFileSync(process.execPath, ["-e", code], { encoding: "utf8" });

@@ -1,13 +1,15 @@
 /**
  * Ports of 127.0.0.1 for servers that are ended and started again. They are below those that
  * systems give to outgoing connections, and belong to this process as long as it lives: another one
- * that asks here gets others. What tells them apart is a socket with the port in its name.
+ * that asks here gets others. A port is claimed by binding the UDP port with the same number.
  */
 import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import type { EventEmitter } from "node:events";
 import { createServer } from "node:net";
-import type { ListenOptions, Server } from "node:net";
 
+const host = "127.0.0.1";
 const portMin = 20_000;
 const portMax = 32_000;
 const TRIES_MAX = 1_000;
@@ -27,17 +29,18 @@ export async function ownPortRange(count: number): Promise<number> {
 }
 
 async function claim(port: number): Promise<boolean> {
-  const name = await listenOn({ path: `\0cronosdb-port-${port}` });
-  name?.unref();
-  const holder = name && (await listenOn({ host: "127.0.0.1", port }));
-  if (holder === undefined) return false;
-  holder.close();
-  await once(holder, "close");
+  const mark = createSocket("udp4").bind({ address: host, port, exclusive: true }).unref();
+  if (!(await isListening(mark))) {
+    mark.close();
+    return false;
+  }
+  const probe = createServer().listen({ host, port });
+  if (!(await isListening(probe))) return false;
+  await once(probe.close(), "close");
   return true;
 }
 
-/** Undefined when somebody else listens there. */
-function listenOn(place: ListenOptions): Promise<Server | undefined> {
-  const server = createServer().listen(place);
-  return once(server, "listening").then(() => server, () => undefined);
+/** False if the port is taken. */
+function isListening(socket: EventEmitter): Promise<boolean> {
+  return once(socket, "listening").then(() => true, () => false);
 }
