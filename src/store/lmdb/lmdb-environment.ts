@@ -42,7 +42,6 @@ const formatBefore = 1;
 
 export interface LmdbEnvironment {
   readonly file: string;
-  readonly mapBytes: number;
   readonly root: RootDatabase;
   readonly codec: RowCodec;
   readonly rows: RowDatabase;
@@ -52,6 +51,8 @@ export interface LmdbEnvironment {
 export interface EnvironmentOptions {
   readonly readOnly?: boolean;
   readonly nameDamage?: NameDamage | undefined;
+  /** Size of the first memory map; by default in proportion to the file. */
+  readonly mapBytes?: number;
 }
 
 /** Opens the environment in a directory that exists; creates the file unless `readOnly`. */
@@ -67,7 +68,6 @@ export function openEnvironment(
       throw new CronosError("NOT_FOUND", `Cannot open the base tree ${file}: there is none`);
     }
     const codec = new RowCodec(file, options.nameDamage);
-    const mapBytes = mapBytesFor(file);
     const rootSettings = {
       path: file,
       noSubdir: true,
@@ -79,13 +79,13 @@ export function openEnvironment(
       permissionsMode: 0o600,
       maxDbs: 2,
       maxReaders: readersMax,
-      mapSize: mapBytes,
+      mapSize: options.mapBytes ?? mapBytesFor(file),
     };
     const root = open(rootSettings);
     const settings: RootDatabaseOptions = { keyEncoder: latin1Keys, encoder: codec };
     const rows = root.openDB<Buffer | number, Key>({ ...settings, name: "rows" });
     const meta = root.openDB<Buffer | number, Key>({ ...settings, name: "meta" });
-    const environment = { file, mapBytes, root, codec, rows, meta };
+    const environment = { file, root, codec, rows, meta };
     checkFormat(environment, readOnly);
     if (state === "missing") syncDirectory(directory);
     return environment;

@@ -22,8 +22,10 @@ import {
   readSync,
   unlinkSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { CronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
+import { currentPlatform } from "../../ports/platform.ts";
 import { namesMissingPage } from "./lmdb-pages.ts";
 
 const magic = 0xbeefc0de;
@@ -70,9 +72,20 @@ export function checkFile(file: string, readOnly: boolean): FileState {
 
 /** Makes the name of a new file survive a power cut; LMDB does not. */
 export function syncDirectory(directory: string): void {
+  if (!currentPlatform().canSyncDirectories) return;
   const descriptor = openSync(directory, "r");
   fsyncSync(descriptor);
   closeSync(descriptor);
+}
+
+/**
+ * Makes the last commit survive a power cut. LMDB writes its meta page with O_DSYNC, which is not
+ * enough on every system. Earlier commits are safe: each commit begins with a full sync.
+ */
+export async function syncLastCommit(file: string): Promise<void> {
+  if (currentPlatform().hasDurableWrites) return;
+  const handle = await open(file, "r+");
+  await handle.datasync().finally(() => handle.close());
 }
 
 /** Whether the newest commit uses pages that a file of `size` bytes does not have. */

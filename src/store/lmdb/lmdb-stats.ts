@@ -2,6 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import type { BaseTreeStats } from "../base-tree.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
+import type { MapUse } from "./map-size.ts";
 
 export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
   const stats: object = rows.getStats();
@@ -15,6 +16,12 @@ export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
     bytesReusable: (pages - pagesUsed) * pageSize,
     rows: numberOf(stats, "entryCount"),
   };
+}
+
+export function readMapUse({ rows }: LmdbEnvironment): MapUse {
+  const stats: object = rows.getStats();
+  const usedBytes = (numberOf(stats, "lastPageNumber") + 1) * numberOf(stats, "pageSize");
+  return { mapBytes: numberOf(stats, "mapSize"), usedBytes };
 }
 
 /** Bytes of pages that commits have replaced since the environment was opened. */

@@ -38,7 +38,8 @@ import type {
 import { openEnvironment, pinsMax, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { EnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
 import { commitFailure, lmdbError } from "./lmdb-errors.ts";
-import { readStats } from "./lmdb-stats.ts";
+import { syncLastCommit } from "./lmdb-file.ts";
+import { readMapUse, readStats } from "./lmdb-stats.ts";
 import { LmdbRows, noRows } from "./lmdb-rows.ts";
 import { checkMapRoom } from "./map-size.ts";
 import { Pin } from "./pin.ts";
@@ -177,6 +178,10 @@ export class LmdbTree implements BaseTree {
     // A backup that was killed would keep freed pages from being used again.
     this.#environment.root.readerCheck();
     await this.#writeSlices(mutations, appliedIndex);
+    const { file } = this.#environment;
+    await syncLastCommit(file).catch((error: unknown) => {
+      throw lmdbError(error, "sync", file);
+    });
   }
 
   async #openAnew(): Promise<void> {
@@ -201,10 +206,10 @@ export class LmdbTree implements BaseTree {
   }
 
   async #writeSlices(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
-    const { rows, file, mapBytes } = this.#environment;
+    const { rows, file } = this.#environment;
     const writer = new SliceWriter(this.#environment, mutations);
     while (!writer.isDone) {
-      checkMapRoom(file, mapBytes);
+      checkMapRoom(file, readMapUse(this.#environment));
       // If this commit fails, only a transaction that was begun before can be read.
       const before = this.#hold();
       try {

@@ -1,21 +1,66 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempSync } from "node:fs";
+import { mkdtemp, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseAddressSpace } from "./map-size.ts";
+import { logIndex } from "../../base/ids.ts";
+import { addressSpace } from "../../ports/address-space.ts";
+import { openLmdbTree } from "./lmdb-tree.ts";
+import { checkMapRoom, mapBytesFor } from "./map-size.ts";
 
-const limits = (soft: string) => `Limit      Soft Limit   Hard Limit   Units
-Max file locks            unlimited            unlimited            locks
-Max address space         ${soft}            unlimited            bytes
-`;
+const GIB = 2 ** 30;
+const raspberryPi = { limit: 512 * GIB, isAdjustable: false, used: 20 * GIB };
 
-test("parseAddressSpace() reads the limit and what is taken", () => {
-  const status = "Name:\tnode\nVmPeak:\t  900 kB\nVmSize:\t  800 kB\n";
-  assert.deepEqual(parseAddressSpace(limits("4096"), status), { limit: 4096, used: 819_200 });
-  assert.equal(parseAddressSpace(limits("unlimited"), status).limit, undefined);
-  assert.deepEqual(parseAddressSpace("", ""), { limit: undefined, used: 0 });
+test("mapBytesFor() is in proportion to the file, and refuses what has no room", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const file = join(directory, "base.mdb");
+  assert.equal(mapBytesFor(file, raspberryPi), GIB);
+  await writeFile(file, "");
+  await truncate(file, 2 * GIB);
+  assert.equal(mapBytesFor(file, raspberryPi), 8 * GIB);
+  assert.equal(mapBytesFor(file, { ...raspberryPi, used: 506 * GIB }), 3 * GIB);
+  assert.throws(() => mapBytesFor(file, { ...raspberryPi, used: 510 * GIB }), {
+    code: "OVERLOADED",
+    message: /522240 of 524288 MB of address space are taken; open fewer databases/,
+  });
+});
+
+test("checkMapRoom() lets a map grow only if a larger one has room", () => {
+  const full = { mapBytes: 100 * GIB, usedBytes: 100 * GIB };
+  checkMapRoom("f", full, () => raspberryPi);
+  const crowded = () => ({ ...raspberryPi, used: 200 * GIB });
+  checkMapRoom("f", { ...full, usedBytes: 99 * GIB }, crowded);
+  assert.throws(() => checkMapRoom("f", full, crowded), { code: "OVERLOADED" });
+});
+
+test("a tree outgrows its map several times while snapshots are read", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const tree = openLmdbTree(directory, { mapBytes: 2 ** 20 });
+  const snapshots = [];
+  for (let round = 1; round <= 12; round++) {
+    const value = Buffer.alloc(1_000_000, round);
+    await tree.write([{ kind: "put", key: "k", value }], logIndex(round));
+    snapshots.push({ value, snapshot: tree.snapshot() });
+  }
+  for (const { value, snapshot } of snapshots) {
+    assert.ok(value.equals(snapshot.get("k")!));
+    snapshot.release();
+  }
+  await tree.close();
+});
+
+test("200 trees are open at once", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const before = addressSpace().used;
+  const trees = Array.from({ length: 200 }, () => openLmdbTree(mkdtempSync(`${directory}/t`)));
+  assert.ok(addressSpace().used - before < 256 * GIB);
+  for (const tree of trees) assert.equal(tree.get("k"), undefined);
+  await Promise.all(trees.map((tree) => tree.close()));
 });
 
 test("a tree in a limited address space works until it is full, and says so", async (context) => {

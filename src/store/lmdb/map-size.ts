@@ -1,73 +1,60 @@
 /**
- * How much address space LMDB's map takes: what the file may grow to. It is as good as endless,
- * since a map that grows is made anew, and the pages of the old one stay resident beside it.
+ * How much address space LMDB's memory map takes. It starts in proportion to the file, so that many
+ * databases fit into one process and one fits on any machine. When the file reaches its end, LMDB
+ * adds a map of twice the size, and keeps the old one for its readers until the file is closed.
  *
- * Where the address space of the process is limited (ulimit -v, RLIMIT_AS), LMDB would end the
- * process with a segmentation fault, at start or when it grows. There the map takes half of what is
- * left, and the file may not outgrow it.
+ * If a map cannot be created, LMDB ends the process with a segmentation fault. So the room for it
+ * is checked first. A map takes at most half of the free address space.
  */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { CronosError } from "../../base/errors.ts";
+import { addressSpace } from "../../ports/address-space.ts";
+import type { AddressSpace } from "../../ports/address-space.ts";
 
-const mapBytesMax = 2 ** 42;
+/** Pages of an old map count as resident beside those of the new one, so growth should be rare. */
+const mapBytesMin = 2 ** 30;
+const roomFactor = 4;
 /** What one commit may need behind the end of the file: rows have up to 32 MB. */
 const growthBytesMin = 64 * 1024 * 1024;
 /** What LMDB wants map sizes to be multiples of: more than any page. */
 const unitBytes = 1024 * 1024;
 
-/** The size of the map for `file`. Throws OVERLOADED if there is no room for it. */
-export function mapBytesFor(file: string): number {
-  const { limit, used } = addressSpace();
-  if (limit === undefined) return mapBytesMax;
-  const half = Math.floor((limit - used) / 2 / unitBytes) * unitBytes;
-  const bytes = Math.min(mapBytesMax, half);
-  const needed = (existsSync(file) ? statSync(file).size : 0) + growthBytesMin;
-  if (bytes >= needed) return bytes;
-  const state = `of ${inMB(limit)} MB of address space ${inMB(used)} are taken`;
-  throw limitError(`Cannot map ${file} into memory: ${state}`, inMB(used + 2 * needed));
+export interface MapUse {
+  readonly mapBytes: number;
+  /** Up to the last page that was ever used. */
+  readonly usedBytes: number;
 }
 
-/** Throws OVERLOADED if one more commit to `file` may not fit in its map. */
-export function checkMapRoom(file: string, mapBytes: number): void {
-  if (mapBytes === mapBytesMax) return;
-  const { size } = statSync(file);
-  if (size + growthBytesMin <= mapBytes) return;
-  const state = `it has ${inMB(size)} MB, and room for ${inMB(mapBytes)} in the address space`;
-  throw limitError(`Cannot write to ${file}: ${state}`, 4 * inMB(mapBytes));
+/** The size of the first map for `file`. Throws OVERLOADED if there is no room for it. */
+export function mapBytesFor(file: string, space = addressSpace()): number {
+  const size = existsSync(file) ? statSync(file).size : 0;
+  const bytes = Math.min(Math.max(mapBytesMin, roomFactor * size), largestMap(space));
+  const needed = size + growthBytesMin;
+  if (bytes < needed) throw limitError(`Cannot map ${file} into memory`, needed, space);
+  return Math.ceil(bytes / unitBytes) * unitBytes;
 }
 
-function limitError(state: string, wantedMB: number): CronosError {
-  const advice = `raise the limit (ulimit -v) to ${wantedMB} MB at least, better to unlimited`;
-  return new CronosError("OVERLOADED", `${state}; ${advice}, and start again`);
+/** Throws OVERLOADED if one more commit to `file` may need a map for which there is no room. */
+export function checkMapRoom(file: string, use: MapUse, readSpace = addressSpace): void {
+  const next = use.usedBytes + growthBytesMin;
+  if (next <= use.mapBytes) return;
+  const space = readSpace();
+  if (2 * next <= largestMap(space)) return;
+  const attempt = `Cannot write to ${file}: it has ${inMB(use.usedBytes)} MB and cannot grow`;
+  throw limitError(attempt, 2 * next, space);
 }
 
-interface AddressSpace {
-  /** Bytes; undefined: without limit. */
-  readonly limit: number | undefined;
-  readonly used: number;
+function largestMap({ limit, used }: AddressSpace): number {
+  return (limit - used) / 2;
 }
 
-/** Of this process, as Linux tells it in /proc; elsewhere limits are not enforced, or not known. */
-function addressSpace(): AddressSpace {
-  return parseAddressSpace(readOrNothing("/proc/self/limits"), readOrNothing("/proc/self/status"));
-}
-
-/** Reads the texts of /proc/PID/limits and /proc/PID/status. */
-export function parseAddressSpace(limits: string, status: string): AddressSpace {
-  const limit = /^Max address space +(\d+)/m.exec(limits)?.[1];
-  const usedKB = /^VmSize:\s+(\d+) kB/m.exec(status)?.[1];
-  return {
-    limit: limit === undefined ? undefined : Number(limit),
-    used: Number(usedKB ?? 0) * 1024,
-  };
-}
-
-function readOrNothing(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
+function limitError(attempt: string, mapBytes: number, space: AddressSpace): CronosError {
+  const state = `${inMB(space.used)} of ${inMB(space.limit)} MB of address space are taken`;
+  const wanted = inMB(space.used + 2 * mapBytes);
+  const advice = space.isAdjustable
+    ? `raise the limit (ulimit -v) to ${wanted} MB at least, better to unlimited, and start again`
+    : "open fewer databases in one process, or start again to release old maps";
+  return new CronosError("OVERLOADED", `${attempt}: ${state}; ${advice}`);
 }
 
 function inMB(bytes: number): number {

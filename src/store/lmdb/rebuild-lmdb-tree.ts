@@ -19,6 +19,7 @@ import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import { syncDirectory } from "./lmdb-file.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
+import { readMapUse } from "./lmdb-stats.ts";
 import { checkMapRoom } from "./map-size.ts";
 import { mendRow } from "./mend-row.ts";
 import type { DamagedRow } from "./mend-row.ts";
@@ -51,7 +52,7 @@ async function copyRows(from: string, to: string): Promise<void> {
     try {
       const rows = new LmdbRows(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
-        checkMapRoom(target.file, target.mapBytes);
+        checkMapRoom(target.file, readMapUse(target));
         await new Promise<void>((resolve) => nextTurn(resolve));
       }
       const applied = readMeta(source, "applied");

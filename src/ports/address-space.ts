@@ -1,0 +1,38 @@
+/** The virtual address space of this process, as far as the system reports it. */
+import { readFileSync } from "node:fs";
+
+export interface AddressSpace {
+  /** Bytes; Infinity if it is unknown. */
+  readonly limit: number;
+  /** Whether `ulimit -v` sets the limit, rather than the processor and the kernel. */
+  readonly isAdjustable: boolean;
+  readonly used: number;
+}
+
+/** The texts of the files with these names in /proc/PID; empty if one is missing. */
+export interface ProcessFiles {
+  readonly limits: string;
+  readonly status: string;
+  readonly stat: string;
+}
+
+export function addressSpace(): AddressSpace {
+  return parseAddressSpace({ limits: read("limits"), status: read("status"), stat: read("stat") });
+}
+
+export function parseAddressSpace({ limits, status, stat }: ProcessFiles): AddressSpace {
+  const allowed = Number(/^Max address space +(\d+)/m.exec(limits)?.[1] ?? Infinity);
+  // Field 28 is the address of the stack, which is at the top: near 2^39 on a Raspberry Pi.
+  const top = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[25]) || Infinity;
+  const usedKB = /^VmSize:\s+(\d+) kB/m.exec(status)?.[1];
+  const used = Number(usedKB ?? 0) * 1024;
+  return { limit: Math.min(allowed, top), isAdjustable: allowed < top, used };
+}
+
+function read(name: keyof ProcessFiles): string {
+  try {
+    return readFileSync(`/proc/self/${name}`, "latin1");
+  } catch {
+    return "";
+  }
+}
