@@ -1,6 +1,6 @@
 /**
- * Detects whether the holder of a directory's lock is alive: it listens on a Unix socket in the
- * directory.
+ * Detects whether the holder of a directory's lock is alive: it listens on a socket in the
+ * directory (local-socket.ts).
  *
  * The kernel accepts connections even if the holder is busy, and refuses them as soon as the
  * process, or the worker thread, has ended. This also works from another container, where the
@@ -11,11 +11,9 @@ import * as fs from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { systemCode } from "../base/any-realm.ts";
+import { removeSocket, withSocketAddress } from "./local-socket.ts";
 import { withTrueTicks } from "./machine-time.ts";
 import { privateFile } from "./real-disk-modes.ts";
-
-/** A socket's path has 103 bytes on macOS, 107 on Linux; Node cuts off what is more, silently. */
-const pathBytesMax = 100;
 
 /** Errors that show that no process listens. After any other error this is unknown. */
 const deadCodes: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT", "ENOTSOCK"]);
@@ -36,9 +34,9 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
   const server = createServer((connection) => connection.destroy());
   const close = async (): Promise<void> => {
     await new Promise<void>((resolve) => server.close(() => resolve()));
-    await fs.rm(join(directory, name), { force: true });
+    await removeSocket(join(directory, name));
   };
-  await withShortPath(directory, name, async (path) => {
+  await withSocketAddress(directory, name, async (path) => {
     await new Promise<void>((resolve, reject) => {
       // Stays for later errors: even a connection that cannot be accepted shows that the holder is
       // alive.
@@ -48,7 +46,7 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
     });
     // A process without permission to connect assumes that the holder is alive. Some file systems
     // have no modes.
-    await fs.chmod(path, privateFile).catch(() => {});
+    await fs.chmod(join(directory, name), privateFile).catch(() => {});
   });
   server.unref();
   if (await isListening(directory, name)) return close;
@@ -58,7 +56,7 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
 
 /** Whether a process listens on the socket; also true when that is unknown. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
-  return withTrueTicks(() => withShortPath(directory, name, canConnect));
+  return withTrueTicks(() => withSocketAddress(directory, name, canConnect));
 }
 
 function canConnect(path: string): Promise<boolean> {
@@ -69,23 +67,4 @@ function canConnect(path: string): Promise<boolean> {
     });
     connection.on("error", (error) => resolve(!deadCodes.has(systemCode(error))));
   });
-}
-
-/** Calls `use` with a path of the file that is short enough for a socket. */
-async function withShortPath<T>(
-  directory: string,
-  name: string,
-  use: (path: string) => Promise<T>,
-): Promise<T> {
-  const path = join(directory, name);
-  if (Buffer.byteLength(path) <= pathBytesMax) return use(path);
-  const opened = await fs.open(directory, "r");
-  try {
-    const short = `/proc/self/fd/${opened.fd}`;
-    // Only Linux has it. Without this check, a missing /proc would look like a missing socket.
-    await fs.access(short);
-    return await use(`${short}/${name}`);
-  } finally {
-    await opened.close();
-  }
 }

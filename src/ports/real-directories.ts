@@ -1,14 +1,16 @@
-/** Directories of a supervisor, which removes them when its process ends: so nothing waits here. */
+/** Temporary directories for sockets. Synchronous, since they are removed when a process ends. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { currentPlatform } from "./platform.ts";
 
-/** Linux takes 107 bytes for the path of a socket, macOS 103. */
-const TEMPORARY_BYTES_MAX = 80;
+/** macOS takes 103 bytes for the path of a socket; names below this directory need 35. */
+const TEMPORARY_BYTES_MAX = 64;
 
 /** A new one that only this user may enter, with a path that is short enough for sockets. */
 export function privateDirectory(): string {
-  const parent = Buffer.byteLength(tmpdir()) > TEMPORARY_BYTES_MAX ? "/tmp" : tmpdir();
+  const isTooLong = Buffer.byteLength(tmpdir()) > TEMPORARY_BYTES_MAX;
+  const parent = isTooLong && !currentPlatform().hasNamedPipes ? "/tmp" : tmpdir();
   return mkdtempSync(join(parent, "cronosdb-"));
 }
 

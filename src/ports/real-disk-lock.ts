@@ -80,8 +80,6 @@ export async function lockDirectory(
 
 async function signIn(directory: string, listen: typeof listenIn): Promise<Sign> {
   const none = async (): Promise<void> => {};
-  // Node's sockets are no files there; nor are there containers that share a directory.
-  if (process.platform === "win32") return { text: await ownLockText(undefined), end: none };
   const socket = `LOCK.${randomUUID().slice(0, 8)}`;
   try {
     const end = await listen(directory, socket);

@@ -1,6 +1,7 @@
 /** File permissions: only the account that creates a file may use it, whatever its umask. */
 import { chmod, lstat } from "node:fs/promises";
 import { systemCode } from "../base/any-realm.ts";
+import { currentPlatform } from "./platform.ts";
 
 export const privateFile = 0o600;
 export const privateDirectory = 0o700;
@@ -9,8 +10,7 @@ const others = 0o007;
 
 /** See Disk.takeFromOthers. */
 export async function takeFromOthers(path: string): Promise<boolean> {
-  // Windows has no such modes.
-  if (process.platform === "win32") return false;
+  if (!currentPlatform().hasFileModes) return false;
   try {
     const found = await lstat(path);
     if (found.isSymbolicLink() || (found.mode & others) === 0) return false;

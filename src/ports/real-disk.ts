@@ -11,11 +11,10 @@ import { CronosError } from "../base/errors.ts";
 import { DirectWrites } from "./direct-writes.ts";
 import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions, WriteHint } from "./disk.ts";
 import { monotonicTime } from "./machine-time.ts";
+import { currentPlatform } from "./platform.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 import { privateDirectory, privateFile, takeFromOthers } from "./real-disk-modes.ts";
 
-/** Undefined where the system has no such flag (Windows); writes are then followed by a sync. */
-const durableFlag: number | undefined = fs.constants.O_DSYNC;
 /** Buffers that one writev call takes (IOV_MAX on Linux and macOS). */
 const chunksPerCallMax = 1024;
 
@@ -50,9 +49,10 @@ export class RealDisk implements Disk {
     let flags = fs.constants.O_RDONLY;
     const durableWrites = options.mode === "write" && options.durableWrites === true;
     if (options.mode === "write") flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
-    if (durableWrites) flags |= durableFlag ?? 0;
+    const hasFlag = durableWrites && currentPlatform().hasDurableWrites;
+    if (hasFlag) flags |= fs.constants.O_DSYNC;
     const descriptor = await run<number>((done) => fs.open(path, flags, privateFile, done));
-    return new RealFile(path, { descriptor, durableWrites });
+    return new RealFile(path, { descriptor, durableWrites, hasFlag });
   }
 
   async makeDirectory(path: string): Promise<void> {
@@ -89,8 +89,7 @@ export class RealDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    // Windows cannot open a directory, and needs no such call.
-    if (process.platform === "win32") return;
+    if (!currentPlatform().canSyncDirectories) return;
     const directory = await fs.promises.open(path, "r");
     try {
       await directory.sync();
@@ -131,11 +130,15 @@ class RealFile implements DiskFile {
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(path: string, options: { descriptor: number; durableWrites: boolean }) {
+  /** `hasFlag`: it was opened with O_DSYNC. */
+  constructor(
+    path: string,
+    options: { descriptor: number; durableWrites: boolean; hasFlag: boolean },
+  ) {
     this.path = path;
     this.#descriptor = options.descriptor;
-    this.#syncEachWrite = options.durableWrites && durableFlag === undefined;
-    this.#direct = options.durableWrites && !this.#syncEachWrite ? new DirectWrites() : undefined;
+    this.#syncEachWrite = options.durableWrites && !options.hasFlag;
+    this.#direct = options.hasFlag ? new DirectWrites() : undefined;
   }
 
   async write(chunks: readonly Uint8Array[], position: number, hint?: WriteHint): Promise<void> {

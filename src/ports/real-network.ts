@@ -1,28 +1,23 @@
-/** Channels over Unix sockets. An address is a path; its directory decides who may connect. */
+/** Channels over local sockets. An address is a path; its directory decides who may connect. */
 import { once } from "node:events";
-import { rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
+import { removeSocket, socketAddress } from "./local-socket.ts";
 import type { Channel, Listening, Network } from "./network.ts";
 
 export class RealNetwork implements Network {
   async listen(address: string, accept: (channel: Channel) => void): Promise<Listening> {
     await removeSocket(address);
-    const server = createServer((socket) => accept(channelOf(socket))).listen(address);
-    await once(server, "listening");
+    const server = createServer((socket) => accept(channelOf(socket)));
+    await once(server.listen(socketAddress(address)), "listening");
     return { close: () => void server.close() };
   }
 
   async connect(address: string): Promise<Channel> {
-    const socket = connect(address);
+    const socket = connect(socketAddress(address));
     await once(socket, "connect");
     return channelOf(socket);
   }
-}
-
-/** That of a process that has ended. */
-export function removeSocket(path: string): Promise<void> {
-  return rm(path, { force: true });
 }
 
 function channelOf(socket: Socket): Channel {

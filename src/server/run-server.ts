@@ -26,6 +26,7 @@ import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
 import { furtherShards } from "../engine/shards/directories.ts";
+import { currentPlatform } from "../ports/platform.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 
 const stderrDescriptor = 2;
@@ -88,7 +89,7 @@ export async function runServer(options: RunOptions): Promise<number> {
   await server.stop();
   await tracing?.stop();
   log.info({}, "Stopped: everything that was acknowledged is on disk");
-  if (signal === "SIGHUP") await endBySignal();
+  if (signal === "SIGHUP" && currentPlatform().hasSignals) await endBySignal();
   return exitCodes.ok;
 }
 

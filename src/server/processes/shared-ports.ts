@@ -3,7 +3,7 @@
  * supervisor. In the process of the meta shard they also come from the other processes, which
  * continue those of their clients there:
  *
- *   other ── Unix socket: a line of JSON with the port and the client's ends ──▶ meta
+ *   other ── local socket: a line of JSON with the port and the client's ends ──▶ meta
  *         ◀── one byte, when a listener has taken it; then the port's own protocol
  */
 import { once } from "node:events";
@@ -13,7 +13,7 @@ import { CronosError } from "../../base/errors.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { sleep, within } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { removeSocket } from "../../ports/real-network.ts";
+import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
 import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
 import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
 import { isShared, tell } from "./messages.ts";
@@ -62,7 +62,7 @@ export class SharedPorts {
   async listen(): Promise<{ close(): void }> {
     const server = createServer({ allowHalfOpen: true }, (socket) => void this.#take(socket));
     await removeSocket(this.#path);
-    await once(server.listen(this.#path).unref(), "listening");
+    await once(server.listen(socketAddress(this.#path)).unref(), "listening");
     return server;
   }
 
@@ -101,7 +101,7 @@ export class SharedPorts {
   }
 
   #open(request: Request): Socket {
-    const socket = connect(this.#path);
+    const socket = connect(socketAddress(this.#path));
     socket.write(`${JSON.stringify(request)}\n`);
     return socket;
   }
