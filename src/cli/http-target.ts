@@ -3,6 +3,8 @@ import { CronosError } from "../base/errors.ts";
 
 export interface HttpTarget {
   readonly origin: string;
+  /** The prefix of all routes behind a proxy, without a slash at its end; usually empty. */
+  readonly prefix: string;
   /** The header with the user, if one is named. */
   readonly authorization: Readonly<Record<string, string>>;
 }
@@ -24,6 +26,7 @@ export interface Login {
 }
 
 type GivenLogin = { readonly [Part in keyof Login]?: string | undefined };
+type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * From flags, else from the URL; a password also from CRONOS_PASSWORD, which other users of the
@@ -32,7 +35,7 @@ type GivenLogin = { readonly [Part in keyof Login]?: string | undefined };
 export function loginOf(
   url: URL,
   given: GivenLogin = {},
-  env: Readonly<Record<string, string | undefined>> = process.env,
+  env: Environment = process.env,
 ): Login | undefined {
   const user = given.user ?? decoded(url.username);
   const password = given.password ?? (decoded(url.password) || (env["CRONOS_PASSWORD"] ?? ""));
@@ -49,13 +52,14 @@ function decoded(part: string): string {
 }
 
 /** Throws INVALID_ARGUMENT. */
-export function httpTarget(url: string, given?: GivenLogin): HttpTarget {
+export function httpTarget(url: string, given?: GivenLogin, env?: Environment): HttpTarget {
   const target = targetUrl(url);
   const { origin } = target;
-  const login = loginOf(target, given);
-  if (login === undefined) return { origin, authorization: {} };
+  const login = loginOf(target, given, env);
+  const prefix = target.pathname.replace(/\/+$/, "");
+  if (login === undefined) return { origin, prefix, authorization: {} };
   const basic = Buffer.from(`${login.user}:${login.password}`).toString("base64");
-  return { origin, authorization: { authorization: `Basic ${basic}` } };
+  return { origin, prefix, authorization: { authorization: `Basic ${basic}` } };
 }
 
 /** Why a server refused, from the body of its answer. */

@@ -15,9 +15,17 @@ import type { ServerPlace } from "./server-link.ts";
 
 /** So much work is lost when the process is killed. */
 const SAVE_MS = 1_000;
+/** The part that is present once something was refused. */
+const REFUSED_PART = "has refusals";
 
 /** Flags that may differ in a run that resumes. */
-const otherFlags: ReadonlySet<string> = new Set(["server", "user", "password", "resume"]);
+const otherFlags: ReadonlySet<string> = new Set([
+  "server",
+  "user",
+  "password",
+  "defaultPassword",
+  "resume",
+]);
 
 export interface ImportRun {
   readonly format: string;
@@ -35,6 +43,8 @@ export interface CheckpointParts {
 export class CheckpointFile implements Checkpoint {
   /** Whether an interrupted run has left marks. */
   readonly wasFound: boolean;
+  /** Asked before each save: a resumed run must not report success for what was left out. */
+  hasRefused: () => boolean = () => false;
   readonly #path: string;
   readonly #now: () => number;
   readonly #before: ReadonlyMap<string, string>;
@@ -52,6 +62,11 @@ export class CheckpointFile implements Checkpoint {
     this.#marks = new Map(this.#before);
   }
 
+  /** Whether the run that is resumed has refused something. */
+  get hadRefusals(): boolean {
+    return this.#before.has(REFUSED_PART);
+  }
+
   markOf(part: string): string | undefined {
     return this.#before.get(part);
   }
@@ -65,6 +80,7 @@ export class CheckpointFile implements Checkpoint {
   save(): boolean {
     this.#savedAt = this.#now();
     if (this.#marks.size === 0) return false;
+    if (this.hasRefused()) this.#marks.set(REFUSED_PART, "true");
     try {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
       writeFileSync(`${this.#path}.part`, JSON.stringify([...this.#marks]), { mode: 0o600 });

@@ -81,7 +81,7 @@ export async function exportQuery(
   checkReads(q);
   const types = new Map<string, ReadonlyMap<string, FieldKind>>();
   let header: string | undefined;
-  for await (const text of link.lines("/query", { query: { db: database, q, chunked: "true" } })) {
+  for await (const text of link.lines("/query", { query: { db: database, q } })) {
     for (const table of tablesIn(text, link)) {
       const { name: measurement = "", tags = {}, columns, values = [] } = table;
       if (!types.has(measurement) && database !== undefined && measurement !== "") {

@@ -15,6 +15,7 @@ import { folderCollections, serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
+import { refuseOplog } from "./oplog-file.ts";
 import { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -43,6 +44,7 @@ export async function importMongodb(
       await copyCollection(renamed, { db, sender: senderTo({ db, link, tally }, renamed) }, tally);
     }
     if (count === 0) throw new CronosError("NOT_FOUND", `No collections in ${database ?? "it"}`);
+    if (from === undefined) await refuseOplog(source, database, tally);
   } finally {
     await Promise.all([from?.close(), to?.close()]);
   }

@@ -44,6 +44,8 @@ export class LineFile {
   #policy: string | undefined;
   #isDefinitions = false;
   #line = 1;
+  /** Points whose timestamps look like those of another unit, by that unit. */
+  readonly #early = new Map<Unit, number>();
 
   constructor(link: ServerLink, target: LineFileTarget, tally: TransferTally) {
     this.#link = link;
@@ -76,6 +78,10 @@ export class LineFile {
     }
     await this.#block(Buffer.concat(held));
     await this.#ahead.end();
+    for (const [{ name, flag }, count] of this.#precision === undefined ? this.#early : []) {
+      const found = `${count} timestamps look like ${name}, but are read as nanoseconds (in 1970)`;
+      this.#tally.note(`${found}: pass --precision ${flag}, or --precision n if that is intended`);
+    }
     for (const query of this.#queries) await createQuery(this.#link, query, this.#tally);
   }
 
@@ -100,7 +106,7 @@ export class LineFile {
 
   async #send(body: Buffer): Promise<void> {
     const [database, policy, first] = [this.#database, this.#policy, this.#line];
-    const { lines, points } = countsOf(body);
+    const { lines, points } = countsOf(body, this.#early);
     this.#line += lines;
     if (this.#part.skips(body.length) || points === 0) return;
     if (database === undefined) {
@@ -186,27 +192,43 @@ function endOfPoints(block: Buffer): number {
   return last + 1;
 }
 
+/** The digits that timestamps since 1973 have in each unit. As nanoseconds they are in 1970. */
+const units = [
+  { name: "seconds", flag: "s", digits: [9, 10, 11] },
+  { name: "milliseconds", flag: "ms", digits: [12, 13, 14] },
+  { name: "microseconds", flag: "u", digits: [15, 16] },
+];
+type Unit = (typeof units)[number];
+const unitByDigits = new Map(units.flatMap((unit) => unit.digits.map((count) => [count, unit])));
+
 /** Texts may have line ends: where most lines have a timestamp, others are parts of texts. */
-function countsOf(body: Buffer): { readonly lines: number; readonly points: number } {
+function countsOf(
+  body: Buffer,
+  early: Map<Unit, number>,
+): { readonly lines: number; readonly points: number } {
   let [lines, points, timed] = [0, 0, 0];
   for (let at = 0; at < body.length;) {
     const end = lineEnd(body, at);
     const isBlank = end - at < 3;
-    if (!isBlank && body[at] !== hash) points++;
-    if (endsInTime(body, end)) timed++;
+    const isPoint = !isBlank && body[at] !== hash;
+    const digits = timeDigits(body, end);
+    const unit = isPoint ? unitByDigits.get(digits) : undefined;
+    if (isPoint) points++;
+    if (digits > 0) timed++;
+    if (unit !== undefined) early.set(unit, (early.get(unit) ?? 0) + 1);
     lines++;
     at = end;
   }
   return { lines, points: timed * 2 > points ? timed : points };
 }
 
-function endsInTime(body: Buffer, end: number): boolean {
+/** The length of the timestamp of the line that ends here; 0 if it has none. */
+function timeDigits(body: Buffer, end: number): number {
   let at = end - 1;
-  while (body[at] === lineFeed || body[at] === 0x0d) at--;
+  while (body[at] === lineFeed || body[at] === 0x0d || body[at] === 0x20) at--;
   const last = at;
   for (let sign = body[at] ?? 0; sign >= 0x30 && sign <= 0x39; sign = body[at] ?? 0) at--;
-  if (at === last) return false;
-  return body[at] === 0x20 || (body[at] === 0x2d && body[at - 1] === 0x20);
+  return body[at] === 0x20 || (body[at] === 0x2d && body[at - 1] === 0x20) ? last - at : 0;
 }
 
 /** Lines that belong to one text stay together. */

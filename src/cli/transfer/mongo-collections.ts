@@ -1,10 +1,10 @@
 /** Collections of a running MongoDB, or of a folder that mongodump wrote. Documents stay BSON. */
-import { readdir } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { readdir, stat } from "node:fs/promises";
+import { basename, join, resolve } from "node:path";
 import { BSON } from "mongodb";
 import type { Collection, CollectionInfo, Document, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { checkDocument, readField } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { driverDocument, exact } from "./driver-document.ts";
@@ -93,14 +93,21 @@ export async function* folderCollections(
   wanted: string | undefined,
 ): AsyncGenerator<MongoCollection, void, undefined> {
   const entries = await entriesOf(folder);
-  const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-  const own = entries.some(({ name }) => collectionFile.test(name)) ? [""] : [];
+  const oplog = await oplogOf(folder);
+  const folders: string[] = [];
+  // stat() follows symbolic links.
+  for (const { name } of entries) {
+    if ((await stat(join(folder, name))).isDirectory()) folders.push(name);
+  }
+  const isCollection = (path: string) => collectionFile.test(path) && path !== oplog;
+  const own = entries.some(({ name }) => isCollection(join(folder, name))) ? [""] : [];
   if (folders.length + own.length === 0) throw noDump(folder);
   for (const each of [...own, ...folders]) {
-    const database = each === "" ? basename(join(process.cwd(), folder)) : each;
+    const database = each === "" ? basename(resolve(folder)) : each;
     if (!isWanted(database, wanted)) continue;
     const files = (await entriesOf(join(folder, each))).map(({ name }) => name);
     for (const file of files) {
+      if (join(folder, each, file) === oplog) continue;
       if (isAlone(file, files)) yield await undocumented(join(folder, each, file), database);
       const [, encoded, end = ""] = collectionFile.exec(file) ?? [];
       if (encoded === undefined || encoded.startsWith("system.")) continue;
@@ -110,6 +117,14 @@ export async function* folderCollections(
       yield { database, name: nameOf(encoded), ...about, documents };
     }
   }
+}
+
+/** The path of the oplog of `mongodump --oplog`. A collection of that name has metadata. */
+export async function oplogOf(folder: string): Promise<string | undefined> {
+  const names = (await entriesOf(folder)).map(({ name }) => name);
+  if (names.some((name) => name.startsWith("oplog.metadata.json"))) return undefined;
+  const file = names.find((name) => /^oplog\.bson(?:\.gz)?$/.test(name));
+  return file === undefined ? undefined : join(folder, file);
 }
 
 const collectionFile = /^(.+)\.bson(\.gz)?$/;
@@ -123,7 +138,7 @@ function nameOf(encoded: string): string {
   }
 }
 
-function isWanted(database: string, wanted: string | undefined): boolean {
+export function isWanted(database: string, wanted: string | undefined): boolean {
   return wanted === undefined ? !ownDatabases.has(database) : database === wanted;
 }
 
@@ -193,14 +208,23 @@ export async function* documentsIn(
       if (needed < 5 || needed > DOCUMENT_BYTES_MAX) throw damaged(file);
       if (whole.length - at < needed) break;
       const document = whole.subarray(at, at + needed);
-      checkDocument(document);
-      yield document;
+      yield checked(document, file);
     }
     held = [whole.subarray(at)];
     bytes = whole.length - at;
     if (bytes < 4) needed = 4;
   }
   if (bytes > 0) throw damaged(file);
+}
+
+function checked(document: Buffer, file: string): Buffer {
+  try {
+    checkDocument(document);
+    return document;
+  } catch (cause) {
+    if (!isCronosError(cause)) throw cause;
+    throw new CronosError(cause.code, `${file} is damaged: ${cause.message}`, { cause });
+  }
 }
 
 function damaged(file: string): CronosError {

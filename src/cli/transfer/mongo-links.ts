@@ -2,8 +2,8 @@
 import { MongoClient } from "mongodb";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { loginOf, targetUrl } from "../http-target.ts";
-import { serverUrl } from "./server-link.ts";
+import { targetUrl } from "../http-target.ts";
+import { serverLogin, serverUrl } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 
 const CONNECT_MS_MAX = 10_000;
@@ -29,7 +29,7 @@ export function openOwnMongo(given: MongoGiven): Promise<MongoClient> {
 function ownUrl(given: MongoGiven): string {
   const { mongo } = given;
   const http = targetUrl(serverUrl(given));
-  const { user = "", password = "" } = loginOf(http, given) ?? {};
+  const { user = "", password = "" } = serverLogin(given) ?? {};
   const login = password === "" ? "" : `${[user, password].map(encodeURIComponent).join(":")}@`;
   const tls = http.protocol === "https:" ? "&tls=true" : "";
   return `mongodb://${login}${mongo ?? `${http.hostname}:27017`}/?directConnection=true${tls}`;

@@ -114,7 +114,7 @@ async function* selected(
 ): AsyncGenerator<string[], void, undefined> {
   const { database: db, measurement } = place;
   const q = `SELECT *::field FROM ${sourceOf(place)}${where} GROUP BY *`;
-  const query = { db, q, chunked: "true", chunk_size: String(CHUNK_ROWS) };
+  const query = { db, q, chunk_size: String(CHUNK_ROWS) };
   const types = new Map<string, FieldKind>();
   const unclear = new Set<string>();
   for (const [name, kinds] of place.types) {

@@ -1,9 +1,9 @@
 /** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
 import { CronosError } from "../../base/errors.ts";
-import { shownTarget, loginOf, targetUrl } from "../http-target.ts";
+import { shownTarget, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespCommand, RespPlace } from "./resp-link.ts";
-import { serverUrl } from "./server-link.ts";
+import { serverLogin, serverUrl } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 
 export interface RedisGiven extends TransferGiven {
@@ -42,7 +42,7 @@ export async function openOwnResp(
 ): Promise<RespLink> {
   const http = targetUrl(serverUrl(given));
   const url = targetUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
-  const { user, password } = loginOf(http, given) ?? {};
+  const { user, password } = serverLogin(given) ?? {};
   const { namespace } = given;
   const isTls = http.protocol === "https:";
   const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });

@@ -10,6 +10,7 @@ import { terminalProgress, TransferTally } from "./transfer-tally.ts";
 /** The status that a shell reports for a process that a signal ended. */
 const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 const resumeText = "To go on from here, run the same command with --resume\n";
+const refusedText = "The interrupted run has refused data: run without --resume to list it";
 
 type Run = (tally: TransferTally) => Promise<void>;
 
@@ -48,10 +49,12 @@ export async function runImport(
   if (given.dryRun === true || isPipe(source)) return runTransfer(about, run, tell);
   const checkpoint = new CheckpointFile(about, parts);
   const tally = new TransferTally(what, terminalProgress(), checkpoint);
+  checkpoint.hasRefused = () => tally.refused > 0;
   if (given.resume === true) {
     const none = "This import was not interrupted, or its source has changed: all is read";
     const found = "Resumed: what the interrupted run has written or refused is not counted again";
     tally.note(checkpoint.wasFound ? found : none);
+    if (checkpoint.hadRefusals) tally.note(refusedText);
   }
   const watched = Object.entries(signals).map(([signal, status]) => {
     const end = (): void => {
@@ -99,7 +102,7 @@ async function told(
   try {
     await run(tally);
     checkpoint?.remove();
-    if (tally.refused > 0) status = exitCodes.fault;
+    if (tally.refused > 0 || checkpoint?.hadRefusals === true) status = exitCodes.fault;
   } catch (error) {
     const isMistake = isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "NOT_FOUND");
     status = isMistake ? exitCodes.settings : exitCodes.fault;

@@ -12,6 +12,9 @@ export function withServer(command: Command): Command {
     .option("--server <url>", "HTTP interface of the server")
     .option("--user <name>", "User of the server")
     .option("--password <password>", "Password of the user, or else of the user default")
+    .hook("preAction", (own) => {
+      own.setOptionValue("defaultPassword", process.env["CRONOS_PASSWORD"]);
+    })
     .exitOverride();
 }
 
@@ -28,7 +31,7 @@ export interface TransferGiven extends ServerPlace {
 }
 
 export const noFile = "without it, standard output";
-export const resumeHelp = "Go on where the same import was interrupted";
+export const resumeHelp = "Continue where the same import was interrupted";
 
 export function formatCommand(format: string, text: string): Command {
   return withServer(new Command(format)).description(text).addHelpText("after", serverHelp);

@@ -1,0 +1,41 @@
+/**
+ * oplog.bson, which `mongodump --oplog` writes beside the folders of the databases. It has the
+ * writes that were made while the dump ran. They are not applied, so they are reported as refused.
+ */
+import { readField } from "../../bson/read.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { documentsIn, isWanted, oplogOf } from "./mongo-collections.ts";
+import { sourceBytes } from "./source-bytes.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+const REASON =
+  "it was made while the dump ran, and oplog.bson is not applied. Restore the dump with " +
+  "mongorestore --oplogReplay, and import from that server";
+
+/** `wanted` is the only database of interest. */
+export async function refuseOplog(
+  folder: string,
+  wanted: string | undefined,
+  tally: TransferTally,
+): Promise<void> {
+  const path = await oplogOf(folder);
+  if (path === undefined) return;
+  const before = tally.refused;
+  for await (const entry of documentsIn(sourceBytes(path), "oplog.bson")) {
+    for (const place of writtenPlaces((name) => readField(entry, name))) {
+      const [database = ""] = place.split(".");
+      if (isWanted(database, wanted)) tally.refuse(`A write to ${place}`, REASON);
+    }
+  }
+  if (tally.refused === before) tally.note("oplog.bson has no writes to the imported databases");
+}
+
+/** "database.collection" for each write of an entry. A transaction is one entry with several. */
+function writtenPlaces(field: (name: string) => BsonValue | undefined): string[] {
+  if (field("op") === "n") return [];
+  const command = field("op") === "c" ? field("o") : undefined;
+  const inner = command !== undefined && isDocument(command) ? command.get("applyOps") : undefined;
+  if (inner === undefined || !isArray(inner)) return [String(field("ns"))];
+  return inner.flatMap((each) => (isDocument(each) ? writtenPlaces((name) => each.get(name)) : []));
+}

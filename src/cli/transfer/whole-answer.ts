@@ -1,0 +1,74 @@
+/**
+ * Complete answers to InfluxQL queries. InfluxDB cuts a plain answer at its max-row-limit, and does
+ * not even mark it as partial if the limit falls between two tables. The limit does not apply to
+ * chunked answers, so every query asks for chunks: one line of JSON each, and all but the last of a
+ * statement are marked as partial.
+ */
+import { CronosError } from "../../base/errors.ts";
+
+interface Table {
+  readonly values?: readonly unknown[];
+  readonly partial?: boolean;
+}
+
+interface Result {
+  readonly statement_id?: number;
+  readonly error?: string;
+  readonly series?: readonly Table[];
+  readonly partial?: boolean;
+}
+
+interface Chunk {
+  readonly error?: string;
+  readonly results?: readonly Result[];
+}
+
+/** Joins the chunks into the answer that a server without a limit gives. */
+export function wholeAnswer(text: string, server: string): string {
+  const results = new Map<number, Result>();
+  for (const line of text.split("\n")) {
+    if (line.trim() === "") continue;
+    const { error, results: parts = [] } = chunkOf(line, server);
+    if (error !== undefined) return JSON.stringify({ results: [{ error }] });
+    for (const part of parts) {
+      const { statement_id: id = 0, series = [] } = part;
+      results.set(id, { ...part, series: joined(results.get(id)?.series ?? [], series) });
+    }
+  }
+  const all = [...results.values()];
+  if (all.length === 0 || all.some(isPartial)) throw truncated(server);
+  return JSON.stringify({ results: all });
+}
+
+/** Throws if more should have followed this line, which is the last of an answer. */
+export function checkLastChunk(line: string, server: string): void {
+  if (line === "" || chunkOf(line, server).results?.some(isPartial)) throw truncated(server);
+}
+
+function isPartial({ error, partial, series = [] }: Result): boolean {
+  return error === undefined && (partial === true || series.some((table) => table.partial));
+}
+
+function joined(before: readonly Table[], next: readonly Table[]): readonly Table[] {
+  const [last, first] = [before.at(-1), next[0]];
+  if (last?.partial !== true || first === undefined) return [...before, ...next];
+  const values = [...(last.values ?? []), ...(first.values ?? [])];
+  return [...before.slice(0, -1), { ...first, values }, ...next.slice(1)];
+}
+
+function chunkOf(line: string, server: string): Chunk {
+  try {
+    const chunk: unknown = JSON.parse(line);
+    if (typeof chunk === "object" && chunk !== null) return chunk;
+  } catch {
+    // Reported below.
+  }
+  const expected = "expected the JSON of InfluxDB 1.x; check the path of the URL";
+  const text = `${server} answers a query with ${JSON.stringify(line.slice(0, 60))}: ${expected}`;
+  throw new CronosError("UNAVAILABLE", text);
+}
+
+function truncated(server: string): CronosError {
+  const advice = "set its max-row-limit to 0, or connect without a proxy that drops chunked=true";
+  return new CronosError("UNAVAILABLE", `${server} sends only a partial answer: ${advice}`);
+}
