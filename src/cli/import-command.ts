@@ -93,6 +93,7 @@ function bullmqCommand(): Command {
     .option("--dry-run", "Read everything, and write nothing")
     .option("--queue <name>", "Only this queue")
     .option("--prefix <text>", "Prefix of the queues in Redis", "bull")
+    .option("--time-zone <name>", "Time zone of the workers, for patterns without tz")
     .addHelpText("after", serverHelp)
     .action(async (url: string, given: BullmqGiven) => {
       const { importBullmq } = await import("./transfer/import-bullmq.ts");

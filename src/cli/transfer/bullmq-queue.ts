@@ -56,6 +56,8 @@ export interface RepeatOptions {
 export type Added = boolean | string;
 
 export class BullmqQueue {
+  /** The options `attempts` and `backoff` of the jobs that are added. */
+  retries: object = {};
   readonly #link: RespLink;
   readonly #keys: string;
   readonly #script: string;
@@ -79,7 +81,8 @@ export class BullmqQueue {
 
   addJobs(jobs: readonly BullJob[]): Promise<Added[]> {
     return this.#run(jobs.map((job) => {
-      return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, jobFields(job)];
+      const fields = jobFields(job, this.retries);
+      return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, fields];
     }));
   }
 
@@ -88,10 +91,11 @@ export class BullmqQueue {
     const { id, name, data, priority, at } = next;
     const job = { ...next, id: `repeat:${id}:${at}` };
     const options = { repeat: { ...repeat, count: 1 }, repeatJobKey: id, prevMillis: at };
-    const template = priority === 0 ? {} : { opts: JSON.stringify({ priority }) };
+    const template = { opts: JSON.stringify({ ...this.retries, priority: priority || undefined }) };
     const keys = [...this.#keysOf(job), `${this.#keys}repeat:${id}`, `${this.#keys}repeat`];
     const own = flat({ name, data, ...template, ...repeat, ic: 1 });
-    const values = [job.id, at, jobFields(job, options, { rjk: id }), id, own];
+    const fields = jobFields(job, { ...this.retries, ...options }, { rjk: id });
+    const values = [job.id, at, fields, id, own];
     const [added = false] = await this.#run([["EVALSHA", this.#script, 6, ...keys, ...values]]);
     return added;
   }

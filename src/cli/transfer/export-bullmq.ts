@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { Added, BullJob, RepeatOptions } from "./bullmq-queue.ts";
-import { openRedis } from "./redis-links.ts";
+import { RedisNodes } from "./redis-nodes.ts";
 import { ServerLink } from "./server-link.ts";
 import type { ServerPlace } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -52,6 +52,12 @@ interface StoredSchedule extends Content {
   readonly paused: boolean;
 }
 
+interface StoredTopic {
+  readonly topic: string;
+  readonly maxAttempts: number;
+  readonly retryBackoffMs: number;
+}
+
 interface Parts {
   readonly from: ServerLink;
   readonly to: BullmqQueue;
@@ -65,20 +71,29 @@ export async function exportBullmq(
 ): Promise<void> {
   const { group, prefix = "bull" } = given;
   const from = new ServerLink(given);
-  const link = await openRedis(url);
+  const nodes = await RedisNodes.open(url);
   try {
     const { schedules } = await asked<{ schedules: StoredSchedule[] }>(from, "schedules");
-    for (const topic of await topicsOf(from, schedules, given.topic)) {
+    const { topics } = await asked<{ topics: StoredTopic[] }>(from, "topics");
+    const settings = new Map(topics.map((each) => [each.topic, each]));
+    for (const topic of topicsOf([...topics, ...schedules], given.topic)) {
       if (topic.includes(":")) {
         tally.refuse(`Topic ${topic}`, "the name of a queue cannot have a colon");
         continue;
       }
-      const parts = { from, to: await BullmqQueue.open(link, prefix, topic), tally };
+      if (nodes.layout !== "" && !/\{[^}]+\}/.test(`${prefix}:${topic}`)) {
+        const text = `Invalid --prefix ${prefix} for a Redis Cluster: expected {${prefix}}`;
+        throw new CronosError("INVALID_ARGUMENT", text);
+      }
+      const queue = await BullmqQueue.open(nodes.linkOf(`${prefix}:${topic}:meta`), prefix, topic);
+      const { maxAttempts = 1, retryBackoffMs: delay = 0 } = settings.get(topic) ?? {};
+      queue.retries = { attempts: maxAttempts, backoff: { type: "exponential", delay } };
+      const parts = { from, to: queue, tally };
       await copyEvents({ topic, group }, parts);
       for (const each of schedules) if (each.topic === topic) await copySchedule(each, parts);
     }
   } finally {
-    link.close();
+    nodes.close();
   }
 }
 
@@ -90,13 +105,8 @@ async function asked<Answer>(
   return JSON.parse(await from.text(`/api/v1/${path}`, { query })) as Answer;
 }
 
-async function topicsOf(
-  from: ServerLink,
-  schedules: readonly StoredSchedule[],
-  wanted: string | undefined,
-): Promise<string[]> {
-  const { topics } = await asked<{ topics: { topic: string }[] }>(from, "topics");
-  const all = [...new Set([...topics, ...schedules].map(({ topic }) => topic))];
+function topicsOf(found: readonly { topic: string }[], wanted: string | undefined): string[] {
+  const all = [...new Set(found.map(({ topic }) => topic))];
   if (wanted === undefined) return all;
   if (all.includes(wanted)) return [wanted];
   throw new CronosError("NOT_FOUND", `No topic ${wanted}: found ${all.join(", ") || "none"}`);
@@ -107,7 +117,6 @@ async function copyEvents(
   { from, to, tally }: Parts,
 ): Promise<void> {
   const query = { topic, group, state: "unfinished", limit: String(PAGE) };
-  let running = 0;
   let after: string | undefined;
   do {
     const { items, next }: Page = await asked<Page>(from, "events", { ...query, after });
@@ -118,7 +127,9 @@ async function copyEvents(
         tally.skipped++;
         return [];
       }
-      if (event.state === "running") running++;
+      if (event.state === "running") {
+        tally.refuse(`Event ${event.id} of ${topic}`, "a worker is processing it");
+      }
       const job = event.state === "running" ? undefined : jobOf(event, event.id, tally);
       return job === undefined ? [] : [{ ...job, id: jobId(event.id), at: event.at }];
     });
@@ -127,7 +138,6 @@ async function copyEvents(
     }
     after = next;
   } while (after !== undefined);
-  if (running > 0) tally.note(`${running} events of ${topic} are in work and not copied`);
 }
 
 function count(added: Added, place: string, tally: TransferTally): void {

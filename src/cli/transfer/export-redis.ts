@@ -3,8 +3,9 @@ import { CronosError } from "../../base/errors.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
 import type { RedisKey } from "./redis-keys.ts";
-import { databaseOf, isRedisUrl, openOwnResp, openRedis } from "./redis-links.ts";
+import { databaseOf, isRedisUrl, openOwnResp } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
+import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { writeKeys } from "./write-keys.ts";
@@ -21,10 +22,10 @@ export async function exportRedis(
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const from = await openOwnResp(given, { createsNamespace: false });
-  let to: RespLink | undefined;
+  let to: RedisNodes | undefined;
   try {
     if (isRedisUrl(target)) {
-      to = await openRedis(target, given.db);
+      to = await RedisNodes.open(target, given.db);
       return await writeKeys(keysOf(from, tally), to, tally);
     }
     await withOutput(target, async (write) => {

@@ -31,16 +31,16 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
     await importBullmq(`redis://127.0.0.1:${port}`, { server, ...given }, tally);
     return tally.summary();
   };
-  assert.match(await run({ dryRun: true }), /\n5 events written, 1 refused\n/);
+  assert.match(await run({ dryRun: true }), /\n5 events written\n/);
   const summary = await run({});
   assert.match(
     summary,
-    /^Scheduler .* of mails\nScheduler .* of mails\n5 events written, 1 refused\n/,
+    /^Scheduler .*\nScheduler .*\nScheduler .*\n5 events written\n/,
   );
-  assert.match(summary, /Scheduler few of mails: it ends after 5 runs, and schedules have no such/);
+  assert.match(summary, /Scheduler few of mails, its limit of 5 runs is an end time now/);
   assert.match(
     await run({ queue: "mails" }),
-    /\n0 events written, 5 skipped \(already there\), 1 ref/,
+    /\n0 events written, 5 skipped \(already there\)\n/,
   );
   const events = await ask("topics/mails/replay");
   const dueAt = delayed.timestamp + dayMs;
@@ -54,6 +54,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   );
   assert.match(schedules, /"name":"nightly".*?"priority":-4/);
   assert.match(schedules, /"cron":"@every 90s".*"startAt":\d+/);
+  assert.match(await ask("topics/mails"), /"maxAttempts":1\b/);
   await assert.rejects(run({ queue: "none" }), /No queue none at bull: found mails/);
 
   const connection = { host: "127.0.0.1", port };

@@ -10,7 +10,11 @@
  *   ID               hash of a job: name, data, priority, …
  */
 import { CronosError } from "../../base/errors.ts";
-import { openRedis } from "./redis-links.ts";
+import { ID_CHARACTERS_MAX, PAYLOAD_BYTES_MAX } from "../../models/events/messages/event-error.ts";
+import { optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
+import type { Fields } from "./bullmq-schedule.ts";
+import { RedisNodes } from "./redis-nodes.ts";
+import { RespError } from "./resp-link.ts";
 import type { RespLink, RespReply } from "./resp-link.ts";
 import { errorIn, ServerLink } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
@@ -19,10 +23,15 @@ import type { TransferTally } from "./transfer-tally.ts";
 const PAGE = 500;
 export const SCORES_PER_MS = 4096;
 const PRIORITY_MIN = -9;
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** A run that is due sooner could pass before its schedule exists. */
+const SOON_MS = 5_000;
+const json = { "content-type": "application/json" };
 
 export interface BullmqGiven extends TransferGiven {
   readonly queue?: string;
   readonly prefix?: string;
+  readonly timeZone?: string;
 }
 
 interface Parts {
@@ -38,24 +47,30 @@ export async function importBullmq(
   tally: TransferTally,
 ): Promise<void> {
   const { queue, prefix = "bull", dryRun } = given;
-  const from = await openRedis(url);
+  const nodes = await RedisNodes.open(url);
   try {
-    const all = await queuesOf(from, prefix);
+    const all: string[] = [];
+    for (const link of nodes.primaries) all.push(...(await queuesOf(link, prefix)));
     const queues = queue === undefined ? all : all.filter((name) => name === queue);
     if (queues.length === 0) {
       const found = all.length === 0 ? "none" : all.join(", ");
-      throw new CronosError("NOT_FOUND", `No queue ${queue ?? ""} at ${prefix}: found ${found}`);
+      const hint = nodes.layout === "" ? "" : ". In a cluster, --prefix is often {bull}";
+      const text = `No queue ${queue ?? ""} at ${prefix}: found ${found}${hint}`;
+      throw new CronosError("NOT_FOUND", text);
     }
-    const parts = { from, to: dryRun === true ? undefined : new ServerLink(given), tally };
+    const to = dryRun === true ? undefined : new ServerLink(given);
     for (const name of queues) {
       const source = { topic: name, keys: `${prefix}:${name}:` };
+      const parts = { from: nodes.linkOf(`${source.keys}meta`), to, tally };
+      await copyRetries(source, parts);
       await copyPause(source, parts);
-      await copyJobs(source, parts);
+      const nextRuns = await copyJobs(source, parts);
       await refuseParents(source, parts);
-      await copySchedulers(source, parts);
+      await copySchedulers({ ...source, nextRuns, timeZone: given.timeZone }, parts);
     }
+    await nodes.checkStable();
   } finally {
-    from.close();
+    nodes.close();
   }
 }
 
@@ -93,9 +108,15 @@ async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): P
   if (ids.length === PAGE) tally.refuseMany(Number(await from.ask(["ZCARD", key])) - PAGE);
 }
 
-async function copyJobs({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
-  const active = Number(await from.ask(["LLEN", `${keys}active`]));
-  if (active > 0) tally.note(`${active} jobs of ${topic} are in work and not copied`);
+interface Job {
+  readonly id: string;
+  /** Undefined: now. */
+  readonly at: number | undefined;
+  readonly fields: Fields;
+}
+
+/** The jobs that are still to run, in batches of limited size. */
+async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], void> {
   for (const state of ["delayed", "prioritized", "wait", "paused"]) {
     const isSorted = state === "delayed" || state === "prioritized";
     for (let start = 0; ; start += PAGE) {
@@ -106,29 +127,101 @@ async function copyJobs({ topic, keys }: Source, { from, to, tally }: Parts): Pr
       if (found.length === 0) break;
       // Workers take jobs from the end of a list.
       if (!isSorted) found.reverse();
-      const step = isSorted ? 2 : 1;
       const jobs = found.flatMap((id, at) => {
-        // Schedules publish the coming runs themselves.
-        const isRun = state === "delayed" && id.startsWith("repeat:");
-        if (at % step !== 0 || isRun) return [];
+        if (isSorted && at % 2 !== 0) return [];
         const dueAt = Math.floor(Number(found[at + 1]) / SCORES_PER_MS);
         return [{ id, at: state === "delayed" ? dueAt : undefined }];
       });
-      const texts = await from.run(jobs.map(({ id }) => ["HGETALL", `${keys}${id}`]));
-      const events = jobs.map((job, place) => eventOf(job, fieldsOf(texts[place])));
-      await publish(topic, events, { from, to, tally });
+      const sizes = await from.run(jobs.map(({ id }) => ["HSTRLEN", `${keys}${id}`, "data"]));
+      for (let [first, at, bytes] = [0, 0, 0]; at < jobs.length; at++) {
+        bytes += Number(sizes[at]);
+        if (at + 1 < jobs.length && bytes + Number(sizes[at + 1]) <= BATCH_BYTES) continue;
+        const batch = jobs.slice(first, at + 1);
+        const texts = await from.run(batch.map(({ id }) => ["HGETALL", `${keys}${id}`]));
+        for (const reply of texts) if (reply instanceof RespError) throw from.refusal(reply);
+        const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
+        // BullMQ 4 has markers in its lists, which are no jobs.
+        yield read.filter(({ fields }) => fields.size > 0);
+        [first, bytes] = [at + 1, 0];
+      }
     }
   }
 }
 
-interface Job {
-  readonly id: string;
-  /** Undefined: now. */
-  readonly at: number | undefined;
+/** Retries are a setting of the topic, so a new topic gets those that most jobs have. */
+async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<void> {
+  const counts = new Map<number, number>();
+  const delays = new Map<number, number>();
+  for await (const jobs of jobsOf(source, from)) {
+    for (const { attempts = 0, backoff } of jobs.map(({ fields }) => optionsOf(fields))) {
+      const own = Math.max(1, attempts);
+      counts.set(own, (counts.get(own) ?? 0) + 1);
+      if (own > 1) delays.set(own, Math.round(backoff?.delay ?? 0));
+    }
+  }
+  const [common] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
+  if (common === undefined) return;
+  let settings = { maxAttempts: common[0], retryBackoffMs: delays.get(common[0]) };
+  const path = `/api/v1/topics/${encodeURIComponent(source.topic)}`;
+  const answer = await to?.ask(path);
+  const text = (await answer?.text()) ?? "";
+  if (answer?.ok === true) settings = JSON.parse(text) as typeof settings;
+  else await to?.text(path, { method: "PUT", headers: json, body: JSON.stringify(settings) });
+  const { maxAttempts, retryBackoffMs = 0 } = settings;
+  const topic = `Topic ${source.topic} has maxAttempts ${maxAttempts}`;
+  if (maxAttempts > 1) tally.note(`${topic} and an exponential backoff from ${retryBackoffMs} ms`);
+  for (const [attempts, count] of counts) {
+    if (attempts !== maxAttempts) tally.note(`${topic}: ${count} jobs had attempts ${attempts}`);
+  }
 }
 
-function eventOf(job: Job, fields: ReadonlyMap<string, string>) {
-  return { ...job, ...contentOf(fields) };
+/** Returns the jobs that schedules will publish themselves, and those that were published. */
+async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
+  const [{ topic, keys }, { from, tally }] = [source, parts];
+  const active = (await from.ask(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
+  for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
+  const failed = Number(await from.ask(["ZCARD", `${keys}failed`]));
+  if (failed > 0) tally.note(`${failed} failed jobs of ${topic} are not copied`);
+  const nextRuns = new Map<string, NextRun>();
+  for await (const jobs of jobsOf(source, from)) {
+    const events: ReturnType<typeof eventOf>[] = [];
+    for (const job of jobs) {
+      const { id, at, fields } = job;
+      const key = fields.get("rjk");
+      const next = key && Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
+      if (key === undefined || !id.endsWith(`:${next}`)) {
+        events.push(eventOf(job));
+        continue;
+      }
+      const isRetry = Number(fields.get("atm") ?? fields.get("attemptsMade") ?? 0) > 0;
+      const isPlanned = at !== undefined && !isRetry;
+      const isTaken = !isPlanned || at < Date.now() + SOON_MS;
+      nextRuns.set(key, { fields, isTaken });
+      // With the id of the schedule's own run, a second import cannot double it.
+      const own = isPlanned ? `${scheduleName(key)}@${next}` : id;
+      if (isTaken) events.push(eventOf({ ...job, id: own }));
+    }
+    await publish(topic, events.filter((event) => fits(event, tally)), parts);
+  }
+  return nextRuns;
+}
+
+interface NextRun {
+  readonly fields: Fields;
+  readonly isTaken: boolean;
+}
+
+function eventOf({ id, at, fields }: Job) {
+  return { id, at, ...contentOf(fields) };
+}
+
+/** Checked here, so that a dry run reports it. */
+function fits({ id, payload }: ReturnType<typeof eventOf>, tally: TransferTally): boolean {
+  const bytes = Buffer.byteLength(payload);
+  if (bytes <= PAYLOAD_BYTES_MAX && id.length <= ID_CHARACTERS_MAX) return true;
+  const expected = `expected at most ${ID_CHARACTERS_MAX} and ${PAYLOAD_BYTES_MAX}`;
+  tally.refuse(`Job ${id}`, `id of ${id.length} characters, data of ${bytes} bytes: ${expected}`);
+  return false;
 }
 
 function contentOf(fields: ReadonlyMap<string, string>) {
@@ -151,8 +244,7 @@ async function publish(
   if (events.length === 0) return;
   if (to === undefined) return tally.wrote(events.length);
   const path = `/api/v1/topics/${encodeURIComponent(topic)}/events/batch`;
-  const headers = { "content-type": "application/json" };
-  const answer = await to.text(path, { headers, body: JSON.stringify({ events }) });
+  const answer = await to.text(path, { headers: json, body: JSON.stringify({ events }) });
   const { published, duplicates, errors } = JSON.parse(answer) as BatchAnswer;
   tally.skipped += duplicates;
   for (const { index, message } of errors) tally.refuse(`Job ${events[index]?.id}`, message);
@@ -165,55 +257,37 @@ interface BatchAnswer {
   readonly errors: readonly { readonly index: number; readonly message: string }[];
 }
 
-async function copySchedulers({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
+interface Schedulers extends Source {
+  readonly nextRuns: ReadonlyMap<string, NextRun>;
+  readonly timeZone: string | undefined;
+}
+
+async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): Promise<void> {
+  const { topic, keys, nextRuns, timeZone } = source;
   const found = await from.ask(["ZRANGE", `${keys}repeat`, 0, -1, "WITHSCORES"]);
   const texts = (found as readonly Buffer[]).map(String);
+  const version = String(await from.ask(["HGET", `${keys}meta`, "version"]));
+  const isBefore6 = !/:(?:[6-9]|\d\d)\./.test(version);
   for (let at = 0; at < texts.length; at += 2) {
-    const name = texts[at] ?? "";
-    const place = `Scheduler ${name} of ${topic}`;
-    const fields = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${name}`]));
-    const schedule = scheduleOf(fields, Number(texts[at + 1]));
-    if (typeof schedule === "string") {
-      tally.refuse(place, schedule);
-      continue;
-    }
-    if (to !== undefined) {
-      const [inTopic, named] = [topic, name].map(encodeURIComponent);
+    const [key, next] = [texts[at] ?? "", Number(texts[at + 1])];
+    const place = `Scheduler ${key} of ${topic}`;
+    const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
+    const { fields: job, isTaken: isNextTaken = false } = nextRuns.get(key) ?? {};
+    const result = ruleOf({ own, job, next, isNextTaken, isBefore6, timeZone });
+    if (result === undefined) tally.note(`${place} has no further runs, and is not copied`);
+    else if (typeof result === "string") tally.refuse(place, result);
+    else {
+      const [inTopic, named] = [topic, scheduleName(key)].map(encodeURIComponent);
       const path = `/api/v1/topics/${inTopic}/schedules/${named}`;
-      const headers = { "content-type": "application/json" };
-      const body = JSON.stringify(schedule);
-      const answer = await to.ask(path, { method: "PUT", headers, body });
-      const text = await answer.text();
-      if (answer.status === 400) {
-        tally.refuse(place, errorIn(text));
-        continue;
-      }
-      if (!answer.ok) throw to.refusal(answer.status, text);
+      const content = contentOf(new Map([...(job ?? []), ...own]));
+      const body = JSON.stringify({ ...result.rule, ...content });
+      const answer = await to?.ask(path, { method: "PUT", headers: json, body });
+      const text = (await answer?.text()) ?? "";
+      if (answer?.status === 400) tally.refuse(place, errorIn(text));
+      else if (answer?.ok === false && to !== undefined) throw to.refusal(answer.status, text);
+      else tally.note(place + result.note);
     }
-    tally.note(place);
   }
-}
-
-/** The body of a schedule, or why it cannot be one. */
-function scheduleOf(fields: ReadonlyMap<string, string>, next: number): object | string {
-  const [pattern, every, limit] = ["pattern", "every", "limit"].map((name) => fields.get(name));
-  if (limit !== undefined) return `it ends after ${limit} runs, and schedules have no such limit`;
-  const [timeZone, endAt] = [fields.get("tz"), timeOf(fields.get("endDate"))];
-  const rest = {
-    ...contentOf(fields),
-    ...(timeZone === undefined ? {} : { timeZone }),
-    ...(endAt > 0 ? { endAt } : {}),
-  };
-  const startAt = timeOf(fields.get("startDate"));
-  if (pattern !== undefined) return { cron: pattern, ...rest, ...(startAt > 0 ? { startAt } : {}) };
-  const seconds = Number(every) / 1000;
-  if (Number.isInteger(seconds)) return { cron: `@every ${seconds}s`, startAt: next, ...rest };
-  return `its interval is ${every} ms, and those of schedules are whole seconds`;
-}
-
-/** Unix ms, or a date as its user wrote it; 0: none. */
-function timeOf(text = "0"): number {
-  return /^\d+$/.test(text) ? Number(text) : Date.parse(text) || 0;
 }
 
 function fieldsOf(reply: RespReply | undefined): ReadonlyMap<string, string> {

@@ -1,11 +1,13 @@
 /** `cronosdb import redis`: strings and hashes with their expiry, of a server or a dump. */
+import { dumpOf } from "./append-only-files.ts";
 import { CountedPart } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
 import type { OtherKey, RedisKey, RedisKeys } from "./redis-keys.ts";
-import { databaseOf, isRedisUrl, openOwnResp, openRedis } from "./redis-links.ts";
+import { databaseOf, isRedisUrl, openOwnResp } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
+import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -20,7 +22,8 @@ export async function importRedis(
   tally: TransferTally,
 ): Promise<void> {
   const wanted = databaseOf(source, given.db);
-  const from = isRedisUrl(source) ? await openRedis(source, given.db) : undefined;
+  const from = isRedisUrl(source) ? await RedisNodes.open(source, given.db) : undefined;
+  const file = from === undefined ? await dumpOf(source) : source;
   let to: RespLink | undefined;
   try {
     if (given.dryRun !== true) to = await openOwnResp(given, { createsNamespace: true });
@@ -29,9 +32,10 @@ export async function importRedis(
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
-        ? counted(readRdb(sourceBytes(source, read), { wanted, onOther }), checkpoint)
+        ? counted(readRdb(sourceBytes(file, read), { wanted, onOther }), checkpoint)
         : scanned(from, { wanted, onOther }, checkpoint);
     await writeKeys(keys, to, tally);
+    await from?.checkStable();
     if (others.size === 0) return;
     const numbers = [...others].join(", ");
     tally.note(`Database ${wanted} was read; others have keys, too: --db ${numbers}`);
@@ -49,22 +53,30 @@ async function* counted(keys: RedisKeys, checkpoint: Checkpoint): MarkedKeys {
   }
 }
 
-/** The mark is a cursor of SCAN, which holds for as long as the server runs. */
+/**
+ * The mark is the number of a primary and its cursor of SCAN. It holds for as long as the same
+ * processes have the same slots.
+ */
 async function* scanned(
-  from: RespLink,
+  { primaries, layout }: RedisNodes,
   { wanted, onOther }: Parameters<typeof readRdb>[1],
   checkpoint: Checkpoint,
 ): MarkedKeys {
-  const about = String(await from.ask(["INFO"]));
+  const infos = await Promise.all(primaries.map(async (link) => String(await link.ask(["INFO"]))));
+  const about = infos.join("\n");
   for (const [, number] of about.matchAll(/^db(\d+):/gm)) {
     if (Number(number) !== wanted) onOther(Number(number));
   }
-  const part = `scan of ${/^run_id:(\w+)/m.exec(about)?.[1] ?? "a server"}`;
+  const part = `scan of ${about.match(/^run_id:\w+/gm)?.join() ?? "a server"} ${layout}`;
   // Redis and Valkey count such hashes under these names.
   const hasExpiringFields = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(about);
-  const scan = { now: Date.now, from: checkpoint.markOf(part), hasExpiringFields };
-  for await (const { keys, cursor } of readRedis(from, scan)) {
-    yield { onStored: () => checkpoint.reach(part, cursor) };
-    yield* keys;
+  const [first = "0", from] = checkpoint.markOf(part)?.split(" ") ?? [];
+  for (const [at, link] of primaries.entries()) {
+    if (at < Number(first)) continue;
+    const scan = { now: Date.now, from: at === Number(first) ? from : "0", hasExpiringFields };
+    for await (const { keys, cursor } of readRedis(link, scan)) {
+      yield { onStored: () => checkpoint.reach(part, `${at} ${cursor}`) };
+      yield* keys;
+    }
   }
 }

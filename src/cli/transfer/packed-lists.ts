@@ -16,8 +16,10 @@ export function listpackEntries(bytes: Buffer): Buffer[] {
   return entriesOf(bytes, 6, (at) => {
     const { value, end } = listpackEntry(bytes, at);
     const size = end - at;
-    const behind =
-      size < 1 << 7 ? 1 : size < 1 << 14 ? 2 : size < 1 << 21 ? 3 : size < 1 << 28 ? 4 : 5;
+    let behind = 1;
+    while (size >= 128 ** behind) behind++;
+    // Redis writes 16,383, 2,097,151 and 268,435,455 with a needless zero in front.
+    if (size === 128 ** behind - 1 && bytes[end] === 0) behind++;
     return { value, end: end + behind };
   });
 }

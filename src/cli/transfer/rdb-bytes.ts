@@ -42,6 +42,18 @@ export class RdbBytes {
     throw damaged("its checksum is wrong, so keys that were written may have wrong values");
   }
 
+  /** Throws if more follows the dump. `redis-cli --rdb -` ends with a mark of 40 hex digits. */
+  async checkEnd(): Promise<void> {
+    let rest = this.#part.toString("latin1", this.#at, this.#at + 41);
+    while (rest.length <= 40) {
+      const { value, done } = await this.#parts.next();
+      if (done === true) break;
+      rest += value.toString("latin1", 0, 41);
+    }
+    if (/^[*#]/.test(rest)) throw hasCommands();
+    if (!/^(?:[\da-f]{40})?$/.test(rest)) throw damaged("it has bytes after its end");
+  }
+
   async byte(): Promise<number> {
     return (await this.bytes(1))[0] ?? 0;
   }
@@ -73,6 +85,7 @@ export class RdbBytes {
     if (first >= 0xc0) return { value: rest, isSpecial: true };
     if (first < 0x40) return { value: rest, isSpecial: false };
     if (first < 0x80) return { value: (rest << 8) | (await this.byte()), isSpecial: false };
+    if (first > 0x81) throw damaged(`it has a length of the unknown form ${first}`);
     const isLong = first === 0x81;
     const bytes = await this.bytes(isLong ? 8 : 4);
     const value = isLong ? Number(bytes.readBigUInt64BE()) : bytes.readUInt32BE();
@@ -84,6 +97,12 @@ export function damaged(reason: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `The dump cannot be read: ${reason}`);
 }
 
+export function hasCommands(): CronosError {
+  const what = "The source is an append-only file, whose commands are not replayed";
+  const how = "start redis-server with it and import from redis://host:6379, or import a dump.rdb";
+  return new CronosError("INVALID_ARGUMENT", `${what}: ${how}`);
+}
+
 /** LZF: runs of bytes as they are, and copies of what came before. */
 export function unpackedLzf(packed: Buffer, size: number): Buffer {
   const result = Buffer.alloc(size);
@@ -92,6 +111,7 @@ export function unpackedLzf(packed: Buffer, size: number): Buffer {
   while (at < packed.length) {
     const sign = packed[at++] ?? 0;
     if (sign < 32) {
+      if (at + sign >= packed.length || to + sign >= size) throw damaged("a packed text is wrong");
       to += packed.copy(result, to, at, at + sign + 1);
       at += sign + 1;
       continue;

@@ -91,3 +91,10 @@ test("readRdb() names a key of an unknown type, and the way around it", async ()
     await assert.rejects(read(Buffer.from(`${start}\x03new`, "latin1")), message);
   }
 });
+
+test("readRdb() refuses append-only files, with and without a preamble", async () => {
+  const commands = Buffer.from("*2\r\n$3\r\nDEL\r\n$3\r\nnum\r\n");
+  for (const bytes of [commands, Buffer.concat([dump, commands])]) {
+    await assert.rejects(read(bytes), /append-only file, whose commands are not replayed/);
+  }
+});

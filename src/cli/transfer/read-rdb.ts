@@ -5,7 +5,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { listpackEntries, ziplistEntries } from "./packed-lists.ts";
-import { damaged, RdbBytes } from "./rdb-bytes.ts";
+import { damaged, hasCommands, RdbBytes } from "./rdb-bytes.ts";
 import { EXPIRING_FIELDS, shownKey } from "./redis-keys.ts";
 import type { RedisKeys } from "./redis-keys.ts";
 
@@ -45,6 +45,7 @@ export async function* readRdb(
 ): RedisKeys {
   const from = new RdbBytes(parts);
   const start = (await from.bytes(9)).toString("latin1");
+  if (/^(?:\*\d+\r\n|#TS:)/.test(start)) throw hasCommands();
   const isValkey = start.startsWith("VALKEY");
   if (!isValkey && !start.startsWith("REDIS")) {
     throw new CronosError(
@@ -56,7 +57,11 @@ export async function* readRdb(
   let database = 0;
   for (;;) {
     const code = await from.byte();
-    if (code === opcodes.end) return from.verify();
+    if (code === opcodes.end) {
+      // Checksums came with version 5.
+      if (!/^REDIS000[1-4]/.test(start)) await from.verify();
+      return from.checkEnd();
+    }
     if (code === opcodes.expiryMs) expiresAt = Number((await from.bytes(8)).readBigUInt64LE());
     else if (code === opcodes.expirySeconds)
       expiresAt = (await from.bytes(4)).readUInt32LE() * 1000;

@@ -63,7 +63,7 @@ async function orClosed(link: RespLink, command: RespCommand): Promise<void> {
   }
 }
 
-function placeOf(url: URL, port: number): RespPlace {
+export function placeOf(url: URL, port: number): RespPlace {
   const [user, password] = [url.username, url.password].map(decodeURIComponent);
   return {
     host: url.hostname.replace(/^\[(.*)\]$/, "$1"),

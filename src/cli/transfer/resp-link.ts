@@ -1,6 +1,6 @@
 /** A connection to a server that speaks the Redis protocol; many commands are sent at a time. */
 import { once } from "node:events";
-import { connect as connectPlain } from "node:net";
+import { connect as connectPlain, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
@@ -53,8 +53,9 @@ export class RespLink {
   static async open({ host, port, isTls, user, password }: RespPlace): Promise<RespLink> {
     const shown = `${host}:${port}`;
     const place = { host, port };
-    const socket =
-      isTls === true ? connectTls({ ...place, servername: host }) : connectPlain(place);
+    // TLS does not allow an IP address as the server name.
+    const name = isIP(host) === 0 ? { servername: host } : {};
+    const socket = isTls === true ? connectTls({ ...place, ...name }) : connectPlain(place);
     try {
       const signal = AbortSignal.timeout(CONNECT_MS_MAX);
       await once(socket, isTls === true ? "secureConnect" : "connect", { signal });

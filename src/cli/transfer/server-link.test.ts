@@ -28,3 +28,21 @@ test("ServerLink sends the user, asks a busy server again, and reads lines", asy
   server.closeAllConnections();
   await assert.rejects(link.text("/x"), /^CronosError: No answer from http:\/\/127.0.0.1:\d+: /);
 });
+
+test("ServerLink keeps the path, sends no unnamed password, refuses a cut answer", async (t) => {
+  const seen: string[] = [];
+  const server = createServer(({ headers, url }, answer) => {
+    seen.push(`${url} ${headers.authorization}`);
+    answer.end('{"results":[{"series":[{"values":[["a"]],"partial":true}]}]}\n');
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  process.env["CRONOS_PASSWORD"] = "secret";
+  t.after(() => {
+    delete process.env["CRONOS_PASSWORD"];
+    server.close().closeAllConnections();
+  });
+  const { port } = server.address() as AddressInfo;
+  const link = new ServerLink({ server: `http://127.0.0.1:${port}/influx/` });
+  await assert.rejects(link.text("/query"), /sends only a partial answer/);
+  assert.deepEqual(seen, ["/influx/query?chunked=true undefined"]);
+});

@@ -17,7 +17,7 @@ export interface KeysMark {
 /** Without `to` they are only counted. */
 export async function writeKeys(
   keys: AsyncIterable<RedisKey | OtherKey | KeysMark>,
-  to: RespLink | undefined,
+  to: Pick<RespLink, "run"> | undefined,
   tally: TransferTally,
 ): Promise<void> {
   const ahead = new OneAhead();
@@ -50,11 +50,13 @@ export async function writeKeys(
 
 async function sendKeys(
   keys: readonly RedisKey[],
-  to: RespLink | undefined,
+  to: Pick<RespLink, "run"> | undefined,
   tally: TransferTally,
 ): Promise<void> {
   const now = Date.now();
   const current = keys.filter(({ expiresAt = Infinity }) => expiresAt > now);
+  const expired = keys.filter((key) => (key.expiresAt ?? Infinity) <= now && key.isMore !== true);
+  if (expired.length > 0) tally.note("Keys that have expired are not copied");
   const commands = current.map(commandsOf);
   const replies = (await to?.run(commands.flat())) ?? [];
   let [at, written] = [0, 0];

@@ -1,0 +1,114 @@
+/**
+ * A job scheduler or repeatable job of BullMQ as a schedule. Schedulers keep their settings in a
+ * hash. For `{ repeat }` jobs only the job of the next run has all of them, and the data.
+ */
+import { createHash } from "node:crypto";
+import { isCronosError } from "../../base/errors.ts";
+import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
+import type { CronRule } from "../../models/events/schedules/cron.ts";
+import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
+import { cronOfPattern } from "./bullmq-pattern.ts";
+
+/** Runs of a pattern that are computed to find the last one. */
+const LIMIT_MAX = 10_000;
+
+export type Fields = ReadonlyMap<string, string>;
+
+export interface JobOptions {
+  readonly attempts?: number;
+  readonly priority?: number;
+  readonly backoff?: { readonly type?: string; readonly delay?: number };
+  readonly repeat?: Readonly<Record<string, string | number | null>>;
+}
+
+export interface Repeater {
+  readonly own: Fields;
+  /** The job of the next run. */
+  readonly job: Fields | undefined;
+  /** The time of that run, Unix ms. */
+  readonly next: number;
+  /** Whether that job is imported as an event, so that the schedule starts after it. */
+  readonly isNextTaken: boolean;
+  readonly isBefore6: boolean;
+  readonly timeZone: string | undefined;
+}
+
+export function optionsOf(fields: Fields | undefined): JobOptions {
+  try {
+    return (JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+export function scheduleName(key: string): string {
+  if (key.length <= NAME_CHARACTERS_MAX) return key;
+  return `${key.slice(0, 60)}-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
+}
+
+/** The rule and what was assumed or converted; or why there is none. Undefined: it has ended. */
+export function ruleOf(repeater: Repeater): { rule: CronRule; note: string } | string | undefined {
+  try {
+    return checkedRule(repeater);
+  } catch (error) {
+    if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+    return error.message;
+  }
+}
+
+function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
+  const { own, job, next, isNextTaken } = repeater;
+  const { repeat = {} } = optionsOf(job);
+  const get = (name: string) => own.get(name) ?? repeat[name]?.toString();
+  const [pattern, every] = [get("pattern") ?? get("cron"), Number(get("every"))];
+  const left = Number(get("limit") ?? Infinity) - Number(get("count") ?? get("ic") ?? 1);
+  if (job === undefined && (!own.has("ic") || left <= 0)) return undefined;
+  if (pattern === undefined && every % 1000 !== 0) {
+    return `its interval is ${every} ms, and those of schedules are whole seconds`;
+  }
+  const cron =
+    pattern === undefined ? `@every ${every / 1000}s` : cronOfPattern(pattern, repeater.isBefore6);
+  const zone = pattern === undefined ? "UTC" : (get("tz") ?? repeater.timeZone);
+  const timeZone = zone ?? likelyZone(cron, next, isNextTaken);
+  if (timeZone === undefined) {
+    return "it has no tz, and its next run fits neither local time nor UTC: pass --time-zone";
+  }
+  const offset = pattern === undefined && !own.has("ic") ? Number(get("offset") ?? 0) : 0;
+  const after = next + offset + (pattern === undefined ? every : 1);
+  const isLater = get("startDate") !== undefined || pattern === undefined;
+  const startAt = isNextTaken ? after : isLater ? next + offset : undefined;
+  const open = { cron, timeZone, startAt };
+  checkCronRule(open);
+  if (left > LIMIT_MAX && left < Infinity && pattern !== undefined) {
+    return `it has ${left} runs left: expected at most ${LIMIT_MAX}, or no limit`;
+  }
+  let last = left === Infinity ? Infinity : Math.max(after - 1, Date.now());
+  if (pattern === undefined) last += (left - (last >= after ? 0 : 1)) * every + 1;
+  else for (let run = 0; last < Infinity && run < left; run++) {
+    last = nextInstant(open, last) ?? Infinity;
+  }
+  // BullMQ has a run at its end date, a schedule has none at endAt.
+  const endAt = Math.min(last, timeOf(get("endDate"))) + 1;
+  if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
+  const assumed = get("tz") === undefined && pattern !== undefined;
+  const note =
+    (assumed ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
+    (left === Infinity ? "" : `, its limit of ${get("limit")} runs is an end time now`);
+  return { rule: { ...open, endAt: endAt === Infinity ? undefined : endAt }, note };
+}
+
+/** BullMQ uses the local time of its workers, which often run in UTC. */
+function likelyZone(cron: string, next: number, isNextTaken: boolean): string | undefined {
+  const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const fitting = [local, "UTC"].find((timeZone) => {
+    checkCronRule({ cron, timeZone });
+    return nextInstant({ cron, timeZone }, next - 1) === next;
+  });
+  // With `immediately` the first run is at no time of the pattern.
+  return fitting ?? (isNextTaken && next % 1000 !== 0 ? local : undefined);
+}
+
+/** Unix ms, or a date as its user wrote it. */
+function timeOf(text = ""): number {
+  return (/^\d+$/.test(text) ? Number(text) : Date.parse(text)) || Infinity;
+}

@@ -1,0 +1,108 @@
+/** Connections to a Redis server, or to all primaries of a Redis Cluster. */
+import { must } from "../../base/assert.ts";
+import { keySlot, SLOTS } from "../../base/crc16.ts";
+import { CronosError } from "../../base/errors.ts";
+import { targetUrl } from "../http-target.ts";
+import { openRedis, placeOf } from "./redis-links.ts";
+import { RespError, RespLink } from "./resp-link.ts";
+import type { RespCommand, RespReply } from "./resp-link.ts";
+
+interface SlotRange {
+  readonly from: number;
+  readonly to: number;
+  readonly host: string;
+  readonly port: number;
+}
+
+export class RedisNodes {
+  readonly primaries: RespLink[] = [];
+  /** Which node has which slots; empty without a cluster. */
+  layout = "";
+  readonly #seed: RespLink;
+  readonly #bySlot: RespLink[] = [];
+
+  private constructor(seed: RespLink) {
+    this.#seed = seed;
+  }
+
+  static async open(url: string, db?: string): Promise<RedisNodes> {
+    const nodes = new RedisNodes(await openRedis(url, db));
+    try {
+      await nodes.#discover(url);
+      await nodes.checkStable();
+      return nodes;
+    } catch (error) {
+      nodes.close();
+      throw error;
+    }
+  }
+
+  linkOf(key: Buffer | string): RespLink {
+    if (this.layout === "") return this.#seed;
+    return must(this.#bySlot[keySlot(typeof key === "string" ? Buffer.from(key) : key)]);
+  }
+
+  /** For commands whose first argument is their only key. */
+  async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
+    const links = commands.map(([, key]) => this.linkOf(Buffer.isBuffer(key) ? key : String(key)));
+    const pending = this.primaries.map(async (link) => {
+      const replies = await link.run(commands.filter((_, at) => links[at] === link));
+      return [link, replies.values()] as const;
+    });
+    const replies = new Map(await Promise.all(pending));
+    return links.map((link) => replies.get(link)?.next().value ?? null);
+  }
+
+  /** Throws if slots move or have moved: a scan can miss their keys. */
+  async checkStable(): Promise<void> {
+    if (this.layout === "") return;
+    let isStable = JSON.stringify(await slotRanges(this.#seed)) === this.layout;
+    for (const link of this.primaries) {
+      if (/\[\d+-[<>]-/.test(String(await link.run([["CLUSTER", "NODES"]])))) isStable = false;
+    }
+    if (isStable) return;
+    const text = "Slots of the Redis Cluster are moving: run the command again when that is done";
+    throw new CronosError("UNAVAILABLE", text);
+  }
+
+  close(): void {
+    for (const link of [this.#seed, ...this.primaries]) link.close();
+  }
+
+  async #discover(url: string): Promise<void> {
+    const ranges = await slotRanges(this.#seed);
+    if (ranges === undefined) return void this.primaries.push(this.#seed);
+    const count = ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0);
+    if (count !== SLOTS) {
+      const text = `The Redis Cluster serves ${count} slots: expected all ${SLOTS}`;
+      throw new CronosError("UNAVAILABLE", text);
+    }
+    this.layout = JSON.stringify(ranges);
+    const seed = placeOf(targetUrl(url), 6379);
+    const links = new Map<string, RespLink>();
+    for (const { from, to, host, port } of ranges) {
+      let link = links.get(`${host}:${port}`);
+      if (link === undefined) {
+        // A node that does not know its own address announces none.
+        link = await RespLink.open({ ...seed, host: host || seed.host, port });
+        links.set(`${host}:${port}`, link);
+        this.primaries.push(link);
+      }
+      for (let slot = from; slot <= to; slot++) this.#bySlot[slot] = link;
+    }
+  }
+}
+
+/** Undefined: the server is not part of a cluster. */
+async function slotRanges(link: RespLink): Promise<SlotRange[] | undefined> {
+  const [about, slots] = await link.run([["INFO", "cluster"], ["CLUSTER", "SLOTS"]]);
+  if (String(about).includes("cluster_enabled:0")) return undefined;
+  if (slots instanceof RespError && String(about).includes("cluster_enabled:1")) {
+    throw link.refusal(slots);
+  }
+  if (!Array.isArray(slots)) return undefined;
+  const ranges = (slots as [number, number, [Buffer | null, number]][]).map(([from, to, node]) => {
+    return { from, to, host: String(node[0] ?? ""), port: node[1] };
+  });
+  return ranges.sort((a, b) => a.from - b.from);
+}
