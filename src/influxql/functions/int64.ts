@@ -7,9 +7,30 @@ export type Int = number | bigint;
 
 /** The int64 that `value` wraps to, as a double if that is exact. */
 export function toInt(value: bigint): Int {
-  const wrapped = BigInt.asIntN(64, value);
-  const double = Number(wrapped);
-  return Number.isSafeInteger(double) ? double : wrapped;
+  return narrowed(BigInt.asIntN(64, value));
+}
+
+/**
+ * The uint64 that `value` wraps to. Sums, differences and products have the same 64 bits with and
+ * without a sign, so they are computed as int64 and converted by this.
+ */
+export function toUnsigned(value: Int): Int {
+  if (typeof value === "number" && value >= 0 && Number.isSafeInteger(value)) return value;
+  return narrowed(BigInt.asUintN(64, BigInt(value)));
+}
+
+/** As a double if that is exact. */
+export function narrowed(value: bigint): Int {
+  const double = Number(value);
+  return Number.isSafeInteger(double) ? double : value;
+}
+
+/** A number cut to an integer of the type; undefined: it is outside of the type's range. */
+export function fitInto(value: Int, type: "integer" | "unsigned"): Int | undefined {
+  if (typeof value === "number" && !Number.isFinite(value)) return undefined;
+  const whole = typeof value === "number" ? BigInt(Math.trunc(value)) : value;
+  const wrapped = type === "integer" ? BigInt.asIntN(64, whole) : BigInt.asUintN(64, whole);
+  return wrapped === whole ? narrowed(whole) : undefined;
 }
 
 export function addInt(a: Int, b: Int): Int {

@@ -5,7 +5,7 @@
  * before; integers stay integers in difference and cumulative_sum, wrapping as int64; read newest
  * first, derivative turns the sign of the elapsed time, elapsed does not.
  */
-import { addInt, subtractInt } from "./int64.ts";
+import { addInt, narrowed, subtractInt, toUnsigned } from "./int64.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf, intOf } from "./point-function.ts";
 
@@ -15,6 +15,7 @@ export interface DerivativeOptions {
   readonly isNonNegative: boolean;
   readonly isAscending: boolean;
   readonly isInteger: boolean;
+  readonly isUnsigned?: boolean;
 }
 
 export function makeDerivative(options: DerivativeOptions): PointFunction {
@@ -27,9 +28,7 @@ export function makeDerivative(options: DerivativeOptions): PointFunction {
         return;
       }
       if (before.time === time) return;
-      const change = options.isInteger
-        ? Number(subtractInt(intOf(value), intOf(before.value)))
-        : floatOf(value) - floatOf(before.value);
+      const change = Number(changeOf(value, before.value, options));
       const elapsed = Number(options.isAscending ? time - before.time : before.time - time);
       before = { time, value };
       if (options.isNonNegative && change < 0) return;
@@ -41,6 +40,7 @@ export function makeDerivative(options: DerivativeOptions): PointFunction {
 export interface DifferenceOptions {
   readonly isNonNegative: boolean;
   readonly isInteger: boolean;
+  readonly isUnsigned?: boolean;
 }
 
 export function makeDifference(options: DifferenceOptions): PointFunction {
@@ -51,20 +51,25 @@ export function makeDifference(options: DifferenceOptions): PointFunction {
       const last = before;
       before = { time, value };
       if (last === undefined) return;
-      const change = options.isInteger
-        ? subtractInt(intOf(value), intOf(last.value))
-        : floatOf(value) - floatOf(last.value);
-      if (!(options.isNonNegative && change < 0)) emit(time, change);
+      const change = changeOf(value, last.value, options);
+      if (options.isNonNegative && change < 0) return;
+      emit(time, options.isUnsigned === true ? toUnsigned(change) : change);
     },
   };
 }
 
-export function makeCumulativeSum(isInteger: boolean): PointFunction {
+/** Between unsigned integers the change is exact, and may be negative. */
+function changeOf(to: FieldValue, from: FieldValue, options: DifferenceOptions): number | bigint {
+  if (options.isUnsigned === true) return narrowed(BigInt(to) - BigInt(from));
+  return options.isInteger ? subtractInt(intOf(to), intOf(from)) : floatOf(to) - floatOf(from);
+}
+
+export function makeCumulativeSum(isInteger: boolean, isUnsigned = false): PointFunction {
   let sum: number | bigint = 0;
   return {
     push(time, value, emit) {
       sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
-      emit(time, sum);
+      emit(time, isUnsigned ? toUnsigned(sum) : sum);
     },
   };
 }
@@ -73,18 +78,21 @@ export interface MovingAverageOptions {
   /** Points of the window, 2 or more. */
   readonly size: number;
   readonly isInteger: boolean;
+  readonly isUnsigned?: boolean;
 }
 
 export function makeMovingAverage(options: MovingAverageOptions): PointFunction {
-  const { size, isInteger } = options;
+  const { size, isInteger, isUnsigned = false } = options;
   const window: FieldValue[] = [];
   let place = 0;
   let sum: number | bigint = 0;
   const add = (value: FieldValue): void => {
-    sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
+    if (isUnsigned) sum = BigInt(sum) + BigInt(value);
+    else sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
   };
   const remove = (value: FieldValue): void => {
-    sum = isInteger ? subtractInt(sum, intOf(value)) : Number(sum) - floatOf(value);
+    if (isUnsigned) sum = BigInt(sum) - BigInt(value);
+    else sum = isInteger ? subtractInt(sum, intOf(value)) : Number(sum) - floatOf(value);
   };
   return {
     push(time, value, emit) {

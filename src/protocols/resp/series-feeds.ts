@@ -8,6 +8,7 @@ import type { ColumnType } from "../../influxql/column-type.ts";
 import type { SeriesChunk, Value } from "../../influxql/result.ts";
 import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
+import { isWholeType } from "../../influxql/column-type.ts";
 
 /** Unsent bytes above which a client gets no more rows. */
 const WAITING_BYTES_MAX = 1024 * 1024;
@@ -128,6 +129,7 @@ function writeValue(writer: ReplyWriter, value: Value, type: ColumnType): void {
   if (value === null) writer.null();
   else if (typeof value === "string") writer.text(value);
   else if (typeof value === "boolean") writer.boolean(value);
-  else if (typeof value === "bigint" || type === "integer") writer.integer(value);
+  else if (typeof value === "bigint" && value >= 2n ** 63n) writer.bigNumber(value);
+  else if (typeof value === "bigint" || isWholeType(type)) writer.integer(value);
   else writer.double(value);
 }

@@ -6,6 +6,7 @@ import { isTop } from "../../../influxql/functions/function-facts.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { ResultSeries } from "./query-result.ts";
+import { fieldText } from "./line-format.ts";
 
 /** Writes points; resolves with what was rejected, in the words of 1.x. */
 export type WriteLines = (request: {
@@ -73,7 +74,7 @@ export function linesOf(
         if (isTag && value !== "") series += `,${escapeKey(column)}=${escapeKey(String(value))}`;
         continue;
       }
-      fields.push(`${escapeKey(column)}=${fieldText(value, chunk.types[at] === "integer")}`);
+      fields.push(`${escapeKey(column)}=${fieldText(value, chunk.types[at])}`);
     }
     if (fields.length > 0) lines.push(`${series} ${fields.join(",")} ${row[0]}`);
   }
@@ -127,19 +128,6 @@ export function tagColumnsOf({ fields }: Pick<SelectStatement, "fields">): Reado
 
 function isHistogram(expression: Expression): boolean {
   return expression.kind === "call" && expression.name === "histogram";
-}
-
-function fieldText(value: Exclude<Value, null>, isInteger: boolean): string {
-  switch (typeof value) {
-    case "bigint":
-      return `${value}i`;
-    case "number":
-      return isInteger ? `${value}i` : String(value);
-    case "boolean":
-      return value ? "true" : "false";
-    default:
-      return `"${value.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
-  }
 }
 
 /** Nearly all names need no escapes, and to test is much faster than to replace nothing. */

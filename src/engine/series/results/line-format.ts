@@ -35,7 +35,9 @@ function escaped(text: string, special: RegExp): string {
   return text.replace(special, "\\$&").replaceAll("\n", "\\n");
 }
 
-function fieldText(value: string | number | bigint | boolean, type: ColumnType): string {
+export function fieldText(value: Exclude<Value, null>, type: ColumnType | undefined): string {
   if (typeof value === "string") return `"${value.replace(/["\\]/g, "\\$&")}"`;
-  return type === "integer" ? `${value}i` : String(value);
+  if (typeof value === "boolean") return String(value);
+  if (type === "unsigned") return `${value}u`;
+  return type === "integer" || typeof value === "bigint" ? `${value}i` : String(value);
 }

@@ -8,8 +8,13 @@ const sliceMax = 2000;
 /** Pieces that are put together at a time. */
 const piecesMax = 16;
 
-/** A number is a float, a bigint an integer. */
-export type PointValue = number | bigint | string | boolean;
+/** A number is a float, a bigint an integer, and `{ unsigned: 17 }` an unsigned integer. */
+export type PointValue =
+  | number
+  | bigint
+  | string
+  | boolean
+  | { readonly unsigned: number | bigint };
 
 /** A point of a time series. */
 export interface Point {
@@ -67,10 +72,19 @@ function valueText(field: string, value: PointValue): string {
       return `${value}i`;
     case "boolean":
       return String(value);
+    case "object":
+      return unsignedText(field, value?.unsigned);
     default:
       if (Number.isFinite(value)) return String(value);
       throw refused(`field ${field}`, value, "a finite number");
   }
+}
+
+function unsignedText(field: string, value: number | bigint): string {
+  const isWhole = typeof value === "bigint" || Number.isSafeInteger(value);
+  if (isWhole && value >= 0 && value < 2n ** 64n) return `${value}u`;
+  const expected = "a number, bigint, string, boolean, or { unsigned } from 0 to 2^64 - 1";
+  throw refused(`field ${field}`, value, expected);
 }
 
 function timeText(time: number | bigint): string {

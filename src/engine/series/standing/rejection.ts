@@ -1,6 +1,7 @@
 /** What a target rejected of the results of a continuous query, and what helps. */
 import type { Target } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
+import { fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 
 export interface Rejection {
   readonly message: string;
@@ -17,9 +18,10 @@ export function rejectionOf(message: string, target: Target | undefined): Reject
 /** Of a field with another type: the statement that changes it. */
 function helpFor(message: string, target: Target | undefined): string {
   const conflict = /field type conflict: input field "(.*)" on measurement "(.*)" is type (\w+),/s;
-  const [, field, name, type] = conflict.exec(message) ?? [];
+  const [, field, name, named] = conflict.exec(message) ?? [];
   if (field === undefined || name === undefined || target === undefined) return "";
-  if (type !== "float" && type !== "integer" && type !== "string" && type !== "boolean") return "";
+  const type = fieldTypeNames.find((each) => each === named);
+  if (type === undefined) return "";
   const change = { kind: "set type", field, type } as const;
   const { database } = target;
   return `; to store it: ${printStatement({ kind: "alter measurement", database, name, change })}`;

@@ -191,7 +191,12 @@ export function aboutTags(condition: Expression | undefined): Expression | undef
   return isValue && operator === "=" && !mentionsTime(condition) ? undefined : condition;
 }
 
-const valueKinds: ReadonlySet<Expression["kind"]> = new Set(["integer", "number", "boolean"]);
+const valueKinds: ReadonlySet<Expression["kind"]> = new Set([
+  "integer",
+  "unsigned",
+  "number",
+  "boolean",
+]);
 
 /** A condition in which nothing holds that is said of values of fields: so 1.x counts series. */
 export function onlyOfTags(condition: Expression): Expression {

@@ -5,6 +5,7 @@ import { factsOf } from "../../functions/function-facts.ts";
 import { isMathFunction, keepsInteger } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
+import { isWholeType } from "../../column-type.ts";
 
 /** The type a name has in the sources. */
 export type TypeOfReference = (reference: Reference) => ColumnType;
@@ -17,16 +18,23 @@ export function castType(reference: Reference): ColumnType | undefined {
     case "string":
     case "boolean":
     case "tag":
-      return reference.cast;
     case "unsigned":
-      return "integer";
+      return reference.cast;
     default:
       return undefined;
   }
 }
 
 /** Order in which types win when sources differ. */
-const ranks: readonly ColumnType[] = ["float", "integer", "string", "boolean", "tag", "unknown"];
+const ranks: readonly ColumnType[] = [
+  "float",
+  "integer",
+  "unsigned",
+  "string",
+  "boolean",
+  "tag",
+  "unknown",
+];
 
 export function strongerType(a: ColumnType, b: ColumnType): ColumnType {
   return ranks.indexOf(a) <= ranks.indexOf(b) ? a : b;
@@ -44,9 +52,9 @@ export function typeOf(expression: Expression, typeOfReference: TypeOfReference)
     case "binary":
       return binaryType(expression, typeOfReference);
     case "integer":
-      return "integer";
-    case "number":
     case "unsigned":
+      return expression.kind;
+    case "number":
       return "float";
     case "string":
       return "string";
@@ -64,7 +72,7 @@ function callType(call: Call, typeOfReference: TypeOfReference): ColumnType {
   if (type === "unknown") return "unknown";
   const { name } = call;
   if (isMathFunction(name)) {
-    return type === "integer" && keepsInteger(name) ? "integer" : "float";
+    return isWholeType(type) && keepsInteger(name) ? type : "float";
   }
   const { type: own } = factsOf(call);
   return own === "argument" ? type : own;
@@ -78,36 +86,30 @@ function binaryType(binary: Binary, typeOfReference: TypeOfReference): ColumnTyp
   const isBits = operator === "&" || operator === "|" || operator === "^";
   if (left === "boolean" && isBits) return "boolean";
   if (left === "integer" && right === "integer") return operator === "/" ? "float" : "integer";
-  checkUnsigned(binary, left, right);
-  const isNumeric = (type: ColumnType): boolean => type === "integer" || type === "float";
+  if (isWholeType(left) && isWholeType(right)) {
+    if (left !== right) checkMixedSigns(binary, left, typeOfReference);
+    return "unsigned";
+  }
+  const isNumeric = (type: ColumnType): boolean => isWholeType(type) || type === "float";
   if (isNumeric(left) && isNumeric(right) && !isBits) return "float";
-  const types = `${typeName(binary.left, left)} and ${typeName(binary.right, right)}`;
+  const types = `${left} and ${right}`;
   throw new QueryError(
     `type error: ${typedText(binary, typeOfReference)}: incompatible types: ${types}`,
   );
 }
 
-/** What messages call a type: numbers beyond int64 are floats here, but not in 1.x. */
-function typeName(expression: Expression, type: ColumnType): string {
-  return expression.kind === "unsigned" ? "unsigned" : type;
-}
-
-/** An integer field and a number beyond int64 do not go together. */
-function checkUnsigned(binary: Binary, left: ColumnType, right: ColumnType): void {
-  const isBeyond =
-    (left === "integer" && binary.right.kind === "unsigned") ||
-    (right === "integer" && binary.left.kind === "unsigned");
-  if (!isBeyond) return;
+/** A signed and an unsigned operand go together only if the signed one is a literal. */
+function checkMixedSigns(binary: Binary, left: ColumnType, typeOfReference: TypeOfReference): void {
   const { operator } = binary;
-  const text = `${withType(binary.left, left)} ${operator} ${withType(binary.right, right)}`;
-  throw new QueryError(
-    `type error: ${text}: cannot use ${operator} with an integer and unsigned literal`,
-  );
-}
-
-function withType(expression: Expression, type: ColumnType): string {
-  const text = printExpression(expression);
-  return expression.kind === "reference" ? `${text}::${type}` : text;
+  const [signed, unsigned] =
+    left === "integer" ? [binary.left, binary.right] : [binary.right, binary.left];
+  if (signed.kind === "integer") return;
+  const reason =
+    unsigned.kind === "unsigned"
+      ? "with an integer and unsigned literal"
+      : "between an integer and unsigned, an explicit cast is required";
+  const text = typedText(binary, typeOfReference);
+  throw new QueryError(`type error: ${text}: cannot use ${operator} ${reason}`);
 }
 
 function typedText(expression: Expression, typeOfReference: TypeOfReference): string {

@@ -6,7 +6,8 @@ import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import { MutableColumn } from "../../../models/series/columns/mutable-column.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { truncateToInt } from "../../functions/int64.ts";
+import { fitInto, truncateToInt } from "../../functions/int64.ts";
+import { isWholeType } from "../../column-type.ts";
 
 /** A field that is stored as several, each of another type. */
 export interface MixedColumn {
@@ -18,27 +19,32 @@ export interface MixedColumn {
   readonly forms: readonly { readonly place: number; readonly type: FieldType }[];
 }
 
-const columnTypes: Readonly<Record<string, ColumnType>> = {
-  [fieldType.float]: "float",
-  [fieldType.integer]: "integer",
-  [fieldType.string]: "string",
-  [fieldType.boolean]: "boolean",
-};
-
 /** A column as one of another type; undefined: none of its values has that type. */
 export function castColumn(column: Column, type: ColumnType): Column | undefined {
-  const own = columnTypes[column.type];
+  const own = fieldTypeName(column.type);
   if (own === type || type === "unknown") return column;
-  if (own === "integer" && type === "float") {
-    const values =
-      column.type === fieldType.integer && column.values instanceof Float64Array
-        ? column.values
-        : Float64Array.from(column.values as BigInt64Array, Number);
-    return { type: fieldType.float, values, present: column.present };
+  if (column.type === fieldType.string) return type === "tag" ? column : undefined;
+  if (column.type === fieldType.boolean) return undefined;
+  const { values, present } = column;
+  if (type === "float") {
+    const floats = values instanceof Float64Array ? values : Float64Array.from(values, Number);
+    return { type: fieldType.float, values: floats, present };
   }
-  if (own === "string" && type === "tag") return column;
-  if (column.type !== fieldType.float || type !== "integer") return undefined;
-  return { type: fieldType.integer, values: truncated(column.values), present: column.present };
+  if (column.type === fieldType.float && type === "integer") {
+    return { type: fieldType.integer, values: truncated(column.values), present };
+  }
+  return isWholeType(type) ? fitted(column, type) : undefined;
+}
+
+/** Numbers outside of the type's range are left out. */
+function fitted({ values, present }: Column, type: "integer" | "unsigned"): Column | undefined {
+  const column = new MutableColumn(fieldType[type], values.length);
+  for (let row = 0; row < values.length; row++) {
+    const value = present?.[row] === 0 ? undefined : fitInto(values[row] as number | bigint, type);
+    if (typeof value === "bigint") column.setBig(row, value);
+    else if (value !== undefined) column.setNumber(row, value);
+  }
+  return column.finish();
 }
 
 function truncated(values: Float64Array): Float64Array | BigInt64Array {
@@ -49,7 +55,7 @@ function truncated(values: Float64Array): Float64Array | BigInt64Array {
 
 /** Whether a cast leaves all numbers of a column as they are. */
 export function keepsValues(own: ColumnType, type: ColumnType): boolean {
-  return own === type || type === "unknown" || (own === "integer" && type === "float");
+  return own === type || type === "unknown" || (isWholeType(own) && type === "float");
 }
 
 /** The forms of a field as one column; undefined: no point has a value of that type. */

@@ -13,14 +13,17 @@ import type { ColumnType } from "../../column-type.ts";
 import {
   addInt,
   bitsOfInts,
+  fitInto,
   multiplyInt,
   remainderInt,
   subtractInt,
+  toUnsigned,
 } from "../../functions/int64.ts";
 import { toInt, truncateToInt } from "../../functions/int64.ts";
 import { computeMath, isMathFunction, keepsInteger } from "../../functions/math.ts";
 import type { Value } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
+import { isWholeType } from "../../column-type.ts";
 
 /** A compiled expression over rows of type R. */
 export interface Compiled<R> {
@@ -97,7 +100,6 @@ export function literalValue(expression: Expression): Value | undefined {
       return toInt(expression.value);
     case "unsigned":
     case "number":
-      return Number(expression.value);
     case "string":
     case "boolean":
       return expression.value;
@@ -119,8 +121,9 @@ function literalType(expression: Expression): ColumnType {
     case "duration":
     case "time":
       return "integer";
-    case "number":
     case "unsigned":
+      return "unsigned";
+    case "number":
       return "float";
     case "boolean":
       return "boolean";
@@ -133,8 +136,9 @@ type Compile<R> = (expression: Expression) => Compiled<R>;
 
 function compileMath<R>(call: Call, compile: Compile<R>): Compiled<R> {
   const args = call.args.map(compile);
-  const isInteger = args[0]?.type === "integer";
-  const type = isInteger && keepsInteger(call.name) ? "integer" : "float";
+  const given = args[0]?.type;
+  const isInteger = isWholeType(given);
+  const type = isInteger && keepsInteger(call.name) ? given : "float";
   return {
     type,
     evaluate: (row) =>
@@ -179,6 +183,12 @@ function compileBinary<R>(
     };
   }
   const isInteger = left.type === "integer" && right.type === "integer";
+  if (!isInteger && isWholeType(left.type) && isWholeType(right.type)) {
+    return {
+      type: "unsigned",
+      evaluate: (row) => computeUnsigned(operator, left.evaluate(row), right.evaluate(row)),
+    };
+  }
   if (isInteger && operator === "/" && division === "whole") {
     return {
       type: "integer",
@@ -306,6 +316,17 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
   }
 }
 
+/** Unlike that of signed integers, the quotient is an integer, as in InfluxDB. */
+function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
+  if (!isNumber(a) || !isNumber(b)) return null;
+  if (operator === "/" || operator === "%") {
+    const [x, y] = [BigInt(toUnsigned(a)), BigInt(toUnsigned(b))];
+    return y === 0n ? 0 : toUnsigned(operator === "/" ? x / y : x % y);
+  }
+  const result = computeInts(operator, a, b);
+  return isNumber(result) ? toUnsigned(result) : null;
+}
+
 function computeFloats(operator: BinaryOperator, a: number, b: number): Value {
   switch (operator) {
     case "+":
@@ -330,8 +351,10 @@ export function castValue(value: Value, type: ColumnType): Value {
     case "float":
       return isNumber(value) ? Number(value) : null;
     case "integer":
-      if (typeof value === "bigint") return value;
+      if (typeof value === "bigint") return fitInto(value, type) ?? null;
       return typeof value === "number" ? truncateToInt(value) : null;
+    case "unsigned":
+      return isNumber(value) ? (fitInto(value, type) ?? null) : null;
     case "string":
     case "tag":
       return typeof value === "string" ? value : null;

@@ -93,7 +93,7 @@ function asField({ name, type }: NamedColumn): Field {
 }
 
 /** Types every function takes that takes a wildcard, and those that some take besides. */
-const numeric: readonly ColumnType[] = ["float", "integer"];
+const numeric: readonly ColumnType[] = ["float", "integer", "unsigned"];
 const moreTypes: Readonly<Record<string, readonly ColumnType[]>> = {
   count: ["string", "boolean"],
   first: ["string", "boolean"],

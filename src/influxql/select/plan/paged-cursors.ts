@@ -19,6 +19,7 @@ import type { CursorOptions, StreamCursors } from "./stream-cursors.ts";
 import { takesPart } from "./stream-cursors.ts";
 import type { StreamHeap } from "./stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
+import { isWholeType } from "../../column-type.ts";
 
 /** Values of all pages together, about: few streams have longer ones. */
 const PAGED_VALUES = 4_000_000;
@@ -241,10 +242,13 @@ function columnOf(value: Value, type: ColumnType): Column | undefined {
   const present = undefined;
   switch (typeof value) {
     case "number": {
-      const kind = type === "integer" ? fieldType.integer : fieldType.float;
+      const kind = isWholeType(type) ? fieldType[type] : fieldType.float;
       return { type: kind, values: Float64Array.of(value), present };
     }
     case "bigint":
+      if (type === "unsigned") {
+        return { type: fieldType.unsigned, values: BigUint64Array.of(value), present };
+      }
       return { type: fieldType.integer, values: BigInt64Array.of(value), present };
     case "boolean":
       return { type: fieldType.boolean, values: Uint8Array.of(value ? 1 : 0), present };

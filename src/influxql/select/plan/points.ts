@@ -6,7 +6,7 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { timeAt } from "../../../models/series/catalog/series-time.ts";
-import { toInt } from "../../functions/int64.ts";
+import { narrowed } from "../../functions/int64.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { Tags } from "../../select-data.ts";
@@ -134,7 +134,7 @@ export function valueAt(column: Column, row: number): FieldValue {
   const value = column.values[row] ?? 0;
   if (typeof value === "number" && column.type !== fieldType.boolean) return value;
   if (column.type === fieldType.boolean) return value === 1;
-  return typeof value === "bigint" ? toInt(value) : value;
+  return typeof value === "bigint" ? narrowed(value) : value;
 }
 
 /** The points at `rows` of a batch, ascending. */
@@ -185,6 +185,14 @@ export function selectRows(column: Column, rows: Uint32Array): Column {
         values instanceof Float64Array
           ? pickFloats(values, rows)
           : BigInt64Array.from(rows, (row) => values[row] ?? 0n);
+      return { ...column, values: picked, present: kept };
+    }
+    case fieldType.unsigned: {
+      const { values } = column;
+      const picked =
+        values instanceof Float64Array
+          ? pickFloats(values, rows)
+          : BigUint64Array.from(rows, (row) => values[row] ?? 0n);
       return { ...column, values: picked, present: kept };
     }
     case fieldType.string:

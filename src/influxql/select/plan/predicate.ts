@@ -6,7 +6,7 @@
  * A name that is neither a field nor a tag is a tag that no series has: its value is "".
  */
 import type { Binary, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
-import { fieldType } from "../../../models/series/columns/field-type.ts";
+import { isNumberType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { anyExpression } from "../../walk.ts";
 import type { Compiled } from "./evaluate.ts";
@@ -226,7 +226,7 @@ function compileNumberFilter(
     const column = points.column(slot);
     const mask = new Uint8Array(points.count);
     if (column === undefined) return mask;
-    if (column.type !== fieldType.float && column.type !== fieldType.integer) return mask;
+    if (!isNumberType(column.type)) return mask;
     if (!(column.values instanceof Float64Array)) return byRow(points);
     fill(mask, { values: column.values, limit });
     if (column.present !== undefined) {

@@ -148,7 +148,10 @@ export class SumAccumulator implements Accumulator {
 function sumFloats({ column, from, to }: PointSpan): number {
   const { values, present } = column;
   let sum = 0;
-  if (!(values instanceof Float64Array)) return sum;
+  if (!(values instanceof Float64Array)) {
+    for (let i = from; i < to; i++) if (has(column, i)) sum += Number(values[i]);
+    return sum;
+  }
   if (present === undefined) for (let i = from; i < to; i++) sum += values[i] ?? 0;
   else for (let i = from; i < to; i++) if (present[i] === 1) sum += values[i] ?? 0;
   return sum;

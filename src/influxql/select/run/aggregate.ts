@@ -27,6 +27,9 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 import { typeOf } from "../compile/types.ts";
 import { longestNs, windowOf } from "../compile/windows.ts";
 import type { TimeInterval } from "../compile/windows.ts";
+import { isWholeType } from "../../column-type.ts";
+import { toUnsigned } from "../../functions/int64.ts";
+import { intOf } from "../../functions/point-function.ts";
 
 export interface AggregateSettings {
   readonly plan: SelectPlan;
@@ -115,7 +118,9 @@ export class Aggregation {
   #makeNode(call: Call, bounds: TimeBounds): CallNode {
     const { plan, random, heldMax, memory, slotOf, tagSlotsOf } = this.#settings;
     if (this.#isEdge(call)) return { kind: "edge", call, slot: slotOf(call) };
-    const isInteger = typeOf(call.args[0] ?? call, plan.typeOfReference) === "integer";
+    const type = typeOf(call.args[0] ?? call, plan.typeOfReference);
+    // The sum behind a mean of unsigned integers is a float: large values would overflow at once.
+    const isInteger = type === "integer" || (type === "unsigned" && call.name !== "mean");
     const [keepsPoints, tagSlots] = [this.#keepsPoints(call), tagSlotsOf(call)];
     const isShared = this.#settings.foldOnShards !== undefined;
     const accumulator = makeAccumulator(call, {
@@ -237,6 +242,7 @@ export class Aggregation {
     const values: Value[] = [];
     const points: (Points | undefined)[] = [];
     const rows: number[] = [];
+    const type = typeOf(call, plan.typeOfReference);
     const inOrder = scan.buckets.order();
     const slots = scan.bounds.isAscending ? inOrder : inOrder.toReversed();
     for (const slot of slots) {
@@ -246,7 +252,7 @@ export class Aggregation {
       for (const cell of cells) {
         const row = cell.row ?? 0;
         times.push(ownTimes && cell.points !== undefined ? cell.points.time(row) : start);
-        values.push(cell.value);
+        values.push(type === "unsigned" ? toUnsigned(intOf(cell.value)) : cell.value);
         points.push(cell.points);
         rows.push(row);
         if (times.length % CELLS_PER_STEP === 0 && pacer.isDue()) await pacer.pause();
@@ -258,21 +264,18 @@ export class Aggregation {
     if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
     if (leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.spread(series));
-    fillValues(filled.values, {
-      fill,
-      isCount: call.name === "count",
-      type: typeOf(call, plan.typeOfReference),
-    });
+    fillValues(filled.values, { fill, isCount: call.name === "count", type });
     return filled;
   }
 }
 
 export function pointFunctionOf(call: Call, { plan, bounds }: AggregateSettings): PointFunction {
   const { interval, range } = plan.compiled;
-  const first = call.args[0];
+  const type = call.args[0] && typeOf(call.args[0], plan.typeOfReference);
   return makePointFunction(call, {
     isAscending: bounds.isAscending,
-    isInteger: first !== undefined && typeOf(first, plan.typeOfReference) === "integer",
+    isInteger: isWholeType(type),
+    isUnsigned: type === "unsigned",
     interval,
     from: range.from,
   });

@@ -4,11 +4,12 @@
  */
 import type { Fill } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { toInt, truncateToInt } from "../../functions/int64.ts";
+import { fitInto, toInt, truncateToInt } from "../../functions/int64.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { PausedWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
+import { isWholeType } from "../../column-type.ts";
 
 export interface CallSeries {
   readonly times: readonly bigint[];
@@ -50,13 +51,14 @@ export function missingValue(fill: Fill | undefined, type: ColumnType): Value {
 
 /** What fill(number) puts into a plain column: the number, whatever the type of the column is. */
 export function plainFill(value: number | bigint, type: ColumnType): Value {
-  return type === "integer" ? fillNumber(value, type) : Number(value);
+  return isWholeType(type) ? fillNumber(value, type) : Number(value);
 }
 
 /** The number of fill(number) as a value of a type. */
 function fillNumber(value: number | bigint, type: ColumnType): Value {
   if (type === "float") return Number(value);
   if (type === "integer") return typeof value === "bigint" ? toInt(value) : truncateToInt(value);
+  if (type === "unsigned") return fitInto(value, type) ?? null;
   // These types have no numbers: InfluxDB uses their zero value.
   if (type === "string") return "";
   return type === "boolean" ? false : null;
@@ -99,7 +101,7 @@ export function valueBetween(
 ): Value {
   if (!isNumber(from) || !isNumber(to)) return null;
   const filled = ((Number(to) - Number(from)) / steps) * at + Number(from);
-  return type === "integer" ? truncateToInt(filled) : filled;
+  return isWholeType(type) ? fillNumber(filled, type) : filled;
 }
 
 function isNumber(value: Value): value is number | bigint {

@@ -19,6 +19,7 @@ import { windowOf } from "../compile/windows.ts";
 export interface PointFunctionOptions {
   readonly isAscending: boolean;
   readonly isInteger: boolean;
+  readonly isUnsigned?: boolean;
   readonly interval: TimeInterval | undefined;
   /** Start of the time range, if one was said. */
   readonly from: bigint | undefined;
@@ -27,22 +28,22 @@ export interface PointFunctionOptions {
 const SECOND_NS = 1_000_000_000n;
 
 export function makePointFunction(call: Call, options: PointFunctionOptions): PointFunction {
-  const { isAscending, isInteger, interval } = options;
+  const { isAscending, isInteger, isUnsigned = false, interval } = options;
   const { name } = call;
   switch (name) {
     case "derivative":
     case "non_negative_derivative": {
       const unitNs = durationOf(call) ?? lengthOf(interval);
       const isNonNegative = name !== "derivative";
-      return makeDerivative({ unitNs, isNonNegative, isAscending, isInteger });
+      return makeDerivative({ unitNs, isNonNegative, isAscending, isInteger, isUnsigned });
     }
     case "difference":
     case "non_negative_difference":
-      return makeDifference({ isNonNegative: name !== "difference", isInteger });
+      return makeDifference({ isNonNegative: name !== "difference", isInteger, isUnsigned });
     case "cumulative_sum":
-      return makeCumulativeSum(isInteger);
+      return makeCumulativeSum(isInteger, isUnsigned);
     case "moving_average":
-      return makeMovingAverage({ size: integerOf(call, 1) ?? 2, isInteger });
+      return makeMovingAverage({ size: integerOf(call, 1) ?? 2, isInteger, isUnsigned });
     case "elapsed":
       return makeElapsed(durationOf(call) ?? 1n);
     case "integral":

@@ -156,6 +156,12 @@ function columnOf(values: readonly Value[], type: ColumnType): Column | undefine
         : Float64Array.from(values, Number);
       return { type: fieldType.integer, values: numbers, present };
     }
+    case "unsigned": {
+      const numbers = values.some((value) => typeof value === "bigint")
+        ? BigUint64Array.from(values, (value) => BigInt(value ?? 0))
+        : Float64Array.from(values, Number);
+      return { type: fieldType.unsigned, values: numbers, present };
+    }
     case "string":
     case "tag":
       return {

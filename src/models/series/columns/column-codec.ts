@@ -46,7 +46,7 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
     encodeFlags(writer, dense(column.values.subarray(start, end), places), count);
     return { kind: sparse, count, summary: undefined };
   }
-  if (column.values instanceof BigInt64Array) {
+  if (!(column.values instanceof Float64Array)) {
     const values = dense(column.values.slice(start, end), places);
     encodeBits(writer, new Float64Array(values.buffer), count);
     return { kind: sparse | columnKinds.wide, count, summary: undefined };
@@ -61,7 +61,7 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
 }
 
 /** The values of points that have one. */
-function dense<T extends Float64Array | BigInt64Array | Uint8Array>(
+function dense<T extends Float64Array | BigInt64Array | BigUint64Array | Uint8Array>(
   values: T,
   present: Presence,
 ): T {
@@ -94,8 +94,9 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
     return { type, values: spread(values, new Float64Array(points), present), present };
   }
   if ((column.kind & columnKinds.wide) !== 0) {
-    const values = new BigInt64Array(decodeBits(reader, count).buffer);
-    return { type, values: spreadBigs(values, points, present), present };
+    const values = spreadBigs(new BigInt64Array(decodeBits(reader, count).buffer), points, present);
+    if (type === fieldType.integer) return { type, values, present };
+    return { type, values: new BigUint64Array(values.buffer), present };
   }
   const values = decodeIntegers(reader, count);
   return { type, values: spread(values, new Float64Array(points), present), present };

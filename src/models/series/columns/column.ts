@@ -17,6 +17,11 @@ export type Column =
       readonly present: Presence;
     }
   | {
+      readonly type: typeof fieldType.unsigned;
+      readonly values: Float64Array | BigUint64Array;
+      readonly present: Presence;
+    }
+  | {
       readonly type: typeof fieldType.string;
       readonly values: readonly string[];
       readonly present: Presence;

@@ -9,8 +9,9 @@ import { MutableColumn } from "./mutable-column.ts";
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
+const UINT64_MAX = 2n ** 64n - 1n;
 const numberText = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
-const integerText = /^([+-]?\d+)i?$/;
+const integerText = /^([+-]?\d+)[iu]?$/;
 const booleanTexts = new Map([
   ...["t", "T", "true", "True", "TRUE"].map((text) => [text, true] as const),
   ...["f", "F", "false", "False", "FALSE"].map((text) => [text, false] as const),
@@ -43,7 +44,9 @@ export function convertValue(value: FieldValue, type: FieldType): FieldValue | u
     case fieldType.boolean:
       return typeof value === "string" ? booleanTexts.get(value.trim()) : Boolean(value);
     case fieldType.integer:
-      return integerOf(value);
+      return inRange(integerOf(value), INT64_MIN, INT64_MAX);
+    case fieldType.unsigned:
+      return inRange(integerOf(value), 0n, UINT64_MAX);
     case fieldType.float:
       return numberOf(value);
   }
@@ -56,16 +59,17 @@ function numberOf(value: FieldValue): number | undefined {
   return Number.isFinite(number) ? number : undefined;
 }
 
-function integerOf(value: FieldValue): number | bigint | undefined {
+function integerOf(value: FieldValue): bigint | undefined {
   const whole = typeof value === "string" ? integerText.exec(value.trim())?.[1] : undefined;
-  if (whole !== undefined) return inRange(BigInt(whole.replace("+", "")));
+  if (whole !== undefined) return BigInt(whole.replace("+", ""));
   const number = typeof value === "bigint" ? value : numberOf(value);
   if (number === undefined) return undefined;
-  return inRange(typeof number === "bigint" ? number : BigInt(Math.trunc(number)));
+  return typeof number === "bigint" ? number : BigInt(Math.trunc(number));
 }
 
-function inRange(value: bigint): number | bigint {
-  const kept = value < INT64_MIN ? INT64_MIN : value > INT64_MAX ? INT64_MAX : value;
+function inRange(value: bigint | undefined, min: bigint, max: bigint): number | bigint | undefined {
+  if (value === undefined) return undefined;
+  const kept = value < min ? min : value > max ? max : value;
   const number = Number(kept);
   return Number.isSafeInteger(number) ? number : kept;
 }

@@ -1,20 +1,38 @@
 /** The types of field values, as they are numbered in rows. */
 
 /** Number of a type in rows; never change one. */
-export const fieldType = { float: 1, integer: 2, string: 3, boolean: 4 } as const;
+export const fieldType = { float: 1, integer: 2, string: 3, boolean: 4, unsigned: 5 } as const;
 
 export type FieldType = (typeof fieldType)[keyof typeof fieldType];
 
 /** The names users see, in the order of the numbers. */
-export const fieldTypeNames = ["float", "integer", "string", "boolean"] as const;
+export const fieldTypeNames = ["float", "integer", "string", "boolean", "unsigned"] as const;
 
 export type FieldTypeName = (typeof fieldTypeNames)[number];
 
+const byStrength: readonly FieldType[] = [
+  fieldType.float,
+  fieldType.integer,
+  fieldType.unsigned,
+  fieldType.string,
+  fieldType.boolean,
+];
+
 /** The type that wins where a field has several, as in 1.x. */
 export function strongestType(types: readonly FieldType[]): FieldType {
-  return Math.min(...types) as FieldType;
+  return byStrength.find((type) => types.includes(type)) as FieldType;
 }
 
 export function fieldTypeName(type: FieldType): FieldTypeName {
   return fieldTypeNames[type - 1] as FieldTypeName;
 }
+
+export function isFieldType(type: number): type is FieldType {
+  return type >= fieldType.float && type <= fieldType.unsigned;
+}
+
+export function isNumberType(type: FieldType): type is NumberType {
+  return type === fieldType.float || type === fieldType.integer || type === fieldType.unsigned;
+}
+
+type NumberType = (typeof fieldType)["float" | "integer" | "unsigned"];

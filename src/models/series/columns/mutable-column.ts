@@ -10,6 +10,7 @@ export class MutableColumn {
   readonly #count: number;
   readonly #present: Uint8Array;
   #numbers: Float64Array = noNumbers;
+  /** Unsigned integers have the same 64 bits here. */
   #bigs: BigInt64Array | undefined;
   #texts: string[] = [];
   #set = 0;
@@ -47,7 +48,7 @@ export class MutableColumn {
   /** Takes the value that another column has at `from`, which must be there. */
   copy(at: number, column: Column, from: number): void {
     if (column.type === fieldType.string) this.setText(at, column.values[from] as string);
-    else if (column.values instanceof BigInt64Array) {
+    else if (typeof column.values[from] === "bigint") {
       const value = column.values[from] as bigint;
       const number = Number(value);
       if (Number.isSafeInteger(number)) this.setNumber(at, number);
@@ -62,6 +63,10 @@ export class MutableColumn {
     const { type } = this;
     if (type === fieldType.string) return { type, values: this.#texts, present };
     if (type === fieldType.integer) return { type, values: this.#bigs ?? this.#numbers, present };
+    if (type === fieldType.unsigned) {
+      const wide = this.#bigs && new BigUint64Array(this.#bigs.buffer);
+      return { type, values: wide ?? this.#numbers, present };
+    }
     if (type === fieldType.float) return { type, values: this.#numbers, present };
     return { type, values: Uint8Array.from(this.#numbers), present };
   }

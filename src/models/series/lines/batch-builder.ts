@@ -56,11 +56,11 @@ export class BatchBuilder implements WriteBatch {
     this.values[at] = value;
   }
 
-  addInteger(id: number, value: bigint): void {
+  addInteger(id: number, value: bigint, type: FieldType = fieldType.integer): void {
     const number = Number(value);
     const isSafe = Number.isSafeInteger(number);
     if (!isSafe) this.bigs.set(this.fields, value);
-    this.addNumber(id, fieldType.integer, isSafe ? number : Number.NaN);
+    this.addNumber(id, type, isSafe ? number : Number.NaN);
   }
 
   addText(id: number, value: string): void {

@@ -225,7 +225,7 @@ export class FastLines {
       : this.#readBoolean(batch, slot, at);
   }
 
-  /** Reads digits, one dot between them, and the i of an integer. */
+  /** Reads digits, one dot between them, and the i or u of an integer. */
   #readNumber(batch: BatchBuilder, slot: FieldSlot, start: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
@@ -241,10 +241,11 @@ export class FastLines {
     }
     let digits = i - first;
     if (digits === 0) return GIVEN_UP;
-    if (i < end && code === byte.lowerI) {
+    if (i < end && (code === byte.lowerI || code === byte.lowerU)) {
       const { type } = slot;
-      if (type !== fieldType.integer && type !== fieldType.float) return GIVEN_UP;
-      if (digits > DIGITS_EXACT) return GIVEN_UP;
+      const written = code === byte.lowerI ? fieldType.integer : fieldType.unsigned;
+      if (type !== written && type !== fieldType.float) return GIVEN_UP;
+      if (digits > DIGITS_EXACT || (isNegative && code === byte.lowerU)) return GIVEN_UP;
       batch.addNumber(slot.id, type, isNegative ? 0 - value : value);
       return this.#endOfValue(i + 1);
     }

@@ -65,6 +65,7 @@ const FIELD_SEPARATOR_BYTES = 4;
 const INTEGER_BYTES_SAFE = 18;
 /** Digits of the largest integer. */
 const INTEGER_DIGITS_MAX = 19;
+const UNSIGNED_MAX = String(2n ** 64n - 1n);
 /** Bytes of a float from which on it may be too large. */
 const FLOAT_BYTES_SAFE = 26;
 
@@ -285,9 +286,10 @@ export function scanNumber(bytes: Buffer, start: number, end: number): number | 
       return invalidNumber;
     }
   }
-  if (digits === 0 || suffix === byte.lowerU) return invalidNumber;
+  if (digits === 0) return invalidNumber;
   if (suffix !== 0) {
     if (hasDot || hasExponent || bytes[i - 1] !== suffix) return invalidNumber;
+    if (suffix === byte.lowerU) return checkUnsigned(bytes, start, i);
     return i - 1 - start > INTEGER_BYTES_SAFE ? checkInteger(bytes, start, i) : i;
   }
   const isUnsure = hasExponent || i - start > FLOAT_BYTES_SAFE;
@@ -304,6 +306,17 @@ function checkInteger(bytes: Buffer, start: number, end: number): number | strin
   if (isFit) return end;
   const reason = `strconv.ParseInt: parsing ${JSON.stringify(text)}: value out of range`;
   return `unable to parse integer ${text}: ${reason}`;
+}
+
+/** `end` is behind the u. */
+function checkUnsigned(bytes: Buffer, start: number, end: number): number | string {
+  if (bytes[start] === byte.minus) return invalidNumber;
+  if (end - 1 - start < UNSIGNED_MAX.length) return end;
+  const text = textAt(bytes, start, end - 1);
+  const digits = text.replace(/^0*/, "");
+  if ((digits.length - UNSIGNED_MAX.length || (digits > UNSIGNED_MAX ? 1 : 0)) <= 0) return end;
+  const reason = `strconv.ParseUint: parsing ${JSON.stringify(text)}: value out of range`;
+  return `unable to parse unsigned ${text}: ${reason}`;
 }
 
 const booleans: ReadonlySet<string> = new Set([

@@ -14,7 +14,7 @@ import type { Catalog } from "../catalog/catalog.ts";
 import { FastLines } from "./fast-lines.ts";
 import type { NewKeys } from "./fast-lines.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import { fieldType, fieldTypeName } from "../columns/field-type.ts";
+import { fieldType, fieldTypeName, isNumberType } from "../columns/field-type.ts";
 import { hashKey, KeyCache } from "./key-cache.ts";
 import type { HashedKey } from "./key-cache.ts";
 import { foreignByte, withCause } from "./line-cause.ts";
@@ -191,12 +191,12 @@ export class LineWriter implements NewKeys {
     // Before any is made: a point that is refused makes no fields.
     for (const field of fields) {
       const known = group.find(field.raw) ?? formIn(shape, group, field.raw);
-      if (!takes(known, field.value)) return this.#refusal(slice, { shape, group, field }, known);
+      if (!takes(known, field)) return this.#refusal(slice, { shape, group, field }, known);
     }
     for (const [place, field] of fields.entries()) {
       const slot = group.find(field.raw) ?? this.#enterField(slice, { shape, group, field });
       // An earlier field of the line may have the same name.
-      if (!takes(slot, field.value)) return this.#refusal(slice, { shape, group, field }, slot);
+      if (!takes(slot, field)) return this.#refusal(slice, { shape, group, field }, slot);
       group.order[place] = slot;
       addValue(batch, slot, field.value);
     }
@@ -238,13 +238,13 @@ export class LineWriter implements NewKeys {
     known: Form | undefined,
   ): string {
     const { measurement } = shape;
-    const type = typeOf(field.value);
+    const { type } = field;
     const knownType = known?.type ?? type;
     const input = `input field "${textOf(unescapeName(field.raw))}"`;
     const place = `${input} on measurement "${measurement.name}"`;
     const [name, knownName] = [fieldTypeName(type), fieldTypeName(knownType)];
     // Numbers of both kinds are a common mixture.
-    const areNumbers = isNumber(type) && isNumber(knownType);
+    const areNumbers = isNumberType(type) && isNumberType(knownType);
     const isSet = measurement.fields[known?.id ?? -1]?.isSet === true;
     if (!areNumbers && !isSet && this.#newGroups.has(group.group.from)) {
       const detail = `${place} is type ${knownName} and type ${name}`;
@@ -257,7 +257,7 @@ export class LineWriter implements NewKeys {
   #enterField({ tx }: OpenSlice, { shape, group, field }: PlacedField): FieldSlot {
     const { measurement } = shape;
     const name = textOf(unescapeName(field.raw));
-    const type = typeOf(field.value);
+    const { type } = field;
     let form =
       formIn(shape, group, field.raw) ??
       measurement.formsOf(name).find((each) => each.type === type);
@@ -323,6 +323,7 @@ export class LineWriter implements NewKeys {
 /** A field as it stands in a line: its name raw, its value. */
 interface LineField {
   readonly raw: string;
+  readonly type: FieldType;
   readonly value: number | bigint | string | boolean;
 }
 
@@ -346,20 +347,15 @@ function formIn(
 }
 
 /** Whether a field takes the value: one of floats takes integers, too. */
-function takes(known: Form | undefined, value: LineField["value"]): boolean {
-  const type = typeOf(value);
+function takes(known: Form | undefined, { type }: LineField): boolean {
   if (known === undefined || known.type === type) return true;
-  return known.type === fieldType.float && type === fieldType.integer;
+  return known.type === fieldType.float && isNumberType(type);
 }
 
 function addValue(batch: BatchBuilder, { id, type }: FieldSlot, value: LineField["value"]): void {
   if (typeof value === "string") batch.addText(id, value);
-  else if (typeof value === "bigint" && type === fieldType.integer) batch.addInteger(id, value);
+  else if (typeof value === "bigint" && type !== fieldType.float) batch.addInteger(id, value, type);
   else batch.addNumber(id, type, Number(value));
-}
-
-function isNumber(type: FieldType): boolean {
-  return type === fieldType.float || type === fieldType.integer;
 }
 
 function typeOf(value: LineField["value"]): FieldType {
@@ -392,7 +388,9 @@ function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
     const raw = textAt(bytes, at, keyEnd);
     at = valueEnd + 1;
     if (keyEnd + 1 < valueEnd && unescapeName(raw) !== timeName) {
-      fields.push({ raw, value: valueOf(bytes, keyEnd + 1, valueEnd) });
+      const value = valueOf(bytes, keyEnd + 1, valueEnd);
+      const type = bytes[valueEnd - 1] === byte.lowerU ? fieldType.unsigned : typeOf(value);
+      fields.push({ raw, type, value });
     }
   }
   return fields;
@@ -403,7 +401,8 @@ function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] 
   const first = bytes[start] as number;
   if (first === byte.quote) return unescapeString(bytes.toString("utf8", start + 1, end - 1));
   if (first === byte.minus || first === byte.dot || first <= byte.nine) {
-    if (bytes[end - 1] === byte.lowerI) return BigInt(textAt(bytes, start, end - 1));
+    const last = bytes[end - 1];
+    if (last === byte.lowerI || last === byte.lowerU) return BigInt(textAt(bytes, start, end - 1));
     return Number(textAt(bytes, start, end));
   }
   return first === byte.lowerT || first === byte.upperT;

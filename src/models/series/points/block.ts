@@ -17,7 +17,7 @@
  * The first offset stands in the row's key. Columns are decoded when they are requested.
  */
 import type { Column, Presence } from "../columns/column.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { fieldType, isFieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { decodeColumn, encodeColumn } from "../columns/column-codec.ts";
 import { encodeFloats } from "../columns/float-codec.ts";
@@ -89,9 +89,8 @@ export function encodePoint(head: Head, row: number): Uint8Array | undefined {
     const place = shape.placeOf(id);
     const type = shape.typeAt(place);
     const value = head.value(head.valueOf(row, place));
-    const isNumber = type === fieldType.float || type === fieldType.integer;
     // Unsafe integers are stored elsewhere, and are NaN here.
-    if (!isNumber || value !== value) return undefined;
+    if (!isNumberType(type) || value !== value) return undefined;
     single[0] = value;
     const at = data.at;
     if (type === fieldType.float) encodeFloats(data, single, 1);
@@ -252,7 +251,7 @@ function readEntries(reader: SeriesReader, points: number): readonly ColumnEntry
     fieldId += reader.count(i === 0 ? 0 : 1, 0xffff);
     const kind = reader.u8();
     const type = (kind & columnKinds.type) as FieldType;
-    if (type < fieldType.float || type > fieldType.boolean) throw corruption("no such type");
+    if (!isFieldType(type)) throw corruption("no such type");
     const length = reader.count(0, reader.left);
     const count = (kind & columnKinds.sparse) === 0 ? points : reader.count(1, points);
     const summary = summaryOf(reader, { kind, count });

@@ -13,7 +13,7 @@
  *
  * The row before the first has series 0, second 0, ns 0 and shape 0.
  */
-import { fieldType } from "../columns/field-type.ts";
+import { fieldType, isFieldType } from "../columns/field-type.ts";
 import type { SeriesWriter } from "../columns/series-bytes.ts";
 import {
   corruption,
@@ -192,7 +192,7 @@ function readShapes(reader: SeriesReader): readonly ShapeOf[] {
     for (let i = 0; i < size; i++) {
       fieldIds[i] = reader.count(0, 0xffff);
       const type = reader.u8();
-      if (type < fieldType.float || type > fieldType.boolean) throw corruption("no such type");
+      if (!isFieldType(type)) throw corruption("no such type");
       types[i] = type;
     }
     return { measurementId, fieldIds, types };
@@ -244,7 +244,11 @@ function readValues(
     else if (type === fieldType.boolean) value = reader.count(0, 1);
     else {
       value = reader.integer();
-      if (value !== value) batch.bigs.set(row.at + i, reader.big);
+      if (type === fieldType.unsigned && !(value >= 0)) {
+        // From 2^63 on, the 64 bits are those of a negative integer.
+        batch.bigs.set(row.at + i, BigInt.asUintN(64, value < 0 ? BigInt(value) : reader.big));
+        value = Number.NaN;
+      } else if (value !== value) batch.bigs.set(row.at + i, reader.big);
     }
     batch.values[row.at + i] = value;
   }

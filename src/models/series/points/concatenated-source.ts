@@ -1,6 +1,6 @@
 /** Several sources that do not overlap as one, which costs less than merging them. */
 import type { Column } from "../columns/column.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { isNumberType } from "../columns/field-type.ts";
 import { MergedSource } from "./merged-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
@@ -61,7 +61,7 @@ class ConcatenatedSource implements PointSource {
   /** Undefined unless all points have a number, of the same type. */
   #numbers(columns: readonly (Column | undefined)[]): Column | undefined {
     const type = columns[0]?.type;
-    if (type !== fieldType.float && type !== fieldType.integer) return undefined;
+    if (type === undefined || !isNumberType(type)) return undefined;
     const parts: Float64Array[] = [];
     for (const column of columns) {
       if (column?.type !== type || column.present !== undefined) return undefined;

@@ -65,7 +65,7 @@ function rowAdder(batch: BatchBuilder, points: PointBatch, fieldIds: readonly nu
       if (present !== undefined && present[row] !== 1) continue;
       const value = values[row] ?? 0;
       if (typeof value === "number") batch.addNumber(id, type, value);
-      else if (typeof value === "bigint") batch.addInteger(id, value);
+      else if (typeof value === "bigint") batch.addInteger(id, value, type);
       else {
         batch.addText(id, value);
         length += value.length;

@@ -1,6 +1,6 @@
 /** Points of one series in one window of a head, sorted by time. */
 import type { Column } from "../columns/column.ts";
-import { fieldType } from "../columns/field-type.ts";
+import { fieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { Head, HeadRange, HeadWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
@@ -97,7 +97,7 @@ export class HeadSource implements PointSource {
 
   /** Numbers that all points have; undefined if some of them are 64-bit. */
   #plainColumn(place: number, type: FieldType): Column | undefined {
-    if (type !== fieldType.float && type !== fieldType.integer) return undefined;
+    if (!isNumberType(type)) return undefined;
     const values = this.#head.valuesOf(this.#rows, place);
     return values === undefined ? undefined : { type, values, present: undefined };
   }

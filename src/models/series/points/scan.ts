@@ -117,6 +117,9 @@ export function sliceColumn(column: Column, start: number, end: number): Column 
   if (column.type === fieldType.integer) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }
+  if (column.type === fieldType.unsigned) {
+    return { type: column.type, values: column.values.subarray(start, end), present };
+  }
   if (column.type === fieldType.float) {
     return { type: column.type, values: column.values.subarray(start, end), present };
   }

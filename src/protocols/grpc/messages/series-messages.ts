@@ -113,7 +113,7 @@ function columnType(name: string): ColumnType {
   return columnTypes.find((each) => each === name) ?? "unknown";
 }
 
-const columnTypes = ["time", "float", "integer", "string", "boolean", "tag"] as const;
+const columnTypes = ["time", "float", "integer", "unsigned", "string", "boolean", "tag"] as const;
 
 function cellOf(message: DataValueMessage): Cell {
   const value = decodeData(message);

@@ -46,8 +46,8 @@ export class MsgpackWriter {
     else if (number >= -(2 ** 31) && number < 2 ** 31) this.#signed(0xd2, 4, number);
     else {
       const at = this.#room(9);
-      this.#bytes[at] = 0xd3;
-      this.#bytes.writeBigInt64BE(BigInt(value), at + 1);
+      this.#bytes[at] = value < 2n ** 63n ? 0xd3 : 0xcf;
+      this.#bytes.writeBigInt64BE(BigInt.asIntN(64, BigInt(value)), at + 1);
     }
   }
 
