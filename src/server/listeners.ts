@@ -11,6 +11,7 @@ import type { ListenContext, Listener, ListenerName, StartListener } from "./ser
 import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
+import { droppedSamplesReporter } from "./dropped-samples.ts";
 
 export const listeners: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
@@ -73,7 +74,12 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
   const streams = open && { streams: { open, clock: context.clock } };
   const { requests } = context;
   const served = { writes, queries, access, requests, limits: context.engine.limits, ...streams };
-  const influx = { routes: influxRoutes, backend: served };
+  const onDropped = droppedSamplesReporter({
+    clock: context.clock,
+    warn: (message) => context.log.warn({}, message),
+    count: (dropped) => context.metrics.samplesDropped(dropped),
+  });
+  const influx = { routes: influxRoutes, backend: { ...served, onDropped } };
   return listen({ routes, influx }, address, context);
 }
 

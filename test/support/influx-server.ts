@@ -10,6 +10,7 @@ import { serveInflux } from "../../src/protocols/http/influx/serve-influx.ts";
 import { influxWriteRoutes } from "../../src/protocols/http/influx/write-routes.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { openQueryFixture } from "./query-fixture.ts";
+import type { DroppedSamples } from "../../src/protocols/http/influx/drop-tally.ts";
 
 export async function influxServer(
   limits: Parameters<typeof openQueryFixture>[2] = {},
@@ -18,18 +19,21 @@ export async function influxServer(
   readonly access: SeriesAccess;
   readonly users: Users;
   readonly clock: SimulatedClock;
+  readonly dropped: readonly DroppedSamples[];
   post(url: string, body: string | Buffer, headers?: Record<string, string>): Promise<string>;
 }> {
   const { writes, queries, access, users, clock } = await openQueryFixture("", undefined, limits);
   const server = fastify();
+  const dropped: DroppedSamples[] = [];
+  const onDropped = (samples: DroppedSamples): void => void dropped.push(samples);
   serveInflux(server, {
     routes: [...influxWriteRoutes, ...influxQueryRoutes],
-    backend: { writes, queries, access, requests: new RequestTracker(clock) },
+    backend: { writes, queries, access, requests: new RequestTracker(clock), onDropped },
     onFault: (fault) => assert.fail(fault),
   });
   const post = async (url: string, body: string | Buffer, headers = {}): Promise<string> => {
     const { statusCode, body: text } = await server.inject({ method: "POST", url, body, headers });
     return `${statusCode} ${text}`;
   };
-  return { server, access, users, clock, post };
+  return { server, access, users, clock, post, dropped };
 }

@@ -165,10 +165,12 @@ export class SeriesAccess {
   /** Throws PERMISSION_DENIED. A database that there is not is the writer's to refuse. */
   authorizeWrite(
     caller: SeriesCaller,
-    { database: name, lines, client }: {
+    { database: name, lines, client, measurements }: {
       readonly database: string;
       /** Line protocol; read for callers that may not write to all measurements. */
       readonly lines: Uint8Array;
+      /** Those of the lines, if they have been read already. */
+      readonly measurements?: Iterable<string> | undefined;
       readonly client: string;
     },
   ): void {
@@ -186,7 +188,7 @@ export class SeriesAccess {
     };
     if (!caller.may("WRITE", database)) refuse(`database ${shown}`);
     if (caller.pattern === undefined) return;
-    for (const measurement of measurementsOfLines(lines)) {
+    for (const measurement of measurements ?? measurementsOfLines(lines)) {
       if (!caller.pattern.matches(measurement)) {
         refuse(`measurement ${JSON.stringify(measurement)} of database ${shown}`);
       }

@@ -19,6 +19,7 @@ import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
 import type { ShardReport } from "../../engine/shards/shards.ts";
+import type { DroppedSamples } from "../../protocols/http/influx/drop-tally.ts";
 
 const gauges = {
   topics: "Topics",
@@ -116,6 +117,8 @@ export class ServerMetrics implements EngineMetrics {
   readonly #timings: Readonly<Record<EngineTiming, TimingHistogram>>;
   readonly #gauges: readonly (readonly [keyof EngineStats, Gauge])[];
   readonly #httpRequests: Counter<"method" | "path" | "status">;
+  readonly #droppedSamples: Counter<"protocol" | "reason">;
+  readonly #refusedSampleRequests: Counter<"protocol">;
   readonly #httpDurations: Histogram<"path">;
   #udp: () => UdpCounts = () => noDatagrams;
   #resp: () => RespObservation = () => ({ clients: 0, connections: 0, commands: 0 });
@@ -144,6 +147,18 @@ export class ServerMetrics implements EngineMetrics {
     this.#registerCounters();
     this.#gauges = gaugeNames.map((name) => {
       return [name, new Gauge({ name: metricName(name), help: gauges[name], registers })] as const;
+    });
+    this.#droppedSamples = new Counter({
+      name: "cronosdb_samples_dropped_total",
+      help: "Samples of Prometheus and OTLP that were not stored, by protocol and reason",
+      labelNames: ["protocol", "reason"],
+      registers,
+    });
+    this.#refusedSampleRequests = new Counter({
+      name: "cronosdb_sample_requests_refused_total",
+      help: "Requests of Prometheus and OTLP that were refused as a whole, by protocol",
+      labelNames: ["protocol"],
+      registers,
     });
     this.#httpRequests = new Counter({
       name: "cronosdb_http_requests_total",
@@ -203,6 +218,11 @@ export class ServerMetrics implements EngineMetrics {
   httpRequest({ method, path, status, durationMs }: HttpObservation): void {
     this.#httpRequests.inc({ method, path, status });
     this.#httpDurations.observe({ path }, durationMs / 1_000);
+  }
+
+  samplesDropped({ protocol, reason, count }: DroppedSamples): void {
+    if (reason === "request") this.#refusedSampleRequests.inc({ protocol }, count);
+    else this.#droppedSamples.inc({ protocol, reason }, count);
   }
 
   grpcCall({ method, code, durationMs }: CallObservation): void {

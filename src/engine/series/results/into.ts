@@ -7,6 +7,7 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { ResultSeries } from "./query-result.ts";
 import { fieldText } from "./line-format.ts";
+import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** Writes points; resolves with what was rejected, in the words of 1.x. */
 export type WriteLines = (request: {
@@ -60,22 +61,17 @@ export function linesOf(
   tagColumns: ReadonlySet<string>,
 ): string[] {
   const name = nameOf(chunk, target);
-  const tags = chunk.tags.filter(([, value]) => value !== "");
-  const head = [escapeName(name), ...tags.map((tag) => tag.map(escapeKey).join("="))].join(",");
+  const head = seriesKey(name, chunk.tags);
   const lines: string[] = [];
   for (const row of chunk.rows) {
     const fields: string[] = [];
-    let series = head;
     for (const [at, column] of chunk.columns.entries()) {
       const value = row[at] ?? null;
-      if (at === 0 || value === null) continue;
-      if (tagColumns.has(column)) {
-        const isTag = becomesTag(chunk, at);
-        if (isTag && value !== "") series += `,${escapeKey(column)}=${escapeKey(String(value))}`;
-        continue;
-      }
+      if (at === 0 || value === null || tagColumns.has(column)) continue;
       fields.push(`${escapeKey(column)}=${fieldText(value, chunk.types[at])}`);
     }
+    const hasOwnTags = tagColumns.size > 0;
+    const series = hasOwnTags ? seriesKey(name, tagsOfRow(chunk, row, tagColumns)) : head;
     if (fields.length > 0) lines.push(`${series} ${fields.join(",")} ${row[0]}`);
   }
   return lines;
@@ -131,10 +127,6 @@ function isHistogram(expression: Expression): boolean {
 }
 
 /** Nearly all names need no escapes, and to test is much faster than to replace nothing. */
-function escapeName(name: string): string {
-  return /[, ]/.test(name) ? name.replaceAll(/[, ]/g, "\\$&") : name;
-}
-
 function escapeKey(key: string): string {
   return /[,= ]/.test(key) ? key.replaceAll(/[,= ]/g, "\\$&") : key;
 }

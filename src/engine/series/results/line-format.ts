@@ -1,17 +1,14 @@
 /** Rows of a result as line protocol, as InfluxDB 1.x reads it: what subscriptions send. */
 import type { ColumnType } from "../../../influxql/column-type.ts";
 import type { SeriesChunk, Value } from "../../../influxql/result.ts";
+import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 /**
  * The lines of a chunk that has GROUP BY *: its tags are tags, its columns fields. A row without
  * any field has no line.
  */
 export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): string {
-  const present = tags.filter(([, value]) => value !== "");
-  const series = [
-    escaped(name, /[, ]/g),
-    ...present.map(([key, value]) => `${escapedName(key)}=${escapedName(value)}`),
-  ].join(",");
+  const series = seriesKey(name, tags);
   const keys = columns.map((column) => escapedName(column));
   let lines = "";
   for (const row of rows) {
@@ -26,13 +23,9 @@ export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): stri
   return lines;
 }
 
-/** A tag key, tag value or field key in a line. */
+/** The name of a field in a line. */
 export function escapedName(text: string): string {
-  return escaped(text, /[,= ]/g);
-}
-
-function escaped(text: string, special: RegExp): string {
-  return text.replace(special, "\\$&").replaceAll("\n", "\\n");
+  return text.replace(/[,= ]/g, "\\$&").replaceAll("\n", "\\n");
 }
 
 export function fieldText(value: Exclude<Value, null>, type: ColumnType | undefined): string {

@@ -2,6 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
 import { nextTurn } from "../../../ports/machine-time.ts";
+import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** Points that are put into lines at a time: a few milliseconds of work. */
 const sliceMax = 2000;
@@ -51,20 +52,20 @@ export async function encodedPoints(points: readonly Point[]): Promise<Uint8Arra
 }
 
 function lineOf({ measurement, tags = {}, fields, time }: Point): string {
-  let line = escaped("measurement", measurement, /[, ]/g);
-  for (const [key, given] of Object.entries(tags)) {
+  const pairs = Object.entries(tags).map(([key, given]) => {
     const value = textOfNumber(given);
-    if (value === "") continue;
-    line += `,${escaped("tag key", key, /[,= ]/g)}=${escaped("tag value", value, /[,= ]/g)}`;
-  }
-  const texts = Object.entries(fields).map(([key, value]) => {
-    return `${escaped("field", key, /[,= "]/g)}=${valueText(key, value)}`;
+    if (typeof value !== "string") throw refused("tag value", value, "a text or a number");
+    return [value === "" ? key : checkedName("tag key", key), value] as const;
+  });
+  const key = seriesKey(checkedName("measurement", measurement), pairs);
+  const texts = Object.entries(fields).map(([name, value]) => {
+    return `${fieldKey(name)}=${valueText(name, value)}`;
   });
   if (texts.length === 0) throw refused("fields", "", "at least one");
-  return `${line} ${texts.join(",")}${time === undefined ? "" : ` ${timeText(time)}`}`;
+  return `${key} ${texts.join(",")}${time === undefined ? "" : ` ${timeText(time)}`}`;
 }
 
-function valueText(field: string, value: PointValue): string {
+export function valueText(field: string, value: PointValue): string {
   switch (typeof value) {
     case "string":
       return `"${value.replaceAll(/["\\]/g, "\\$&")}"`;
@@ -95,12 +96,17 @@ function timeText(time: number | bigint): string {
   return String(BigInt(ms) * 1_000_000n + BigInt(Math.round((time - ms) * 1e6)));
 }
 
-function escaped(what: string, text: string, special: RegExp): string {
-  // From JavaScript a tag may be a number.
-  const isText = typeof text === "string" && text !== "";
-  const isFit = isText && !text.includes("\n") && !text.endsWith("\\");
-  if (isFit) return text.replaceAll(special, "\\$&");
-  throw refused(what, text, "a text without newlines that does not end in a backslash");
+/** Throws INVALID_ARGUMENT unless it is a text that is not empty. */
+export function checkedName(what: string, text: string): string {
+  if (typeof text === "string" && text !== "") return text;
+  throw refused(what, text, "a text that is not empty");
+}
+
+/** The name of a field in a line. Throws INVALID_ARGUMENT. */
+export function fieldKey(name: string): string {
+  const isFit = name !== "" && !name.includes("\n") && !name.endsWith("\\");
+  if (isFit) return name.replaceAll(/[,= "]/g, "\\$&");
+  throw refused("field", name, "a text without newlines that does not end in a backslash");
 }
 
 function refused(what: string, value: unknown, expected: string): CronosError {

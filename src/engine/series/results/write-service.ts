@@ -33,13 +33,16 @@ const WAITS_MAX = 64;
 /** For reading lines; storing them takes several times as long where series are new. */
 const SLICE_MS = 6;
 
+const eol = Buffer.from("\n");
+const rollBack = new CronosError("INVALID_ARGUMENT", "The lines were only tried");
+
 const MS_NS = 1_000_000n;
 
 export interface WriteLines {
   readonly database: string;
   /** Name of the retention policy; "" or absent: the default one. */
   readonly policy?: string;
-  /** Unit of timestamps: n, u, ms, s, m or h; absent: n. */
+  /** Unit of timestamps: n, u, ms, s, m, h or auto; absent: n. */
   readonly precision?: string;
   /** Line protocol. */
   readonly lines: Uint8Array;
@@ -50,6 +53,8 @@ export interface WriteLines {
   readonly isStrict?: boolean;
   /** The client does not count on an order among writes that are not answered yet. */
   readonly isUnordered?: boolean;
+  /** Stores nothing if a line is refused: the report then has `stored` 0. */
+  readonly isAllOrNothing?: boolean;
 }
 
 /** Has a body read in another process, or calls `writeHere`: see spread/direct-writes.ts. */
@@ -123,10 +128,60 @@ export class SeriesWriteService {
   async #write(request: WriteLines): Promise<WriteReport> {
     const source = this.#source(request);
     this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
+    if (request.isAllOrNothing === true) return this.#writeAll(source);
     const writeHere = (): Promise<void> => this.#writeHere(source, request.isStrict === true);
     const elsewhere = request.isUnordered === true ? this.elsewhere : undefined;
     await (elsewhere === undefined ? writeHere() : elsewhere(source, writeHere));
     return source.report;
+  }
+
+  /**
+   * A body of one slice is one operation. A longer one is tried first, in operations that are
+   * rolled back; each begins with the earlier lines that decided the types of new fields.
+   */
+  async #writeAll(source: LineSource): Promise<WriteReport> {
+    const { bytes, report } = source;
+    const defining: Buffer[] = (report.definingLines = []);
+    for (let at = 0; at < bytes.length && report.message === undefined; ) {
+      if (defining.length > slice.lines) {
+        const expected = `expected at most ${slice.lines}, or a write that may be partial`;
+        throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
+      }
+      await (this.#shard.room() ?? this.#models.points.room());
+      const next = this.#trySlice(source, at);
+      if (next === "stored") return this.#shard.tipDurable().then(() => report);
+      at = next;
+      await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    }
+    report.stored = 0;
+    if (report.message !== undefined) return report;
+    const checked = { ...source, report: new WriteReport() };
+    await this.#writeHere(checked, false);
+    return checked.report;
+  }
+
+  /** Returns where the next slice starts, unless this one is the whole body and was accepted. */
+  #trySlice(source: LineSource, from: number): number | "stored" {
+    const { catalog, storage, points } = this.#models;
+    const [batch, isOver] = [this.#batch, (): boolean => false];
+    const bytes = Buffer.concat((source.report.definingLines ?? []).flatMap((line) => [line, eol]));
+    let next = from;
+    try {
+      return this.#shard.run((tx) => {
+        this.#checkStillThere(source);
+        catalog.beginGroups(tx, () => storage.windows());
+        const earlier = { tx, batch, source: { ...source, bytes, report: new WriteReport() } };
+        this.writer.readSlice(earlier, 0, { lines: Infinity, bytes: Infinity, isOver });
+        next = this.writer.readSlice({ tx, source, batch }, from, { ...slice, isOver });
+        const isWhole = from === 0 && next >= source.bytes.length;
+        if (!isWhole || source.report.message !== undefined) throw rollBack;
+        points.write(tx, batch);
+        return "stored" as const;
+      });
+    } catch (error) {
+      if (error !== rollBack) throw error;
+      return next;
+    }
   }
 
   async #writeHere(source: LineSource, isStrict: boolean): Promise<void> {

@@ -8,6 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { isTraceField } from "../../../ports/trace-context.ts";
 import { escapedName } from "../results/line-format.ts";
+import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 export interface BindingSpec {
   readonly measurement: string;
@@ -35,10 +36,7 @@ export function bindingLine(
   const tagNames = spec.tags.length > 0 ? spec.tags : metaNames.toSorted();
   const others = [...payload.keys()].filter((name) => !tagNames.includes(name));
   const fieldNames = spec.fields.length > 0 ? spec.fields : others;
-  const tags = tagNames.flatMap((name) => {
-    const text = String(value(name) ?? "");
-    return text === "" ? [] : [`${escapedName(name)}=${escapedName(text)}`];
-  });
+  const tags = tagNames.map((name) => [name, String(value(name) ?? "")] as const);
   const fields = fieldNames.flatMap((name) => {
     const found = value(name);
     return found === undefined ? [] : [`${escapedName(name)}=${fieldText(found)}`];
@@ -50,8 +48,7 @@ export function bindingLine(
       `Event ${JSON.stringify(event.id)} has no field to write: its payload has no ${wanted}`,
     );
   }
-  const measurement = spec.measurement.replace(/[, ]/g, "\\$&");
-  const series = [measurement, ...tags].join(",");
+  const series = seriesKey(spec.measurement, tags);
   return `${series} ${fields.join(",")} ${timeOf(event, series)}`;
 }
 

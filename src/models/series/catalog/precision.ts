@@ -10,6 +10,8 @@ export interface Precision {
   /** What the last of those digits counts, ns; what the one before them counts, s. */
   readonly nanosEach: number;
   readonly secondsEach: number;
+  /** Each timestamp has the unit that precisionBySize() returns. */
+  readonly isAuto?: boolean;
 }
 
 /** Seconds since 1970 and nanoseconds of the second: 0 … 999,999,999. */
@@ -44,7 +46,20 @@ const precisions: ReadonlyMap<string, Precision> = new Map([
   ["s", wholes(1)],
   ["m", wholes(60)],
   ["h", wholes(3600)],
+  ["auto", { ...nanosecondPrecision, isAuto: true }],
 ]);
+
+const bySize = [wholes(1), fractions(3), fractions(6)] as const;
+const FIVE = 0x35;
+
+/**
+ * As InfluxDB 3 guesses: seconds below 5e9, ms below 5e12, µs below 5e15. `first` is the code of
+ * the first digit, which is not 0.
+ */
+export function precisionBySize(digits: number, first: number): Precision {
+  const beyondSeconds = digits + (first >= FIVE ? 1 : 0) - 10;
+  return bySize[Math.max(0, Math.ceil(beyondSeconds / 3))] ?? nanosecondPrecision;
+}
 
 /** The precision of this name; of "" nanoseconds. Throws for what is none, as 1.8 does. */
 export function precisionOf(name: string): Precision {
@@ -63,7 +78,8 @@ export function timeOfText(text: string, precision: Precision): PointTime {
   if (!/\d/.test(text)) throw parseFault(text, "invalid syntax");
   const value = digits.length > INTEGER_DIGITS_MAX ? INT64_MAX + 1n : BigInt(text);
   if (value > INT64_MAX || value < -INT64_MAX - 1n) throw parseFault(text, "value out of range");
-  return timeOfCount(value, precision);
+  if (precision.isAuto !== true) return timeOfCount(value, precision);
+  return timeOfCount(value, precisionBySize(digits.length, digits.charCodeAt(0)));
 }
 
 /** The time of a count of units. Throws if no point can have it. */

@@ -11,9 +11,11 @@ import type { BatchBuilder } from "./batch-builder.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { HashedKey, KeyCache } from "./key-cache.ts";
 import { HASH_PRIME, hashSeed } from "./key-cache.ts";
-import { byte } from "./line-scan.ts";
+import { byte, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shape.ts";
+import { precisionBySize } from "../catalog/precision.ts";
+import { beyondRetention } from "./write-report.ts";
 
 /** Whole numbers of so many digits, and quotients by powers of ten up to it, are exact. */
 const DIGITS_EXACT = 15;
@@ -95,6 +97,7 @@ export class FastLines {
       if (known === undefined) return this.#giveUp(batch);
       batch.dropRow();
       report.dropBeyondRetention();
+      report.noteLine({ start, end }, beyondRetention);
     } else {
       if (!this.#isInGroup(batch, shape, keyEnd + 1)) return this.#giveUp(batch);
       let id = seriesId;
@@ -176,7 +179,7 @@ export class FastLines {
     const bytes = this.#bytes;
     const { order } = shape;
     let at = start;
-    for (let place = 0; ; place++) {
+    for (let place = 0; place < LINE_FIELDS_MAX; place++) {
       let slot = order[place];
       if (slot === undefined || !this.#isNamed(slot, at)) {
         slot = this.#findSlot(shape, at);
@@ -188,6 +191,7 @@ export class FastLines {
       if (at === this.#end || bytes[at] !== byte.comma) return at;
       at++;
     }
+    return GIVEN_UP;
   }
 
   #isNamed({ raw }: FieldSlot, at: number): boolean {
@@ -311,7 +315,7 @@ export class FastLines {
   }
 
   /** Reads the timestamp after the fields, if any; returns where the line ends. */
-  #readTime({ now, precision }: LineSource, fieldsEnd: number): number {
+  #readTime({ now, precision: unit }: LineSource, fieldsEnd: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
     if (fieldsEnd === end || bytes[fieldsEnd] === byte.newline) {
@@ -325,6 +329,8 @@ export class FastLines {
     if (i === first || i - first > TIME_DIGITS_MAX) return GIVEN_UP;
     const lineEnd = bytes[i] === byte.return ? i + 1 : i;
     if (lineEnd < end && bytes[lineEnd] !== byte.newline) return GIVEN_UP;
+    if (unit.isAuto === true && bytes[first] === byte.zero) return GIVEN_UP;
+    const precision = unit.isAuto === true ? precisionBySize(i - first, bytes[first] ?? 0) : unit;
     const wholeEnd = Math.max(first, i - precision.digits);
     let whole = 0;
     for (let at = first; at < wholeEnd; at++) {

@@ -8,6 +8,8 @@
  * Two rules of escaping live side by side, as in 1.x: lines and fields skip a backslash with the
  * byte after it; keys look whether the byte before is a backslash.
  */
+import { unescapeName, unescapeTag } from "./line-text.ts";
+import { decodedName, encodedKeyMark } from "./series-key.ts";
 
 export const byte = {
   tab: 9,
@@ -16,6 +18,7 @@ export const byte = {
   space: 32,
   quote: 34,
   hash: 35,
+  percent: 37,
   plus: 43,
   comma: 44,
   minus: 45,
@@ -50,6 +53,8 @@ export interface TagSpan {
 export interface LineParts {
   /** Measurement and tags, as they stand there. */
   readonly key: Span;
+  /** See series-key.ts. */
+  readonly isEncoded: boolean;
   readonly measurement: Span;
   readonly tags: readonly TagSpan[];
   readonly fields: Span;
@@ -58,7 +63,9 @@ export interface LineParts {
 }
 
 /** Longest measurement and tags, together with a field's name. */
-const KEY_BYTES_MAX = 65_535;
+export const KEY_BYTES_MAX = 65_535;
+/** As many as a measurement can have. */
+export const LINE_FIELDS_MAX = 65_535;
 /** What 1.x puts between a series and a field. */
 const FIELD_SEPARATOR_BYTES = 4;
 /** Bytes of an integer from which on it may be too large. */
@@ -121,8 +128,10 @@ export function skipWhite(bytes: Buffer, start: number, end: number): number {
 
 /** The parts of a line without its newline and without white space before it; or what is wrong. */
 export function scanLine(bytes: Buffer, start: number, end: number): LineParts | string {
-  const key = scanKey(bytes, start, end);
+  const isEncoded = bytes[start] === byte.comma && bytes[start + 1] === byte.percent;
+  const key = scanKey(bytes, isEncoded ? start + encodedKeyMark.length : start, end);
   if (typeof key === "string") return key;
+  if (hasDuplicate(bytes, key.tags, isEncoded)) return "duplicate tags";
   const keyBytes = key.end - start;
   if (keyBytes > KEY_BYTES_MAX) return keyTooLong(keyBytes);
   const fieldsStart = skipWhite(bytes, key.end, end);
@@ -133,7 +142,7 @@ export function scanLine(bytes: Buffer, start: number, end: number): LineParts |
   if (fault !== undefined) return fault;
   const time = scanTime(bytes, skipWhite(bytes, fieldsEnd, end), end);
   if (typeof time === "string") return time;
-  return { key: { start, end: key.end }, ...key, fields, time };
+  return { key: { start, end: key.end }, isEncoded, ...key, fields, time };
 }
 
 interface KeyParts {
@@ -155,10 +164,11 @@ function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
   while (bytes[i] === byte.comma) {
     const tag = scanTag(bytes, i + 1, end);
     if (typeof tag === "string") return tag;
-    tags.push(tag);
+    // A longer key is refused, and may have millions of tags.
+    if (i - start <= KEY_BYTES_MAX) tags.push(tag);
     i = tag.value.end;
   }
-  return hasDuplicate(bytes, tags) ? "duplicate tags" : { end: i, measurement, tags };
+  return { end: i, measurement, tags };
 }
 
 function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {
@@ -188,7 +198,11 @@ function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {
   return { key, value: { start: valueStart, end: i } };
 }
 
-function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[]): boolean {
+function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[], isEncoded: boolean): boolean {
+  if (isEncoded) {
+    const keys = keyTexts(bytes, tags).map((key) => decodedName(unescapeTag(key)));
+    return new Set(keys).size < tags.length;
+  }
   let before = "";
   for (const [place, { key }] of tags.entries()) {
     const text = textAt(bytes, key.start, key.end);
@@ -218,7 +232,7 @@ function scanFields(bytes: Buffer, start: number, end: number): number | string 
     if (code === byte.quote && equals > commas) {
       isQuoted = !isQuoted;
     } else if (code === byte.equals && !isQuoted) {
-      equals++;
+      if (++equals > LINE_FIELDS_MAX) return `too many fields: expected at most ${LINE_FIELDS_MAX}`;
       const value = scanBareValue(bytes, i, end);
       if (typeof value === "string") return value;
       if (value > i) {
@@ -396,6 +410,12 @@ function scanTime(bytes: Buffer, start: number, end: number): Span | string {
 export function isBlank(bytes: Buffer, start: number, end: number): boolean {
   for (let i = start; i < end; i++) if (bytes[i] !== byte.space) return false;
   return true;
+}
+
+/** The name of a line's measurement, binary. */
+export function measurementOf(bytes: Buffer, { measurement, isEncoded }: LineParts): string {
+  const name = unescapeName(textAt(bytes, measurement.start, measurement.end));
+  return isEncoded ? decodedName(name) : name;
 }
 
 /** Bytes as a binary string. */

@@ -38,6 +38,10 @@ import type { Tag } from "../index/series-tags.ts";
 import { textOf } from "../index/series-tags.ts";
 import { lessonOf } from "./known-lines.ts";
 import type { Lesson } from "./known-lines.ts";
+import { measurementOf } from "./line-scan.ts";
+import { decodedName } from "./series-key.ts";
+import { beyondRetention } from "./write-report.ts";
+import { FIELDS_MAX } from "../catalog/catalog.ts";
 
 /** Where a slice of a body ends: what comes first. */
 export interface SliceLimits {
@@ -75,6 +79,8 @@ export class LineWriter implements NewKeys {
   /** "": what is remembered is void. */
   #generation = "";
   #groups = 0;
+  /** How often a shard group got a field. */
+  #entered = 0;
   /** Of the slice that is being read. */
   #slice: OpenSlice | undefined;
   /** First seconds of the shard groups that were made for lines of this slice. */
@@ -158,17 +164,22 @@ export class LineWriter implements NewKeys {
       const reason = typeof parts === "string" ? parts : String(time);
       const text = line.toString("utf8");
       report.fault(text, foreign ?? withCause(text, reason));
+      report.noteLine({ start, end }, reason);
       return next + 1;
     }
     report.read++;
     if (source.oldest !== undefined && isBefore(time, source.oldest)) {
       report.dropBeyondRetention();
+      report.noteLine({ start, end }, beyondRetention);
       return next + 1;
     }
+    const entered = this.#entered;
     const reason = this.#add(slice, parts, time);
+    if (this.#entered > entered) report.definingLines?.push(line);
     if (reason !== undefined) {
       batch.dropRow();
       report.drop(reason);
+      report.noteLine({ start, end }, reason);
     }
     return next + 1;
   }
@@ -177,7 +188,7 @@ export class LineWriter implements NewKeys {
   #add(slice: OpenSlice, parts: LineParts, time: PointTime): string | undefined {
     const { source, batch } = slice;
     const { bytes } = source;
-    const name = unescapeName(textAt(bytes, parts.measurement.start, parts.measurement.end));
+    const name = measurementOf(bytes, parts);
     const tags = tagsOf(bytes, parts);
     if (tags.some(([key]) => key === timeName)) {
       return `invalid tag key: input tag "time" on measurement "${textOf(name)}" is invalid`;
@@ -189,6 +200,9 @@ export class LineWriter implements NewKeys {
     const shape = this.#shapeOf(slice, textOf(name));
     const group = this.#groupOf(slice, shape, time.seconds);
     // Before any is made: a point that is refused makes no fields.
+    if (exceedsFields(shape.measurement, fields)) {
+      return `too many fields: measurement "${textOf(name)}" can have at most ${FIELDS_MAX}`;
+    }
     for (const field of fields) {
       const known = group.find(field.raw) ?? formIn(shape, group, field.raw);
       if (!takes(known, field)) return this.#refusal(slice, { shape, group, field }, known);
@@ -266,6 +280,7 @@ export class LineWriter implements NewKeys {
     }
     if (!group.ids.has(form.id)) {
       group.ids.add(form.id);
+      this.#entered++;
       this.#changed.set(group, measurement);
       tx.onUndone(() => (this.#generation = ""));
     }
@@ -346,6 +361,15 @@ function formIn(
   return forms.find(({ id, isSet }) => isSet === true || group.ids.has(id));
 }
 
+function exceedsFields(measurement: Measurement, fields: readonly LineField[]): boolean {
+  const room = FIELDS_MAX - measurement.fields.length;
+  if (fields.length <= room) return false;
+  const isNew = ({ raw }: LineField): boolean => {
+    return measurement.field(textOf(unescapeName(raw))) === undefined;
+  };
+  return fields.filter(isNew).length > room;
+}
+
 /** Whether a field takes the value: one of floats takes integers, too. */
 function takes(known: Form | undefined, { type }: LineField): boolean {
   if (known === undefined || known.type === type) return true;
@@ -372,11 +396,12 @@ function typeOf(value: LineField["value"]): FieldType {
 }
 
 /** Binary keys and values. */
-function tagsOf(bytes: Buffer, { tags }: LineParts): Tag[] {
-  return tags.map(({ key, value }) => [
-    unescapeTag(textAt(bytes, key.start, key.end)),
-    unescapeTag(textAt(bytes, value.start, value.end)),
-  ]);
+function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
+  const nameAt = ({ start, end }: Span): string => {
+    const name = unescapeTag(textAt(bytes, start, end));
+    return isEncoded ? decodedName(name) : name;
+  };
+  return tags.map(({ key, value }) => [nameAt(key), nameAt(value)]);
 }
 
 /** The fields that a point can have: "time" is left out. */

@@ -5,6 +5,18 @@ const FAULT_BYTES_MAX = 1024 * 1024;
 /** Characters of a line in a fault. */
 const LINE_SHOWN_MAX = 10_000;
 
+/** Refused lines whose places are kept. */
+const LINES_NOTED_MAX = 1000;
+
+export const beyondRetention = "points beyond retention policy";
+
+/** Positions in the bytes of a write, after plainLines(). */
+export interface RefusedLine {
+  readonly start: number;
+  readonly end: number;
+  readonly reason: string;
+}
+
 export interface TornField {
   /** Names the field, its measurement and the types. */
   readonly detail: string;
@@ -26,12 +38,21 @@ export class WriteReport {
    * the other points are dropped, unless who writes wants none of them then.
    */
   torn: TornField | undefined;
+  /** The first lines that were not stored, in their order. */
+  readonly refusedLines: RefusedLine[] = [];
+  /** If set, it receives the lines that give a shard group a new field. */
+  definingLines: Buffer[] | undefined;
   readonly #faults: string[] = [];
   #faultBytes = 0;
   #untold = 0;
   #reason: string | undefined;
   #dropped = 0;
   #beyondRetention = 0;
+
+  /** Remembers where a line is that fault() or a drop has counted. */
+  noteLine({ start, end }: Omit<RefusedLine, "reason">, reason: string): void {
+    if (this.refusedLines.length < LINES_NOTED_MAX) this.refusedLines.push({ start, end, reason });
+  }
 
   /** A line that cannot be read. */
   fault(line: string, reason: string): void {
@@ -67,7 +88,7 @@ export class WriteReport {
   get message(): string | undefined {
     if (this.#reason !== undefined) return partial(this.#reason, this.#dropped);
     if (this.#beyondRetention > 0) {
-      return partial("points beyond retention policy", this.#beyondRetention);
+      return partial(beyondRetention, this.#beyondRetention);
     }
     if (this.#faults.length === 0) return undefined;
     const more = this.#untold === 0 ? [] : [`and ${this.#untold} more lines`];

@@ -13,12 +13,17 @@ import type { WriteSender } from "../../../engine/series/spread/passed-writes.ts
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
+import type { DroppedSamples } from "./drop-tally.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";
 
 /** Longest body, as it is sent. */
 export const INFLUX_BODY_BYTES_MAX = 25_000_000;
+
+/** A process that passes writes on to the meta shard learns only the message. */
+export type WriteOutcome = Pick<WriteReport, "message"> &
+  Partial<Pick<WriteReport, "stored" | "dropped" | "unreadable" | "refusedLines">>;
 
 /** What the routes work on. */
 export interface InfluxBackend {
@@ -27,10 +32,12 @@ export interface InfluxBackend {
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
   >;
   readonly writes: {
-    write(request: WriteLines, sender: WriteSender): Promise<Pick<WriteReport, "message">>;
+    write(request: WriteLines, sender: WriteSender): Promise<WriteOutcome>;
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<RequestTracker, "count" | "watch">;
+  /** Logs and counts what Prometheus and OpenTelemetry sent and was not stored. */
+  readonly onDropped?: ((dropped: DroppedSamples) => void) | undefined;
   /** Absent: nothing is limited. */
   readonly limits?: Limits | undefined;
   /** Streaming queries, and their clock. */

@@ -4,7 +4,8 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import { linesOfJson } from "./json-points.ts";
 
 function lines(content: unknown, precision = ""): string {
-  return linesOfJson(Buffer.from(JSON.stringify(content)), precision);
+  const steps = linesOfJson(Buffer.from(JSON.stringify(content)), precision);
+  return [...steps].filter((line) => line !== undefined).join("\n");
 }
 
 test("linesOfJson makes a line of each row of a series", () => {
@@ -31,5 +32,16 @@ test("linesOfJson refuses other bodies", () => {
   ];
   for (const body of refused) assert.throws(() => lines(body), hasCode("INVALID_ARGUMENT"));
   assert.throws(() => lines([], "h"), /time precision h/);
-  assert.throws(() => linesOfJson(Buffer.from("{"), ""), /must be JSON: it ends too early/);
+  assert.throws(() => [...linesOfJson(Buffer.from("{"), "")], /must be JSON: it ends too early/);
+});
+
+test("linesOfJson() reads a large body in steps, with its members in any order", () => {
+  const points = Array.from({ length: 30_000 }, (_, i) => [i, "],["]);
+  const body = Buffer.from(JSON.stringify([{ points, columns: ["time", "s"], name: "m" }]));
+  const steps = [...linesOfJson(body, "u")];
+  const found = steps.filter((line) => line !== undefined);
+  assert.deepEqual([found.length, found.at(-1)], [30_000, 'm s="],[" 29999000']);
+  assert.ok(steps.length - found.length > 30);
+  const wide = [{ name: "m", columns: ["a"], points: [Array.from({ length: 200_000 }, () => 0)] }];
+  assert.throws(() => lines(wide), hasCode("TOO_LARGE"));
 });

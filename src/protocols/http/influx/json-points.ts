@@ -6,20 +6,20 @@
  * Every column is a field, "time" the time, null no value. `sequence_number` is left out: points of
  * one time are one point here. Numbers are floats.
  */
-import * as z from "zod";
+import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
 import { plainJson } from "../../../base/plain-json.ts";
-import type { Point, PointValue } from "../../../engine/series/results/point-lines.ts";
-import { linesOfPoints } from "../../../engine/series/results/point-lines.ts";
+import { plainBytes } from "../../../base/plain-text.ts";
+import { checkedName, fieldKey, valueText } from "../../../engine/series/results/point-lines.ts";
+import { seriesKey } from "../../../models/series/lines/series-key.ts";
+import type { LineSteps } from "./convert-lines.ts";
+import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
+import type { JsonPart } from "./json-parts.ts";
 
-const Body = z.array(
-  z.object({
-    name: z.string(),
-    columns: z.array(z.string()),
-    points: z.array(z.array(z.union([z.number(), z.string(), z.boolean(), z.null()]))),
-  }),
-);
-type Series = z.infer<typeof Body>[number];
+/** A body up to this size is checked as a whole, for errors with line and column. */
+const SMALL_BYTES = 64 * 1024;
+/** Rows are parsed in pieces of this size. */
+const PIECE_BYTES = 16 * 1024;
 
 /** Nanoseconds of what `time_precision` may say. */
 const units: ReadonlyMap<string, bigint> = new Map([
@@ -36,39 +36,75 @@ export function legacyUnit(precision: string): bigint {
   throw refused(`Unknown time precision ${precision.slice(0, 100)}: expected s, ms or u`);
 }
 
-/** The lines of a body. Throws INVALID_ARGUMENT. */
-export function linesOfJson(body: Buffer, precision: string): string {
+/** The lines of a body. Throws INVALID_ARGUMENT at the first fault, or TOO_LARGE. */
+export function* linesOfJson(body: Buffer, precision: string): LineSteps {
   const unit = legacyUnit(precision);
-  const points: Point[] = [];
-  for (const series of parse(body)) points.push(...pointsOf(series, unit));
-  return linesOfPoints(points);
-}
-
-function parse(body: Buffer): readonly Series[] {
-  const parsed = Body.safeParse(plainJson(body, "Body"));
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw refused(`Invalid body at ${issue?.path.join(".")}: ${issue?.message}`);
-}
-
-function pointsOf({ name, columns, points }: Series, unit: bigint): Point[] {
-  const found: Point[] = [];
-  for (const row of points) {
-    if (row.length !== columns.length) {
-      throw refused(`Invalid point of ${name}: expected ${columns.length} values`);
-    }
-    const fields: Record<string, PointValue> = {};
-    let time: bigint | undefined;
-    for (const [at, column] of columns.entries()) {
-      const value = row[at];
-      if (value === null || value === undefined || column === "sequence_number") continue;
-      if (column === "time") time = timeOf(value, unit);
-      else fields[column] = value;
-    }
-    if (Object.keys(fields).length === 0) continue;
-    found.push({ measurement: name, fields, ...(time === undefined ? {} : { time }) });
+  const bytes = plainBytes(body);
+  if (bytes.length <= SMALL_BYTES) plainJson(bytes, "Body");
+  else if (!isUtf8(bytes)) throw refused("Body must be UTF-8");
+  let place = 0;
+  for (const series of jsonItems(bytes, "Body")) {
+    if (series === undefined) yield;
+    else yield* linesOfSeries(series.bytes, `Series ${place++}`, unit);
   }
-  return found;
+}
+
+function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineSteps {
+  const members = new Map<string, JsonPart>();
+  for (const member of jsonMembers(bytes, what)) {
+    if (member && ["name", "columns", "points"].includes(member[0])) members.set(...member);
+    yield;
+  }
+  const [name, columns] = ["name", "columns"].map((key) => {
+    const part = members.get(key);
+    return part && parseJsonPart(part, `${what}: ${key}`);
+  });
+  const points = members.get("points");
+  if (typeof name !== "string" || !isTexts(columns) || points === undefined) {
+    throw refused(`${what} is invalid: expected a name, columns that are strings, and points`);
+  }
+  const lineOf = rowFormat(name, columns, unit);
+  for (const piece of jsonItems(points.bytes, `${what}: points`, PIECE_BYTES)) {
+    const rows = piece && parseJsonPart(piece, `${what}: a point`, (text) => `[${text}]`);
+    for (const row of (rows ?? []) as readonly unknown[]) {
+      const line = lineOf(row);
+      if (line !== undefined) yield line;
+    }
+    yield;
+  }
+}
+
+function isTexts(value: unknown): value is readonly string[] {
+  return Array.isArray(value) && value.every((each) => typeof each === "string");
+}
+
+/** Returns what makes the line of a row; a row without a value has none. */
+function rowFormat(name: string, columns: readonly string[], unit: bigint) {
+  const shown = name.slice(0, 100);
+  const keys: string[] = [];
+  let series: string | undefined;
+  return (row: unknown): string | undefined => {
+    if (!Array.isArray(row) || row.length !== columns.length) {
+      throw refused(`Invalid point of ${shown}: expected ${columns.length} values`);
+    }
+    let [fields, time] = ["", ""];
+    for (const [at, column] of columns.entries()) {
+      const value: unknown = row[at];
+      if (value === null) continue;
+      if (typeof value !== "number" && typeof value !== "string" && typeof value !== "boolean") {
+        const expected = "expected a number, string, boolean or null";
+        throw refused(`Invalid value of ${column.slice(0, 100)} in ${shown}: ${expected}`);
+      }
+      if (column === "time") time = ` ${timeOf(value, unit)}`;
+      else if (column !== "sequence_number") {
+        keys[at] ??= fieldKey(column);
+        fields += `${fields === "" ? " " : ","}${keys[at]}=${valueText(column, value)}`;
+      }
+    }
+    if (fields === "") return undefined;
+    series ??= seriesKey(checkedName("measurement", name), []);
+    return series + fields + time;
+  };
 }
 
 function timeOf(value: number | string | boolean, unit: bigint): bigint {

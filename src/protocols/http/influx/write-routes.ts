@@ -10,9 +10,9 @@ import { productVersion } from "../../../base/product-version.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { linesOfJson } from "./json-points.ts";
 import { influxError, influxVersion } from "./influx-route.ts";
-
-/** Longest body after it was unpacked. */
-const UNPACKED_BYTES_MAX = 100_000_000;
+import { convertLines, LINES_BYTES_MAX } from "./convert-lines.ts";
+import type { LineSteps } from "./convert-lines.ts";
+import { storeLines } from "./store-lines.ts";
 
 const consistencies: ReadonlySet<string> = new Set(["", "any", "one", "quorum", "all"]);
 const precisionsV2: ReadonlyMap<string, string> = new Map([
@@ -83,7 +83,7 @@ const writeJson: InfluxRoute = {
     const { params, query } = request;
     const target = { database: params["db"] ?? "", policy: "", precision: "n" };
     const unit = query.get("time_precision") ?? "";
-    const read = (body: Buffer): Buffer => Buffer.from(linesOfJson(body, unit));
+    const read = (body: Buffer): LineSteps => linesOfJson(body, unit);
     const answer = await writeTo(target, request, { ...backend, read });
     return answer.status === 204 ? { status: 200 } : answer;
   },
@@ -93,7 +93,7 @@ const writeJson: InfluxRoute = {
 async function writeTo(
   target: WriteTarget,
   request: InfluxRequest,
-  { read, ...backend }: InfluxBackend & { readonly read?: (body: Buffer) => Buffer },
+  { read, ...backend }: InfluxBackend & { readonly read?: (body: Buffer) => LineSteps },
 ): Promise<InfluxAnswer> {
   const consistency = request.query.get("consistency") ?? "";
   if (!consistencies.has(consistency.toLowerCase())) {
@@ -101,29 +101,26 @@ async function writeTo(
   }
   const body = await unpacked(request);
   if (!Buffer.isBuffer(body)) return body;
-  return writeLines({ ...target, lines: read === undefined ? body : read(body) }, request, backend);
+  const lines = read === undefined ? body : await convertLines(read(body), request.signal);
+  return writeLines({ ...target, lines }, request, backend);
 }
 
-export async function writeLines(
+async function writeLines(
   target: WriteTarget & { readonly lines: Buffer },
   request: InfluxRequest,
-  { writes, access, limits }: InfluxBackend,
+  backend: InfluxBackend,
 ): Promise<InfluxAnswer> {
-  const { database, lines } = target;
-  const { caller, client } = request;
-  access.authorizeWrite(caller, { database, lines, client });
-  if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
   try {
     const wanted = { ...target, isStrict: true, isUnordered: true };
-    const { message } = await writes.write(wanted, { caller, client });
+    const { message } = await storeLines(wanted, request, backend);
     return message === undefined ? noContent : influxError(400, message);
   } catch (error) {
-    return writeError(error, database);
+    return writeError(error, target.database);
   }
 }
 
 /** Telegraf matches on these texts, and on status 500 for an unknown policy. */
-function writeError(error: unknown, database: string): InfluxAnswer {
+export function writeError(error: unknown, database: string): InfluxAnswer {
   if (isCronosError(error, "INVALID_ARGUMENT") && typeof error.details["detail"] === "string") {
     return { ...influxError(400, error.message), detail: error.details["detail"] };
   }
@@ -144,7 +141,7 @@ export async function unpacked({ body, headers }: InfluxRequest): Promise<Buffer
   if (!isPacked && encoding === "identity") return body;
   if (!isPacked) return influxError(415, `Content-Encoding must be gzip: got ${encoding}`);
   try {
-    return await unpack(body, { maxOutputLength: UNPACKED_BYTES_MAX });
+    return await unpack(body, { maxOutputLength: LINES_BYTES_MAX });
   } catch (error) {
     const code = systemCode(error);
     if (code === "ERR_BUFFER_TOO_LARGE") return influxError(413, "Request Entity Too Large");

@@ -24,17 +24,6 @@ export interface TimeSeries {
   readonly samples: readonly Sample[];
 }
 
-/** A series of a request to write; native histograms are only counted. */
-export interface WrittenSeries extends TimeSeries {
-  readonly histograms: readonly Uint8Array[];
-}
-
-/** The same in requests of version 2 (io.prometheus.write.v2.Request): labels are references. */
-export interface SymbolSeries extends Omit<WrittenSeries, "labels"> {
-  /** Places in the list of texts, two for each label. */
-  readonly labelsRefs: readonly number[];
-}
-
 /** `type` is the place of the operator in =, !=, =~, !~. */
 export interface Matcher extends Label {
   readonly type: number;
@@ -53,16 +42,6 @@ const fieldsOfMessages = {
   Label: { name: one("string", 1), value: one("string", 2) },
   Sample: { value: one("double", 1), timestamp: one("int64", 2) },
   TimeSeries: { labels: many("Label", 1), samples: many("Sample", 2) },
-  WrittenSeries: {
-    labels: many("Label", 1),
-    samples: many("Sample", 2),
-    histograms: many("bytes", 4),
-  },
-  SymbolSeries: {
-    labelsRefs: many("uint32", 1),
-    samples: many("Sample", 2),
-    histograms: many("bytes", 3),
-  },
   WriteRequest: { timeseries: many("TimeSeries", 1) },
   Matcher: { type: one("int32", 1), name: one("string", 2), value: one("string", 3) },
   Query: { from: one("int64", 1), to: one("int64", 2), matchers: many("Matcher", 3) },
@@ -80,8 +59,6 @@ function typeOf(name: string): protobuf.Type {
 }
 
 export const timeSeries = codecOf<TimeSeries>("TimeSeries");
-export const writtenSeries = codecOf<WrittenSeries>("WrittenSeries");
-export const symbolSeries = codecOf<SymbolSeries>("SymbolSeries");
 export const writeRequest = codecOf<{ readonly timeseries: readonly TimeSeries[] }>("WriteRequest");
 export const readRequest = codecOf<{ readonly queries: readonly Query[] }>("ReadRequest");
 export const readResponse = codecOf<{

@@ -91,7 +91,8 @@ test("markers of series that have ended are stored, and read again as they were"
 
 test("what is no request of Prometheus is refused", async () => {
   const { server, post } = await influxServer();
-  const long = { labels: [{ name: "a", value: "x".repeat(1_000_000) }], samples: [] };
+  const samples = [{ value: 1, timestamp: 1 }];
+  const long = { labels: [{ name: "a", value: "x".repeat(1_000_000) }], samples };
   const query = { from: 0, to: 0, matchers: [] };
   const one = packSnappy(readRequest.encode({ queries: [query] }));
   const two = packSnappy(readRequest.encode({ queries: [query, query] }));
@@ -99,7 +100,7 @@ test("what is no request of Prometheus is refused", async () => {
     ["write", Buffer.alloc(0), "database is required"],
     ["write?db=db", Buffer.from("zzzz"), "snappy: corrupt input"],
     ["write?db=db", packSnappy(Buffer.from([0x0a, 5])), "it ends inside a field"],
-    ["write?db=db", packSnappy(writeRequest.encode({ timeseries: [long] })), "of one series"],
+    ["write?db=db", packSnappy(writeRequest.encode({ timeseries: [long] })), "too long"],
     ["write?db=none", packSnappy(Buffer.alloc(0)), "database not found"],
     ["read?db=none", one, "database not found"],
     ["read?db=db", two, "one query at a time"],
@@ -108,5 +109,55 @@ test("what is no request of Prometheus is refused", async () => {
     const answer = await post(`/api/v1/prom/${path}`, body);
     assert.ok(/^4(?:0[04]|13)/.test(answer) && answer.includes(text), answer);
   }
+  await server.close();
+});
+
+test("any label is stored, read, copied and deleted", async () => {
+  const { server, post } = await influxServer();
+  const ask = (q: string, params: object = {}): Promise<string> => {
+    const query = new URLSearchParams({ db: "db", q, params: JSON.stringify(params) });
+    return post(`/query?${query.toString()}`, "");
+  };
+  for (const text of ["C:\\", "a\nb", "a\r\0", '#,= "\\ ', "__proto__", "é😀"]) {
+    const labels = [{ name: "__name__", value: text }, { name: `z${text}`, value: text }];
+    const timeseries = [{ labels, samples: [{ value: 1, timestamp: 1 }] }];
+    const body = packSnappy(writeRequest.encode({ timeseries }));
+    assert.equal(await post("/api/v1/prom/write?db=db", body), "204 ");
+    const names = { m: { identifier: text }, tag: { identifier: `z${text}` }, text };
+    assert.match(await ask("SELECT * INTO copy FROM $m GROUP BY *", names), /Z",1\]\]/);
+    assert.match(await ask("SELECT count(value) FROM copy WHERE $tag = $text", names), /Z",1\]\]/);
+    const matchers = labels.map((label) => ({ ...label, type: 0 }));
+    matchers.push({ type: 2, name: `z${text}`, value: ".+" });
+    const query = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
+    const url = "/api/v1/prom/read?db=db";
+    const read = await server.inject({ method: "POST", url, body: query });
+    const answer = readResponse.decode(unpackSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0));
+    assert.deepEqual(answer, { results: [{ timeseries }] });
+    await ask("DELETE WHERE $tag = $text", names);
+    assert.doesNotMatch(await ask("SHOW SERIES"), /series/);
+  }
+  await server.close();
+});
+
+test("a bad series refuses no other, and every loss is reported", async () => {
+  const { server, post, dropped } = await influxServer();
+  const series = (name: string, value: number, ...more: Buffer[]): Buffer => {
+    const [labels, samples] = [[...up, { name, value: "x" }], [{ value, timestamp: 1 }]];
+    return bytesField(1, Buffer.concat([timeSeries.encode({ labels, samples }), ...more]));
+  };
+  const foreign = bytesField(1, Buffer.concat([bytesField(1, "k"), bytesField(2, Buffer.of(255))]));
+  const body = Buffer.concat([
+    ...["", "job", "time", "good"].map((name) => series(name, 1)),
+    series("foreign", 1, foreign),
+    series("infinite", Infinity),
+    series("extras", 1, bytesField(3, ""), bytesField(4, "")),
+  ]);
+  assert.match(await post("/api/v1/prom/write?db=db", packSnappy(body)), /^400 .* dropped=5"/);
+  assert.match(await post("/query?db=db&q=SELECT+count(value)+FROM+up", ""), /Z",2\]\]/);
+  assert.match(await post("/api/v1/prom/write?db=none", packSnappy(body)), /^404/);
+  assert.deepEqual(
+    Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])),
+    { invalid: 3, refused: 1, not_finite: 1, exemplar: 1, native_histogram: 1, request: 1 },
+  );
   await server.close();
 });

@@ -3,10 +3,13 @@ import { CronosError } from "../../../../base/errors.ts";
 import { parseQuery } from "../../../../influxql/parse.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { influxError } from "../influx-route.ts";
-import { writeLines } from "../write-routes.ts";
+import { convertLines, eachInTurns } from "../convert-lines.ts";
+import { DropTally } from "../drop-tally.ts";
+import { storeLines } from "../store-lines.ts";
+import { writeError } from "../write-routes.ts";
 import { responseOf, selectsOf } from "./remote-read.ts";
-import type { WrittenSamples } from "./remote-write.ts";
-import { isVersion2, samplesOf } from "./remote-write.ts";
+import type { ReadSelect } from "./remote-read.ts";
+import { linesOfSamples, version2Marks } from "./remote-write.ts";
 import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
@@ -20,25 +23,54 @@ const write: InfluxRoute = {
   path: "/api/v1/prom/write",
   counts: "writes",
   async handle(request, backend) {
-    const { query, headers, body } = request;
-    const database = query.get("db") ?? "";
-    if (database === "") return influxError(400, "database is required");
-    const encoding = String(headers["content-encoding"] ?? "snappy");
-    if (encoding !== "snappy") {
-      return influxError(415, `Content-Encoding must be snappy: got ${encoding}`);
+    const database = request.query.get("db") ?? "";
+    const drops = new DropTally();
+    try {
+      const outcome = await writeSamples(request, backend, drops);
+      if (outcome.headers === undefined) drops.fail(outcome.error);
+      return outcome;
+    } catch (error) {
+      drops.fail(error);
+      return writeError(error, database);
+    } finally {
+      drops.report(backend, { protocol: "prometheus", database });
     }
-    const version = versionOf(String(headers["content-type"] ?? ""));
-    if (version === undefined) return influxError(415, unknownMessage);
-    const message = unpacked(body, WRITTEN_BYTES_MAX);
-    // Read as version 1 it is empty: its samples would be acknowledged and lost.
-    if (version === 1 && isVersion2(message)) return influxError(415, unnamedVersion2);
-    const written = samplesOf(message, version);
-    const lines = Buffer.from(written.lines);
-    const target = { database, policy: query.get("rp") ?? "", precision: "n", lines };
-    const outcome = await writeLines(target, request, backend);
-    return outcome.status === 204 ? told(written) : outcome;
   },
 };
+
+/** Losses that the sender can avoid. NaN and exemplars are in ordinary requests. */
+const refusals = ["invalid", "refused", "native_histogram"] as const;
+
+/** The answer has headers if the samples were read. */
+async function writeSamples(
+  request: InfluxRequest,
+  backend: InfluxBackend,
+  drops: DropTally,
+): Promise<InfluxAnswer> {
+  const { query, headers, body, signal } = request;
+  const database = query.get("db") ?? "";
+  if (database === "") return influxError(400, "database is required");
+  const encoding = String(headers["content-encoding"] ?? "snappy");
+  if (encoding !== "snappy") {
+    return influxError(415, `Content-Encoding must be snappy: got ${encoding}`);
+  }
+  const version = versionOf(String(headers["content-type"] ?? ""));
+  if (version === undefined) return influxError(415, unknownMessage);
+  const message = unpacked(body, WRITTEN_BYTES_MAX);
+  // Read as version 1 it is empty: its samples would be acknowledged and lost.
+  const marks: true[] = [];
+  if (version === 1) await eachInTurns(version2Marks(message), (mark) => marks.push(mark));
+  if (marks.length > 0) return influxError(415, unnamedVersion2);
+  const lines = await convertLines(linesOfSamples(message, version, drops), signal);
+  const target = { database, policy: query.get("rp") ?? "", precision: "ms", lines };
+  const outcome = await storeLines({ ...target, isUnordered: true }, request, backend);
+  drops.addOutcome(outcome);
+  const written = { headers: writtenHeaders(outcome.stored ?? 0) };
+  const dropped = drops.countOf(refusals);
+  if (dropped === 0) return { status: 204, ...written };
+  const error = `partial write: ${drops.examplesOf(refusals)} dropped=${dropped}`;
+  return { ...influxError(400, error), ...written };
+}
 
 const unknownMessage =
   "Content-Type must have no proto, prometheus.WriteRequest or io.prometheus.write.v2.Request";
@@ -52,17 +84,13 @@ function versionOf(type: string): 1 | 2 | undefined {
   return message === "io.prometheus.write.v2.Request" ? 2 : undefined;
 }
 
-/** Tells what is stored. Without these headers a client of version 2 takes it for nothing. */
-function told({ samples, histograms }: WrittenSamples): InfluxAnswer {
-  const counts = { samples, histograms: 0, exemplars: 0 };
-  const headers = Object.fromEntries(
-    Object.entries(counts).map(([what, count]) => {
+/** Without these headers a client of version 2 assumes that nothing was stored. */
+function writtenHeaders(samples: number): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries({ samples, histograms: 0, exemplars: 0 }).map(([what, count]) => {
       return [`x-prometheus-remote-write-${what}-written`, String(count)];
     }),
   );
-  if (histograms === 0) return { status: 204, headers };
-  const error = `partial write: native histograms cannot be stored dropped=${histograms}`;
-  return { ...influxError(400, error), headers };
 }
 
 const read: InfluxRoute = {
@@ -93,12 +121,12 @@ function unpacked(body: Buffer, bytesMax: number): Buffer {
 }
 
 function answer(
-  text: string,
+  { text, parameters }: ReadSelect,
   { caller, client, query, signal }: InfluxRequest,
   { access, queries }: InfluxBackend,
 ): Promise<Buffer> {
   const database = query.get("db") ?? "";
-  const statements = parseQuery(text);
+  const statements = parseQuery(text, parameters);
   access.authorizeQuery(caller, statements, { database, client });
   const policy = query.get("rp") ?? "";
   const asked = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };

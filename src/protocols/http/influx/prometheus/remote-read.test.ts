@@ -13,11 +13,12 @@ test("selectsOf() makes matchers conditions on tags", () => {
     { type: 1, name: "job", value: "it's" },
   ];
   const queries = [first, second].map((matchers) => ({ from: -5, to: 9, matchers }));
-  assert.deepEqual(selectsOf(readRequest.encode({ queries })), [
+  const texts = selectsOf(readRequest.encode({ queries })).map(({ text }) => text);
+  assert.deepEqual(texts, [
     'SELECT value, stale::boolean FROM "node load" WHERE time >= -5ms AND time <= 9ms AND ' +
-      "path::tag !~ /^(?:\\/a|b)$/ GROUP BY *",
+      "path::tag !~ /^(?s:\\/a|b)$/ GROUP BY *",
     "SELECT value, stale::boolean FROM /.*/ WHERE time >= -5ms AND time <= 9ms AND " +
-      "__name__::tag =~ /^(?:up.*)$/ AND job::tag != 'it\\'s' GROUP BY *",
+      "__name__::tag =~ /^(?s:up.*)$/ AND job::tag != 'it\\'s' GROUP BY *",
   ]);
 });
 

@@ -14,30 +14,55 @@ const nameLabel = "__name__";
 const operators = ["=", "!=", "=~", "!~"];
 const NS_PER_MS = 1_000_000n;
 
+export interface ReadSelect {
+  readonly text: string;
+  readonly parameters: Readonly<Record<string, unknown>>;
+}
+
+/** Returns a name, string or regular expression as it is written in the query. */
+type Literal = (kind: keyof typeof quoters, text: string) => string;
+
+const quoters = {
+  identifier: quoteName,
+  string: quoteString,
+  regex: (source: string): string => `/${source.replaceAll("/", "\\/")}/`,
+};
+
 /** The queries of a request as InfluxQL. Throws INVALID_ARGUMENT for what is no request. */
-export function selectsOf(request: Buffer): string[] {
+export function selectsOf(request: Buffer): ReadSelect[] {
   return readRequest.decode(request).queries.map(selectOf);
 }
 
-function selectOf({ from, to, matchers }: Query): string {
+function selectOf({ from, to, matchers }: Query): ReadSelect {
+  const parameters: Record<string, unknown> = {};
+  const literal: Literal = (kind, text) => {
+    // The text of a query cannot have these characters everywhere.
+    if (!/[\n\r\0]/.test(text)) return quoters[kind](text);
+    const name = `p${Object.keys(parameters).length}`;
+    parameters[name] = { [kind]: text };
+    return `$${name}`;
+  };
   const conditions = [`time >= ${from}ms`, `time <= ${to}ms`];
   let source = "/.*/";
   for (const matcher of matchers) {
-    if (matcher.name === nameLabel && matcher.type === 0) source = quoteName(matcher.value);
-    else conditions.push(conditionOn(matcher));
+    const isName = matcher.name === nameLabel && matcher.type === 0;
+    if (isName) source = literal("identifier", matcher.value);
+    else conditions.push(conditionOn(matcher, literal));
   }
-  return `SELECT value, stale::boolean FROM ${source} WHERE ${conditions.join(" AND ")} GROUP BY *`;
+  const where = conditions.join(" AND ");
+  const text = `SELECT value, stale::boolean FROM ${source} WHERE ${where} GROUP BY *`;
+  return { text, parameters };
 }
 
-/** Expressions of Prometheus are about the whole value. */
-function conditionOn({ type, name, value }: Matcher): string {
+/** Expressions of Prometheus are about the whole value, and their dot matches a newline. */
+function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
   const operator = operators[type];
   if (operator === undefined) {
     throw new CronosError("INVALID_ARGUMENT", `Invalid matcher type ${type}: expected 0 to 3`);
   }
   const isExpression = operator.includes("~");
-  const whole = `/^(?:${value.replaceAll("/", "\\/")})$/`;
-  return `${quoteName(name)}::tag ${operator} ${isExpression ? whole : quoteString(value)}`;
+  const operand = isExpression ? literal("regex", `^(?s:${value})$`) : literal("string", value);
+  return `${literal("identifier", name)}::tag ${operator} ${operand}`;
 }
 
 /**

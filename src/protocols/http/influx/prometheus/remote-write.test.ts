@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../../test/support/test-shard.ts";
 import { bytesField } from "../../../../base/protobuf.ts";
-import { symbolSeries, writeRequest, writtenSeries } from "./messages.ts";
-import { samplesOf } from "./remote-write.ts";
+import { convertLines } from "../convert-lines.ts";
+import { DropTally } from "../drop-tally.ts";
+import { timeSeries, writeRequest } from "./messages.ts";
+import { linesOfSamples } from "./remote-write.ts";
 
 function request(label: string, count: number): Buffer {
   const samples = Array.from({ length: count }, (_, i) => ({ value: i, timestamp: i }));
@@ -13,40 +15,39 @@ function request(label: string, count: number): Buffer {
 }
 
 /** A request of version 2 with one series. */
-function symbolic(symbols: readonly string[], labelsRefs: readonly number[]): Buffer {
-  const samples = [{ value: 1.5, timestamp: 2 }];
-  const series = symbolSeries.encode({ labelsRefs, samples, histograms: [] });
+function symbolic(symbols: readonly string[], references: readonly number[]): Buffer {
+  const sample = timeSeries.encode({ labels: [], samples: [{ value: 1.5, timestamp: 2 }] });
+  const series = Buffer.concat([bytesField(1, Uint8Array.from(references)), sample]);
   return Buffer.concat([bytesField(5, series), ...symbols.map((each) => bytesField(4, each))]);
 }
 
-test("samplesOf() makes a line of each sample", () => {
-  assert.deepEqual(samplesOf(request("up", 2), 1), {
-    lines: "up,__name__=up value=0 0\nup,__name__=up value=1 1000000",
-    samples: 2,
-    histograms: 0,
-  });
-  const histograms = [Buffer.from("x")];
-  const histogram = writtenSeries.encode({ labels: [], samples: [], histograms });
-  const counts = { lines: "", samples: 0, histograms: 1 };
-  assert.deepEqual(samplesOf(bytesField(1, histogram), 1), counts);
+async function read(bytes: Buffer, version: 1 | 2): Promise<readonly [string, number]> {
+  const drops = new DropTally();
+  const lines = await convertLines(linesOfSamples(bytes, version, drops));
+  return [lines.toString(), drops.countOf(["invalid", "native_histogram"])];
+}
+
+test("linesOfSamples() makes a line of each sample", async () => {
+  const lines = "up,__name__=up value=0 0\nup,__name__=up value=1 1\n";
+  assert.deepEqual(await read(request("up", 2), 1), [lines, 0]);
+  assert.deepEqual(await read(bytesField(1, bytesField(4, "x")), 1), ["", 1]);
 });
 
-test("samplesOf() finds the labels of version 2 in the list of texts", () => {
+test("linesOfSamples() finds the labels of version 2 in the list of texts", async () => {
   const texts = ["", "__name__", "up", "job", "a"];
-  const { lines } = samplesOf(symbolic(texts, [1, 2, 3, 4]), 2);
-  assert.equal(lines, "up,__name__=up,job=a value=1.5 2000000");
-  for (const references of [[1], [1, 5]]) {
-    assert.throws(() => samplesOf(symbolic(texts, references), 2), hasCode("INVALID_ARGUMENT"));
+  const line = "up,__name__=up,job=a value=1.5 2\n";
+  assert.deepEqual(await read(symbolic(texts, [1, 2, 3, 4]), 2), [line, 0]);
+  for (const references of [[1], [1, 5], [0, 1], [1, 2, 1, 3]]) {
+    assert.deepEqual(await read(symbolic(texts, references), 2), ["", 1]);
   }
   const long = symbolic(["x".repeat(100_000)], Array.from({ length: 1000 }, () => 0));
-  assert.throws(() => samplesOf(long, 2), hasCode("TOO_LARGE"));
-  const many = Buffer.alloc(600_003, bytesField(4, "x"));
-  assert.throws(() => samplesOf(many, 2), hasCode("TOO_LARGE"));
+  assert.deepEqual(await read(long, 2), ["", 1]);
+  const many = Buffer.alloc(3_000_003, bytesField(4, "x"));
+  await assert.rejects(read(many, 2), hasCode("TOO_LARGE"));
 });
 
-test("samplesOf() takes no memory for empty series, and refuses what would", () => {
-  assert.equal(samplesOf(Buffer.alloc(10_000_000, Buffer.from([0x0a, 0])), 1).lines, "");
-  const isTooLarge = hasCode("TOO_LARGE");
-  assert.throws(() => samplesOf(request("up", 100_000), 1), isTooLarge);
-  assert.throws(() => samplesOf(request("x".repeat(500_000), 100), 1), isTooLarge);
+test("linesOfSamples() takes no memory for empty series, and refuses what would", async () => {
+  assert.deepEqual(await read(Buffer.alloc(2_000_000, Buffer.from([0x0a, 0])), 1), ["", 0]);
+  assert.deepEqual(await read(request("x".repeat(500_000), 100), 1), ["", 100]);
+  await assert.rejects(read(request("x".repeat(30_000), 2000), 1), hasCode("TOO_LARGE"));
 });

@@ -1,111 +1,189 @@
 /**
  * What Prometheus writes, as 1.x stores it: the name of the metric is the measurement, labels are
- * tags (the name, too), the sample is the field `value`. Samples that are no number are left out,
- * but for markers of series that have ended: those are the field `stale`, which is true.
+ * tags (the name, too), the sample is the field `value`. The marker of a series that has ended is
+ * the field `stale`, which is true. Everything else is counted as dropped, series by series.
  *
  * Requests of version 2 have each text once, and labels are places in this list.
  */
-import { CronosError } from "../../../../base/errors.ts";
-import { ProtobufReader, wireBytes } from "../../../../base/protobuf.ts";
-import type { Point } from "../../../../engine/series/results/point-lines.ts";
-import { linesOfPoints } from "../../../../engine/series/results/point-lines.ts";
-import type { Label, WrittenSeries } from "./messages.ts";
-import { symbolSeries, writtenSeries } from "./messages.ts";
-import { staleSamples } from "./stale-marker.ts";
+import { isUtf8 } from "node:buffer";
+import { CronosError, isCronosError } from "../../../../base/errors.ts";
+import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
+import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
+import { seriesKey } from "../../../../models/series/lines/series-key.ts";
+import type { LineSteps } from "../convert-lines.ts";
+import type { DropTally } from "../drop-tally.ts";
+import { holdsMarker } from "./stale-marker.ts";
 
-/** Bytes of one series of a request: Prometheus sends a few samples of each. */
-const SERIES_BYTES_MAX = 1_000_000;
-/** Characters of all lines: each sample has the labels of its series again. */
-const LINES_MAX = 25_000_000;
 /** Texts of a request of version 2. */
-const SYMBOLS_MAX = 200_000;
+const SYMBOLS_MAX = 1_000_000;
+/** Fields that are read between two pauses. */
+const STEP_FIELDS = 256;
 
 const nameLabel = "__name__";
 const namelessMeasurement = "prom_metric_not_specified";
-/** The fields of a request that are a series, by version, and a text. */
-const seriesTags = { 1: (1 << 3) | wireBytes, 2: (5 << 3) | wireBytes } as const;
-const symbolTag = (4 << 3) | wireBytes;
 
-export interface WrittenSamples {
-  /** Line protocol. */
-  readonly lines: string;
-  readonly samples: number;
-  /** Native histograms, for which there are no lines. */
-  readonly histograms: number;
+const bytesTag = (field: number): number => (field << 3) | wireBytes;
+/** The fields of a request and of its series that differ between the versions. */
+const tagsOf = {
+  1: { series: bytesTag(1), exemplar: bytesTag(3), histogram: bytesTag(4) },
+  2: { series: bytesTag(5), exemplar: bytesTag(4), histogram: bytesTag(3) },
+} as const;
+const [labelTag, sampleTag, symbolTag] = [bytesTag(1), bytesTag(2), bytesTag(4)];
+const singleReferenceTag = (1 << 3) | wireVarint;
+
+interface Reading {
+  readonly version: 1 | 2;
+  /** Undefined: not UTF-8. */
+  readonly symbols: readonly (string | undefined)[];
+  readonly drops: DropTally;
 }
 
 /** Reads a request that was unpacked. Throws INVALID_ARGUMENT or TOO_LARGE. */
-export function samplesOf(request: Buffer, version: 1 | 2): WrittenSamples {
-  const symbols = version === 2 ? symbolsOf(request) : [];
-  const lines: string[] = [];
-  let [length, samples, histograms] = [0, 0, 0];
-  for (const bytes of fieldsOf(request, seriesTags[version])) {
-    if (bytes.length === 0) continue;
-    if (bytes.length > SERIES_BYTES_MAX) throw tooLarge("one series, in bytes", SERIES_BYTES_MAX);
-    const series = version === 2 ? withLabels(bytes, symbols) : writtenSeries.decode(bytes);
-    samples += series.samples.length;
-    histograms += series.histograms.length;
-    for (const point of pointsOf(series, staleSamples(bytes))) {
-      const line = linesOfPoints([point]);
-      length += line.length + 1;
-      if (length > LINES_MAX) throw tooLarge("samples with labels, in characters", LINES_MAX);
-      lines.push(line);
+export function* linesOfSamples(request: Buffer, version: 1 | 2, drops: DropTally): LineSteps {
+  const symbols: (string | undefined)[] = [];
+  for (const bytes of version === 2 ? fieldsOf(request, symbolTag) : []) {
+    if (bytes === undefined) yield;
+    else if (symbols.push(textOf(bytes)) > SYMBOLS_MAX) {
+      const text = `Request has too many symbols: expected at most ${SYMBOLS_MAX}`;
+      throw new CronosError("TOO_LARGE", text);
     }
   }
-  return { lines: lines.join("\n"), samples, histograms };
+  for (const bytes of fieldsOf(request, tagsOf[version].series)) {
+    if (bytes === undefined) yield;
+    else if (bytes.length > 0) yield* linesOfSeries(bytes, { version, symbols, drops });
+  }
 }
 
-/** Whether it has series of version 2. The versions have no field in common. */
-export function isVersion2(request: Buffer): boolean {
-  return fieldsOf(request, seriesTags[2]).next().done !== true;
+/** Yields true if it has series of version 2. The versions have no field in common. */
+export function* version2Marks(request: Buffer): Generator<true | undefined> {
+  for (const bytes of fieldsOf(request, tagsOf[2].series)) {
+    yield bytes && true;
+    if (bytes !== undefined) return;
+  }
 }
 
-function* fieldsOf(request: Buffer, wanted: number): Generator<Uint8Array> {
-  const reader = new ProtobufReader(request);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+/** Undefined is a place to pause. */
+function* fieldsOf(message: Uint8Array, wanted: number): Generator<Uint8Array | undefined> {
+  const reader = new ProtobufReader(message);
+  for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
     if (tag === wanted) yield reader.view();
     else reader.skip(tag);
+    if (seen % STEP_FIELDS === 0) yield;
   }
 }
 
-function symbolsOf(request: Buffer): string[] {
-  const symbols: string[] = [];
-  for (const { buffer, byteOffset, byteLength } of fieldsOf(request, symbolTag)) {
-    if (symbols.length === SYMBOLS_MAX) throw tooLarge("symbols", SYMBOLS_MAX);
-    symbols.push(Buffer.from(buffer, byteOffset, byteLength).toString("utf8"));
+function* linesOfSeries(bytes: Uint8Array, reading: Reading): LineSteps {
+  const { drops, version } = reading;
+  const labels = new Labels(reading);
+  const counts = { samples: 0, exemplars: 0, histograms: 0 };
+  const reader = new ProtobufReader(bytes);
+  for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
+    if (tag === sampleTag) counts.samples++;
+    else if (tag === tagsOf[version].exemplar) counts.exemplars++;
+    else if (tag === tagsOf[version].histogram) counts.histograms++;
+    if (tag === labelTag) labels.read(reader.view());
+    else if (tag === singleReferenceTag && version === 2) labels.refer(reader.varint());
+    else reader.skip(tag);
+    if (seen % STEP_FIELDS === 0) yield;
   }
-  return symbols;
-}
-
-function withLabels(bytes: Uint8Array, symbols: readonly string[]): WrittenSeries {
-  const { labelsRefs, ...series } = symbolSeries.decode(bytes);
-  let length = 0;
-  const symbol = (at: number | undefined): string => {
-    const text = symbols[at ?? -1];
-    if (text === undefined) {
-      const expected = `expected two numbers below ${symbols.length} for each label`;
-      throw new CronosError("INVALID_ARGUMENT", `Invalid labels_refs ${at ?? ""}: ${expected}`);
+  const key = labels.key();
+  const name = JSON.stringify(labels.metric.slice(0, 100));
+  drops.add("exemplar", `exemplars of ${name} are not stored`, counts.exemplars);
+  drops.add("native_histogram", `${name}: native histograms cannot be stored`, counts.histograms);
+  if (key === undefined) drops.add("invalid", `series ${name} ${labels.fault}`, counts.samples);
+  else {
+    for (const sample of fieldsOf(bytes, sampleTag)) {
+      const rest = sample && sampleText(sample, name, drops);
+      yield rest && `${key} ${rest}`;
     }
-    length += text.length;
-    if (length > SERIES_BYTES_MAX) throw tooLarge("labels of a series", SERIES_BYTES_MAX);
-    return text;
-  };
-  const labels: Label[] = [];
-  for (let at = 0; at < labelsRefs.length; at += 2) {
-    labels.push({ name: symbol(labelsRefs[at]), value: symbol(labelsRefs[at + 1]) });
   }
-  return { labels, ...series };
+  yield;
 }
 
-function tooLarge(what: string, most: number): CronosError {
-  return new CronosError("TOO_LARGE", `Request has too much of ${what}: expected at most ${most}`);
+/** The field and time of a line; undefined: the sample is dropped. */
+function sampleText(sample: Uint8Array, name: string, drops: DropTally): string | undefined {
+  const reader = new ProtobufReader(sample);
+  let [value, time] = [0, 0];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === ((2 << 3) | wireVarint)) time = reader.varint();
+    else reader.skip(tag);
+    if (tag === ((1 << 3) | wireFixed64)) value = bufferOf(sample).readDoubleLE(reader.at - 8);
+  }
+  if (Number.isFinite(value)) return `value=${Object.is(value, -0) ? "-0" : value} ${time}`;
+  if (holdsMarker(sample)) return `stale=true ${time}`;
+  drops.add("not_finite", `${name} has the value ${value}`);
+  return undefined;
 }
 
-function pointsOf({ labels, samples }: WrittenSeries, stale: ReadonlySet<number>): Point[] {
-  const tags = Object.fromEntries(labels.map(({ name, value }) => [name, value]));
-  const measurement = tags[nameLabel] ?? namelessMeasurement;
-  return samples.flatMap(({ value, timestamp: time }, place): Point[] => {
-    if (stale.has(place)) return [{ measurement, tags, fields: { stale: true }, time }];
-    return Number.isFinite(value) ? [{ measurement, tags, fields: { value }, time }] : [];
-  });
+/** The labels of one series, or the first thing that is wrong with them. */
+class Labels {
+  fault: string | undefined;
+  readonly #reading: Reading;
+  readonly #values = new Map<string, string>();
+  #length = 0;
+  /** Version 2: the reference to a name, until that to its value comes. */
+  #open: number | undefined;
+
+  constructor(reading: Reading) {
+    this.#reading = reading;
+  }
+
+  get metric(): string {
+    return this.#values.get(nameLabel) || namelessMeasurement;
+  }
+
+  /** Takes a label of version 1, or packed references of version 2. */
+  read(bytes: Uint8Array): void {
+    const reader = new ProtobufReader(bytes);
+    try {
+      if (this.#reading.version === 2) {
+        while (reader.at < reader.end && this.fault === undefined) this.refer(reader.varint());
+        return;
+      }
+      const texts: (string | undefined)[] = ["", ""];
+      for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+        if (tag !== bytesTag(1) && tag !== bytesTag(2)) reader.skip(tag);
+        else texts[(tag >> 3) - 1] = textOf(reader.view());
+      }
+      this.#add(texts[0], texts[1]);
+    } catch (error) {
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      this.fault ??= `has a malformed label: ${error.message}`;
+    }
+  }
+
+  refer(place: number): void {
+    const { symbols } = this.#reading;
+    if (place < 0 || place >= symbols.length) {
+      this.fault ??= `has labels_refs ${place}: expected a number below ${symbols.length}`;
+    }
+    if (this.#open !== undefined) this.#add(symbols[this.#open], symbols[place]);
+    this.#open = this.#open === undefined ? place : undefined;
+  }
+
+  /** The start of its lines; undefined: see `fault`. */
+  key(): string | undefined {
+    if (this.#open !== undefined) this.fault ??= "has an odd number of labels_refs";
+    return this.fault === undefined ? seriesKey(this.metric, [...this.#values]) : undefined;
+  }
+
+  #add(name: string | undefined, value: string | undefined): void {
+    if (this.fault !== undefined) return;
+    if (name === undefined || value === undefined) this.fault = "has a label that is not UTF-8";
+    else if (name === "") this.fault = "has a label without a name";
+    else if ((this.#values.get(name) ?? value) !== value) {
+      this.fault = `has the label ${JSON.stringify(name.slice(0, 100))} twice`;
+    } else if ((this.#length += name.length + value.length + 2) > KEY_BYTES_MAX) {
+      this.fault = `has labels that are too long: expected at most ${KEY_BYTES_MAX} bytes`;
+    } else this.#values.set(name, value);
+  }
+}
+
+function textOf(bytes: Uint8Array): string | undefined {
+  const text = bufferOf(bytes).toString("utf8");
+  return text.includes("\ufffd") && !isUtf8(bytes) ? undefined : text;
+}
+
+function bufferOf(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -2,33 +2,12 @@
  * Prometheus' staleness markers: the last sample of a series that has ended is a certain NaN. They
  * are read and written as bytes, because NaNs in JavaScript may lose what tells them apart.
  */
-import {
-  bytesField,
-  ProtobufReader,
-  varintSize,
-  wireBytes,
-  wireVarint,
-  writeVarint,
-} from "../../../../base/protobuf.ts";
+import { bytesField, varintSize, wireVarint, writeVarint } from "../../../../base/protobuf.ts";
 
 /** Field 1 of a Sample with the NaN 0x7ff0000000000002. */
 const staleValue = Buffer.from([0x09, 0x02, 0, 0, 0, 0, 0, 0xf0, 0x7f]);
 const samplesField = 2;
 const timestampTag = (2 << 3) | wireVarint;
-
-/** The places of markers among the samples of an encoded TimeSeries. */
-export function staleSamples(series: Uint8Array): ReadonlySet<number> {
-  const places = new Set<number>();
-  if (!holdsMarker(series)) return places;
-  const reader = new ProtobufReader(series);
-  let place = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag !== ((samplesField << 3) | wireBytes)) reader.skip(tag);
-    else if (holdsMarker(reader.view())) places.add(place++);
-    else place++;
-  }
-  return places;
-}
 
 /** A marker as a part of an encoded TimeSeries; `timestamp`: Unix ms. */
 export function staleSample(timestamp: number): Buffer {
@@ -37,6 +16,7 @@ export function staleSample(timestamp: number): Buffer {
   return bytesField(samplesField, Buffer.concat([staleValue, time]));
 }
 
-function holdsMarker(bytes: Uint8Array): boolean {
+/** Whether an encoded Sample is a marker. */
+export function holdsMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(staleValue);
 }

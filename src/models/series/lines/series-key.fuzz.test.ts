@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
+import { binaryOf } from "../index/series-tags.ts";
+import { measurementsOfLines } from "./line-measurements.ts";
+import { seriesKey } from "./series-key.ts";
+
+const unit = fc.constantFrom(...'\\\\\\  ,="#%\n\r\t\0\ufeffa5Cé'.split(""), "😀");
+const name = fc.string({ unit, minLength: 1, maxLength: 4 });
+const tagsOf = fc.uniqueArray(fc.tuple(name, name), { selector: ([key]) => key, maxLength: 2 });
+
+test("seriesKey() carries any names to the index, and leaves other lines intact", async () => {
+  const { writes, models, shard } = await openQueryFixture();
+  const { catalog, index } = models;
+  await fc.assert(
+    fc.asyncProperty(name, tagsOf, async (measurement, tags) => {
+      const key = seriesKey(measurement, tags);
+      const lines = Buffer.from(`${key} s="a\nb" 1\n${key} s="c" 2\n${key} s="d" 3`);
+      assert.deepEqual([...measurementsOfLines(lines)], [measurement]);
+      const { stored, message } = await writes.write({ database: "db", lines });
+      assert.deepEqual([stored, message], [3, undefined]);
+      const { id = -1 } = catalog.measurement(catalog.needDatabase("db"), measurement) ?? {};
+      const binary = tags.map(([tag, value]) => [binaryOf(tag), binaryOf(value)] as const);
+      assert.equal(typeof index.look(shard.tip, id, binary), "number");
+    }),
+    { numRuns: 500 },
+  );
+});

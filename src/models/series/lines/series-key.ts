@@ -1,0 +1,57 @@
+/**
+ * The measurement and tags of a line. The escapes of line protocol cannot express every name, such
+ * as one with a newline or a trailing backslash. Such a key is *encoded*: it starts with `,%`, a
+ * syntax error in InfluxDB, and has %00 to %7F for ASCII characters:
+ *
+ *   ,%disk,path=C:%5C used=1
+ */
+
+export const encodedKeyMark = ",%";
+
+type Tags = readonly (readonly [key: string, value: string])[];
+
+const unusual = /[\\\n\r\0]/;
+
+/** The start of a line. Names are not empty; tags with an empty value are left out. */
+export function seriesKey(measurement: string, tags: Tags): string {
+  const isEncoded = needsEncoding(measurement, tags);
+  let key = isEncoded ? encodedKeyMark + encoded(measurement) : escaped(measurement, /[, ]/g);
+  for (const [name, value] of tags) {
+    if (value === "") continue;
+    key += isEncoded
+      ? `,${encoded(name)}=${encoded(value)}`
+      : `,${escaped(name, /[,= ]/g)}=${escaped(value, /[,= ]/g)}`;
+  }
+  return key;
+}
+
+/** A name of an encoded key, as text or binary. */
+export function decodedName(name: string): string {
+  return name.replaceAll(/%[0-7][\dA-F]/gi, (code) => {
+    return String.fromCharCode(Number.parseInt(code.slice(1), 16));
+  });
+}
+
+function needsEncoding(measurement: string, tags: Tags): boolean {
+  // It would be a comment, or lose its first character or a backslash.
+  if (/^[#\t\ufeff]|\\["=]/.test(measurement)) return true;
+  const isUnusual = ([name, value]: Tags[number]): boolean => {
+    return unusual.test(name) || unusual.test(value);
+  };
+  if (!unusual.test(measurement) && !tags.some(isUnusual)) return false;
+  const names = [measurement, ...tags.flat()];
+  const has = (pattern: RegExp): boolean => names.some((name) => pattern.test(name));
+  // After a backslash and a space, the search for the line's end takes signs for those of fields.
+  return has(/[\n\r\0]|\\$/) || (has(/\\ /) && (tags.length > 0 || has(/[,="]/)));
+}
+
+/** Nearly all names need no escapes, and to search is much faster than to replace nothing. */
+function escaped(name: string, special: RegExp): string {
+  return name.search(special) < 0 ? name : name.replaceAll(special, "\\$&");
+}
+
+function encoded(name: string): string {
+  return name.replaceAll(/[%\\,=" \t\n\r\0]/g, (char) => {
+    return `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
+  });
+}

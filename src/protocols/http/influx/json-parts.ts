@@ -1,0 +1,138 @@
+/**
+ * Splits a JSON array or object into its parts without parsing them, so that a large body is
+ * parsed piece by piece. The generators yield undefined where their caller may pause.
+ */
+import { CronosError } from "../../../base/errors.ts";
+
+/** Bytes that are scanned between two pauses. */
+const STEP_BYTES = 64 * 1024;
+/** Commas and brackets in what is parsed at once: some tens of milliseconds. */
+const VALUES_MAX = 140_000;
+
+const [QUOTE, COMMA, COLON, BACKSLASH] = [0x22, 0x2c, 0x3a, 0x5c];
+const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+
+export interface JsonPart {
+  readonly bytes: Buffer;
+  /** Its commas and opening brackets: what parsing it costs. */
+  readonly weight: number;
+}
+
+type Parts<T> = Generator<T | undefined, void, undefined>;
+
+/** The items of an array. With `bytesMin`, a part has several items with their commas. */
+export function jsonItems(bytes: Buffer, what: string, bytesMin = 0): Parts<JsonPart> {
+  return split(trimmed(bytes), { what, open: OPEN_ARRAY, bytesMin });
+}
+
+/** The names and values of an object. */
+export function* jsonMembers(bytes: Buffer, what: string): Parts<readonly [string, JsonPart]> {
+  for (const part of split(trimmed(bytes), { what, open: OPEN_OBJECT, bytesMin: 0 })) {
+    if (part === undefined) {
+      yield;
+      continue;
+    }
+    const nameEnd = part.bytes[0] === QUOTE ? endOfString(part.bytes, 0) + 1 : 0;
+    const rest = trimmed(part.bytes.subarray(nameEnd));
+    const value = trimmed(rest.subarray(1));
+    if (nameEnd === 0 || rest[0] !== COLON || value.length === 0) {
+      throw notJson(what, "expected a name, a colon and a value");
+    }
+    const name = parseJsonPart({ bytes: part.bytes.subarray(0, nameEnd), weight: 0 }, what);
+    yield [String(name), { bytes: value, weight: part.weight }];
+  }
+}
+
+/** `prepare` changes the text first. Throws INVALID_ARGUMENT or TOO_LARGE. */
+export function parseJsonPart(
+  { bytes, weight }: JsonPart,
+  what: string,
+  prepare = (text: string): string => text,
+): unknown {
+  if (weight > VALUES_MAX) {
+    const text = `${what} has too many values: expected at most ${VALUES_MAX}`;
+    throw new CronosError("TOO_LARGE", text);
+  }
+  try {
+    return JSON.parse(prepare(bytes.toString("utf8")));
+  } catch {
+    throw notJson(what, `syntax error in ${JSON.stringify(bytes.toString("utf8", 0, 100))}`);
+  }
+}
+
+interface Container {
+  readonly what: string;
+  readonly open: number;
+  readonly bytesMin: number;
+}
+
+function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<JsonPart> {
+  const kind = open === OPEN_ARRAY ? "an array" : "an object";
+  if (bytes[0] !== open) throw new CronosError("INVALID_ARGUMENT", `${what} must be ${kind}`);
+  const end = bytes.length - 1;
+  if (bytes[end] !== open + 2) throw notJson(what, `expected the end of ${kind}`);
+  const place = { at: 1, depth: 0, weight: 0 };
+  for (let start = 1; start <= end; ) {
+    const isAtComma = scan(bytes, place, Math.min(end, place.at + STEP_BYTES));
+    if (place.depth < 0 || place.at > end) throw notJson(what, "a bracket or quote has no match");
+    if (place.at < end && !(isAtComma && place.at - start >= bytesMin)) {
+      if (isAtComma) place.at++;
+      else yield;
+      continue;
+    }
+    if (!isAtComma && place.depth > 0) throw notJson(what, "a bracket is not closed");
+    const part = trimmed(bytes.subarray(start, place.at));
+    if (part.length > 0) yield { bytes: part, weight: place.weight };
+    else if (start > 1 || isAtComma) throw notJson(what, "expected a value beside a comma");
+    start = ++place.at;
+    place.weight = 0;
+  }
+}
+
+/** Advances to the next comma of the container, and returns true; or to `stop` or beyond. */
+function scan(
+  bytes: Buffer,
+  place: { at: number; depth: number; weight: number },
+  stop: number,
+): boolean {
+  let { at, depth, weight } = place;
+  let isAtComma = false;
+  for (; at < stop && depth >= 0; at++) {
+    const code = bytes[at];
+    if (code === QUOTE) at = endOfString(bytes, at);
+    else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth--;
+    else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
+      depth++;
+      weight++;
+    } else if (code === COMMA) {
+      weight++;
+      if ((isAtComma = depth === 0)) break;
+    }
+  }
+  place.at = at;
+  place.depth = depth;
+  place.weight = weight;
+  return isAtComma;
+}
+
+/** The position of the closing quote; the length or more if there is none. */
+function endOfString(bytes: Buffer, start: number): number {
+  let at = start + 1;
+  while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
+  return at;
+}
+
+function trimmed(bytes: Buffer): Buffer {
+  let [start, end] = [0, bytes.length];
+  while (start < end && isBlank(bytes[start])) start++;
+  while (end > start && isBlank(bytes[end - 1])) end--;
+  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+}
+
+function isBlank(code: number | undefined): boolean {
+  return code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09;
+}
+
+function notJson(what: string, reason: string): CronosError {
+  return new CronosError("INVALID_ARGUMENT", `${what} must be JSON: ${reason}`);
+}

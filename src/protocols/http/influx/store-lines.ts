@@ -1,0 +1,56 @@
+/** What all routes that write points do with their lines: check rights and limits, and store. */
+import { CronosError, isCronosError } from "../../../base/errors.ts";
+import type { WriteLines } from "../../../engine/series/results/write-service.ts";
+import { parseQuery } from "../../../influxql/parse.ts";
+import { measurementOfEachLine } from "../../../models/series/lines/line-measurements.ts";
+import { eachInTurns } from "./convert-lines.ts";
+import type { InfluxBackend, InfluxRequest, WriteOutcome } from "./influx-route.ts";
+
+/** Rejects with PERMISSION_DENIED, LIMIT_EXCEEDED, and as SeriesWriteService.write(). */
+export async function storeLines(
+  wanted: WriteLines,
+  { caller, client, signal }: InfluxRequest,
+  { writes, access, limits }: InfluxBackend,
+): Promise<WriteOutcome> {
+  const { database, lines } = wanted;
+  const measurements = new Set<string>();
+  if (caller !== "nobody" && caller.pattern !== undefined) {
+    const { pattern } = caller;
+    // The first name that the key may not write is enough to refuse the request.
+    const note = (name: string): void => {
+      if (measurements.size === 0 && !pattern.matches(name)) measurements.add(name);
+    };
+    await eachInTurns(measurementOfEachLine(lines), note, signal);
+  }
+  access.authorizeWrite(caller, { database, lines, client, measurements });
+  if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
+  return writes.write(wanted, { caller, client });
+}
+
+/** The same; a database that does not exist is created first if the caller is an administrator. */
+export async function storeCreating(
+  wanted: WriteLines,
+  request: InfluxRequest,
+  backend: InfluxBackend,
+): Promise<WriteOutcome> {
+  const { caller, client } = request;
+  try {
+    return await storeLines(wanted, request, backend);
+  } catch (error) {
+    const isMissing = isCronosError(error, "NOT_FOUND") && error.message.startsWith("database");
+    if (!isMissing || caller === "nobody" || !caller.isAdmin) throw error;
+  }
+  const { access, queries } = backend;
+  const { database } = wanted;
+  const text = "CREATE DATABASE $name";
+  const statements = parseQuery(text, { name: { identifier: database } });
+  access.authorizeQuery(caller, statements, { database, client });
+  const asked = { database, policy: "", isReadOnly: false, chunkRows: 1 };
+  const asker = access.askerOf(caller, client);
+  for await (const event of queries.run({ ...asked, statements, text, asker })) {
+    if (event.kind !== "end" || event.error === undefined) continue;
+    const reason = `Cannot create database ${JSON.stringify(database)}: ${event.error}`;
+    throw new CronosError(event.code ?? "INVALID_ARGUMENT", reason);
+  }
+  return storeLines(wanted, request, backend);
+}

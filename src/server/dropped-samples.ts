@@ -1,0 +1,21 @@
+/** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
+import { RareWarnings } from "../engine/rare-warnings.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { DroppedSamples } from "../protocols/http/influx/drop-tally.ts";
+
+const senders = { prometheus: "Prometheus remote write", otlp: "OTLP" } as const;
+
+export function droppedSamplesReporter(parts: {
+  readonly clock: Clock;
+  readonly warn: (message: string) => void;
+  readonly count: (dropped: DroppedSamples) => void;
+}): (dropped: DroppedSamples) => void {
+  const warnings = new RareWarnings(parts);
+  return (dropped) => {
+    const { protocol, database, reason, count, example } = dropped;
+    parts.count(dropped);
+    const place = `${senders[protocol]} to database ${JSON.stringify(database.slice(0, 100))}`;
+    const what = reason === "request" ? "request refused" : `${count} dropped (${reason})`;
+    warnings.tell(`${protocol} ${reason}`, `${place}: ${what}: ${example}`);
+  };
+}
