@@ -12,6 +12,7 @@ import type { Operation } from "./operation.ts";
 const labels = [{ name: "__name__", value: "boiler" }];
 const samples = [{ value: 1, timestamp: 1 }];
 const prometheusPoints = packSnappy(writeRequest.encode({ timeseries: [{ labels, samples }] }));
+const metrics = [{ name: "boiler", gauge: { dataPoints: [{ timeUnixNano: 1, asDouble: 1 }] } }];
 const matchers = [{ type: 0, name: "__name__", value: "boiler" }];
 const prometheusQuery = packSnappy(
   readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }),
@@ -24,6 +25,7 @@ const points: readonly Operation[] = [
     http: [
       ["POST /write?db={db}", "gauge v=1"],
       ["POST /api/v2/write?bucket={db}", "gauge v=1"],
+      ["POST /api/v3/write_lp?db={db}", "gauge v=1"],
       ["POST /db/{db}/series", '[{"name":"gauge","columns":["v"],"points":[[1]]}]'],
     ],
     grpc: [["DataService.WriteSeries", { database: "{db}", lines: "gauge v=1" }]],
@@ -34,6 +36,7 @@ const points: readonly Operation[] = [
     http: [
       ["POST /write?db={db}", "boiler v=1"],
       ["POST /api/v1/prom/write?db={db}", prometheusPoints],
+      ["POST /v1/metrics?db={db}", { resourceMetrics: [{ scopeMetrics: [{ metrics }] }] }],
     ],
     grpc: [["DataService.WriteSeries", { database: "{db}", lines: "boiler v=1" }]],
   },

@@ -233,6 +233,8 @@ class MemoryBatch implements PointBatch {
           : Float64Array.from(values, (value) => Number(value ?? 0));
         return { type, values: numbers, present };
       }
+      case fieldType.unsigned:
+        return { type, values: BigUint64Array.from(values, (each) => BigInt(each ?? 0)), present };
       case fieldType.string:
         return { type, values: values.map((value) => String(value ?? "")), present };
       case fieldType.boolean:

@@ -19,6 +19,8 @@ import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
 import { boundParameters, epochUnit, formParameters } from "./query-parameters.ts";
 import { isStreamForm, streamAnswer } from "./stream-answer.ts";
+import { otlpRoute } from "./otlp/otlp-route.ts";
+import { writeLpRoute } from "./write-lp-route.ts";
 
 /** Rows that are encoded at a time when the response is not chunked. */
 const PIECE_ROWS = 1000;
@@ -62,6 +64,8 @@ export const influxQueryRoutes: readonly InfluxRoute[] = [
   ...debugRoutes,
   ...influxLegacyRoutes,
   ...prometheusRoutes,
+  otlpRoute,
+  writeLpRoute,
 ];
 
 interface Asked {

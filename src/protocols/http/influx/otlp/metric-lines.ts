@@ -1,0 +1,141 @@
+/**
+ * Converts an ExportMetricsServiceRequest to lines, one for each data point. An invalid resource,
+ * scope, metric or data point drops only its own points; a malformed container refuses the request.
+ */
+import { isCronosError } from "../../../../base/errors.ts";
+import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
+import { seriesKey } from "../../../../models/series/lines/series-key.ts";
+import type { LineSteps } from "../convert-lines.ts";
+import type { DropTally } from "../drop-tally.ts";
+import { invalid } from "./messages.ts";
+import type { Encoding, Part } from "./messages.ts";
+import { fieldsOfPoint } from "./point-fields.ts";
+import { attributesIn, integerOf, listIn, messageOf, textOf } from "./values.ts";
+
+const deltaTemporalities: readonly unknown[] = [1, 1n, "1", "AGGREGATION_TEMPORALITY_DELTA"];
+
+/** What the containers around a data point say of it. */
+interface Context {
+  readonly metric: string;
+  readonly tags: ReadonlyMap<string, string>;
+  /** Why all points in the container are dropped. */
+  readonly fault?: string;
+}
+
+/** For each container, the field that applies to everything else in it. */
+const headers: Readonly<Record<string, string>> = {
+  ResourceMetrics: "resource",
+  ScopeMetrics: "scope",
+  Metric: "name",
+  Numbers: "aggregationTemporality",
+  Histogram: "aggregationTemporality",
+  ExponentialHistogram: "aggregationTemporality",
+  Summary: "aggregationTemporality",
+};
+
+export class MetricLines {
+  /** Data points whose only value is NaN or infinite. */
+  emptyPoints = 0;
+  readonly #encoding: Encoding;
+  readonly #drops: DropTally;
+
+  constructor(encoding: Encoding, drops: DropTally) {
+    this.#encoding = encoding;
+    this.#drops = drops;
+  }
+
+  /** Throws INVALID_ARGUMENT. */
+  of(bytes: Buffer): LineSteps {
+    const request = { name: "Body", type: "Request", bytes };
+    return this.#linesIn(request, { metric: "", tags: new Map() });
+  }
+
+  *#linesIn(container: Part, outer: Context): LineSteps {
+    const headerName = headers[container.type];
+    let header: Part | undefined;
+    // Fields may come in any order, so the container is read twice.
+    for (const part of headerName === undefined ? [] : this.#encoding.partsOf(container)) {
+      if (part !== undefined && part.name === headerName) header = part;
+      yield;
+    }
+    const context = header === undefined ? outer : this.#withHeader(outer, header);
+    for (const part of this.#encoding.partsOf(container)) {
+      if (part === undefined || part.name === headerName) yield;
+      else if (part.name === "dataPoints") yield this.#tryLine(part, context);
+      else yield* this.#linesIn(part, context);
+    }
+    yield;
+  }
+
+  #withHeader(outer: Context, header: Part): Context {
+    try {
+      const value = this.#encoding.decode(header);
+      if (header.name === "name") return { ...outer, metric: textOf(value, "name") };
+      if (header.name === "aggregationTemporality") {
+        const isDelta = deltaTemporalities.includes(value);
+        return isDelta ? withTags(outer, [["otel.temporality", "delta"]]) : outer;
+      }
+      const message = messageOf(value, header.name);
+      const names = (header.name === "scope" ? ["name", "version"] : []).map((name) => {
+        return [`otel.scope.${name}`, textOf(message.get(name), name)] as const;
+      });
+      return withTags(outer, [...names, ...attributesIn(message)]);
+    } catch (error) {
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      return { ...outer, fault: `${header.name}: ${error.message}` };
+    }
+  }
+
+  #tryLine(part: Part, context: Context): string | undefined {
+    const name = `metric ${JSON.stringify(context.metric.slice(0, 100))}`;
+    let fault = context.fault ?? (context.metric === "" ? "it has no name" : undefined);
+    try {
+      if (fault === undefined) return this.#line(part, context, name);
+    } catch (error) {
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      fault = error.message;
+    }
+    this.#drops.add("invalid", `${name}: ${fault}`);
+    return undefined;
+  }
+
+  #line(part: Part, context: Context, name: string): string | undefined {
+    const point = messageOf(this.#encoding.decode(part), "a data point");
+    const time = integerOf(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
+    if (time === 0n) throw invalid("a data point has no timeUnixNano");
+    const key = seriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
+    const all = fieldsOfPoint(point, part.type);
+    const { length: exemplars } = listIn(point, "exemplars");
+    this.#drops.add("exemplar", `exemplars of ${name} are not stored`, exemplars);
+    const fields = all.flatMap(([field, value]) => {
+      if (typeof value === "string" || Number.isFinite(value)) return `${field}=${value}`;
+      this.#drops.add("not_finite", `${field} of ${name} is ${value}`);
+      return [];
+    });
+    if (fields.length > 0) return `${key} ${fields.join(",")} ${time}`;
+    this.emptyPoints++;
+    return undefined;
+  }
+}
+
+/**
+ * Where a key has another value already, that one is kept under `outer.` and the key: without it,
+ * the points of different resources could overwrite each other.
+ */
+function withTags(context: Context, added: readonly (readonly [string, string])[]): Context {
+  if (added.length === 0) return context;
+  const tags = new Map(context.tags);
+  let length = 0;
+  for (const [given, text] of added) {
+    let key = given;
+    let value: string | undefined = text;
+    while (value !== undefined && value !== "") {
+      const before: string | undefined = tags.get(key);
+      tags.set(key, value);
+      length += key.length + value.length;
+      if (length > KEY_BYTES_MAX) throw invalid(`attributes exceed ${KEY_BYTES_MAX} bytes`);
+      [key, value] = [`outer.${key}`, before === value ? undefined : before];
+    }
+  }
+  return { ...context, tags };
+}

@@ -1,0 +1,90 @@
+/** POST /v1/metrics: metrics of OpenTelemetry over HTTP, in protobuf or JSON. */
+import { isCronosError } from "../../../../base/errors.ts";
+import { plainBytes } from "../../../../base/plain-text.ts";
+import { bytesField, varintField } from "../../../../base/protobuf.ts";
+import { convertLines } from "../convert-lines.ts";
+import { DropTally } from "../drop-tally.ts";
+import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
+import { storeCreating, storeLines } from "../store-lines.ts";
+import { unpacked } from "../write-routes.ts";
+import { jsonEncoding, protobufEncoding } from "./messages.ts";
+import { MetricLines } from "./metric-lines.ts";
+
+/** Exporters are usually configured with a host and port only. */
+const defaultDatabase = "otel";
+const protobufHeaders = { "content-type": "application/x-protobuf" };
+
+/** The HTTP status and the code of google.rpc.Status, for errors that a retry does not fix. */
+const failures = [
+  ["INVALID_ARGUMENT", 400, 3],
+  ["NOT_FOUND", 404, 5],
+  ["PERMISSION_DENIED", 403, 7],
+  ["TOO_LARGE", 413, 8],
+] as const;
+
+interface Export {
+  readonly database: string;
+  readonly isJson: boolean;
+  readonly drops: DropTally;
+}
+
+export const otlpRoute: InfluxRoute = {
+  methods: ["POST"],
+  path: "/v1/metrics",
+  counts: "writes",
+  async handle(request, backend) {
+    const { query, headers } = request;
+    const database = query.get("db") ?? String(headers["x-cronosdb-database"] ?? defaultDatabase);
+    const isJson = /^application\/json\b/i.test(String(headers["content-type"]));
+    const sent = { database, isJson, drops: new DropTally() };
+    try {
+      return await exportMetrics(request, backend, sent);
+    } catch (error) {
+      const [, status] = failures.find(([code]) => isCronosError(error, code)) ?? [];
+      if (status !== undefined && isCronosError(error)) return failure(status, error.message, sent);
+      sent.drops.fail(error);
+      throw error;
+    } finally {
+      sent.drops.report(backend, { protocol: "otlp", database });
+    }
+  },
+};
+
+async function exportMetrics(
+  request: InfluxRequest,
+  backend: InfluxBackend,
+  sent: Export,
+): Promise<InfluxAnswer> {
+  const { database, isJson, drops } = sent;
+  const type = String(request.headers["content-type"] ?? "none");
+  if (!isJson && !/^application\/(?:x-)?protobuf\b/i.test(type)) {
+    const expected = "Content-Type must be application/x-protobuf or application/json";
+    return failure(415, `${expected}: got ${type}`, { ...sent, isJson: true });
+  }
+  const body = await unpacked(request);
+  if (!Buffer.isBuffer(body)) return failure(body.status, body.error ?? "", sent);
+  const metrics = new MetricLines(isJson ? jsonEncoding : protobufEncoding, drops);
+  const lines = await convertLines(metrics.of(isJson ? plainBytes(body) : body), request.signal);
+  const wanted = { database, policy: request.query.get("rp") ?? "", lines, isUnordered: true };
+  const store = database === defaultDatabase ? storeCreating : storeLines;
+  drops.addOutcome(await store(wanted, request, backend));
+  const rejected = drops.countOf(["invalid", "refused"]) + metrics.emptyPoints;
+  // Without rejected points, the message is a warning.
+  const errorMessage = drops.examplesOf(["invalid", "refused", "not_finite", "exemplar"]);
+  if (isJson) {
+    const partialSuccess = { rejectedDataPoints: String(rejected), errorMessage };
+    return { status: 200, body: errorMessage === "" ? {} : { partialSuccess } };
+  }
+  const partial = Buffer.concat([varintField(1, rejected), bytesField(2, errorMessage)]);
+  const answer = errorMessage === "" ? Buffer.alloc(0) : bytesField(1, partial);
+  return { status: 200, headers: protobufHeaders, body: answer };
+}
+
+/** A google.rpc.Status in the encoding of the request. */
+function failure(status: number, message: string, { isJson, drops }: Export): InfluxAnswer {
+  drops.fail(message);
+  const [, , code] = failures.find(([, known]) => known === status) ?? failures[0];
+  if (isJson) return { status, body: { code, message } };
+  const body = Buffer.concat([varintField(1, code), bytesField(2, message)]);
+  return { status, headers: protobufHeaders, body };
+}

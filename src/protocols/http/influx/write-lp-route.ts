@@ -1,0 +1,92 @@
+/** POST /api/v3/write_lp: line protocol with the parameters and errors of InfluxDB 3. */
+import { isCronosError } from "../../../base/errors.ts";
+import { plainLines } from "../../../models/series/lines/plain-lines.ts";
+import type { RefusedLine } from "../../../models/series/lines/write-report.ts";
+import { eachInTurns } from "./convert-lines.ts";
+import type { InfluxAnswer, InfluxRoute, WriteOutcome } from "./influx-route.ts";
+import { influxError } from "./influx-route.ts";
+import { storeCreating } from "./store-lines.ts";
+import { unpacked } from "./write-routes.ts";
+
+/** Bytes of a line, and characters of its error, in the response. */
+const SHOWN_MAX = 1000;
+/** Bytes whose lines are counted between two pauses. */
+const STEP_BYTES = 256 * 1024;
+
+const precisions: ReadonlyMap<string, string> = new Map([
+  ...["auto", "ns", "us", "ms", "s"].map((name) => [name, name] as const),
+  ["nanosecond", "ns"],
+  ["microsecond", "us"],
+  ["millisecond", "ms"],
+  ["second", "s"],
+]);
+
+export const writeLpRoute: InfluxRoute = {
+  methods: ["POST"],
+  path: "/api/v3/write_lp",
+  counts: "writes",
+  async handle(request, backend) {
+    const { query } = request;
+    const [database = "", ...policy] = (query.get("db") ?? "").split("/");
+    if (database === "") return influxError(400, "missing query parameter 'db'");
+    const precision = precisions.get(query.get("precision") ?? "auto");
+    if (precision === undefined) {
+      return invalid(query, "precision", "auto, nanosecond, microsecond, millisecond or second");
+    }
+    // A write is always on disk before its response, so no_sync is only checked.
+    for (const name of ["accept_partial", "no_sync"]) {
+      const isFlag = ["true", "false", undefined].includes(query.get(name));
+      if (!isFlag) return invalid(query, name, "true or false");
+    }
+    const body = await unpacked(request);
+    if (!Buffer.isBuffer(body)) return body;
+    const lines = plainLines(body);
+    const isAllOrNothing = query.get("accept_partial") === "false";
+    const wanted = { database, policy: policy.join("/"), precision, lines, isAllOrNothing };
+    try {
+      const outcome = await storeCreating(wanted, request, backend);
+      if (outcome.message === undefined) return { status: 204 };
+      return await refusal(lines, outcome, isAllOrNothing);
+    } catch (error) {
+      if (isCronosError(error, "NOT_FOUND")) return influxError(404, error.message);
+      throw error;
+    }
+  },
+};
+
+function invalid(query: ReadonlyMap<string, string>, name: string, expected: string): InfluxAnswer {
+  const shown = JSON.stringify(query.get(name)?.slice(0, 100));
+  return influxError(400, `invalid ${name} ${shown}: expected ${expected}`);
+}
+
+/** Clients recognize the two messages. */
+async function refusal(
+  lines: Buffer,
+  { refusedLines = [], stored = 0, dropped = 0, unreadable = 0 }: WriteOutcome,
+  isAllOrNothing: boolean,
+): Promise<InfluxAnswer> {
+  const data: object[] = [];
+  await eachInTurns(lineErrors(lines, refusedLines), (error) => data.push(error));
+  if (isAllOrNothing && stored === 0) {
+    return { status: 400, body: { error: "parsing failed for write_lp endpoint", data: data[0] } };
+  }
+  const refused = dropped + unreadable;
+  const more = refused > data.length ? `: the first ${data.length} of ${refused} lines follow` : "";
+  return { status: 400, body: { error: `partial write of line protocol occurred${more}`, data } };
+}
+
+function* lineErrors(lines: Buffer, refused: readonly RefusedLine[]) {
+  let [at, number] = [0, 1];
+  for (const { start, end, reason } of refused) {
+    while (at < start) {
+      const stop = Math.min(start, at + STEP_BYTES);
+      for (; at < stop; at++) if (lines[at] === 0x0a) number++;
+      yield undefined;
+    }
+    yield {
+      original_line: lines.toString("utf8", start, Math.min(end, start + SHOWN_MAX)),
+      line_number: number,
+      error_message: reason.slice(0, SHOWN_MAX),
+    };
+  }
+}
