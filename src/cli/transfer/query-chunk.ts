@@ -1,7 +1,4 @@
 /** A part of an answer to a query, with exact integers: JSON.parse() rounds large ones. */
-import { Double, isArray, isDocument } from "../../bson/types.ts";
-import type { BsonValue } from "../../bson/types.ts";
-import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { SeriesTable } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 
@@ -14,21 +11,29 @@ interface QueryChunk {
 }
 
 const hasLargeInteger = /[,[]-?\d{16,}[,\]]/;
+const stringOrLargeInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])-?\d{16,}(?=[,\]])/g;
 
 /** The tables of one statement that come with this line. Throws what the server says instead. */
 export function tablesIn(text: string, link: ServerLink): readonly SeriesTable[] {
   if (text === "") return [];
   const isLarge = hasLargeInteger.test(text);
-  const chunk = (isLarge ? plainOf(parseExtendedJson(text)) : JSON.parse(text)) as QueryChunk;
+  const chunk = (isLarge ? parseExactly(text) : JSON.parse(text)) as QueryChunk;
   const [result] = chunk.results ?? [];
   const error = chunk.error ?? result?.error;
   if (error !== undefined) throw link.refusal(400, error);
   return result?.series ?? [];
 }
 
-function plainOf(value: BsonValue): unknown {
-  if (isArray(value)) return value.map(plainOf);
-  if (value instanceof Double) return value.value;
-  if (!isDocument(value)) return value;
-  return Object.fromEntries(Array.from(value, ([name, each]) => [name, plainOf(each)]));
+/** Large integers are parsed as {"digits": "…"}: no other cell of a row is an object. */
+function parseExactly(text: string): unknown {
+  const marked = text.replaceAll(stringOrLargeInteger, (found) => {
+    return found.startsWith('"') ? found : `{"digits":"${found}"}`;
+  });
+  return JSON.parse(marked, (key, value: unknown) => {
+    const isMarked = /^\d+$/.test(key) && typeof value === "object" && value !== null;
+    if (!isMarked || !("digits" in value)) return value;
+    const whole = BigInt(String(value.digits));
+    const isExact = whole >= -(2n ** 63n) && whole < 2n ** 64n;
+    return isExact && !Number.isSafeInteger(Number(whole)) ? whole : Number(whole);
+  });
 }

@@ -5,11 +5,12 @@
  * A query converts the values of a field to one type, and leaves out those that it cannot convert.
  * So where a field has several types, no query reads more than one shard group.
  */
-import { escapedKey, escapedMeasurement, quotedField } from "./line-protocol.ts";
+import { escapedKey, quotedField } from "./line-protocol.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { allFieldTypes, ask, firstKind, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind, MeasurementPlace, SeriesTable } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
+import { seriesKey } from "../../models/series/lines/series-key.ts";
 
 const CHUNK_ROWS = 10_000;
 const DAY_SECONDS = 86_400;
@@ -119,7 +120,7 @@ async function* selected(
   const unclear = new Set<string>();
   for (const [name, kinds] of place.types) {
     types.set(name, firstKind(kinds));
-    if (kinds.includes("float") && kinds.includes("integer")) unclear.add(name);
+    if (kinds.filter((kind) => kind !== "string" && kind !== "boolean").length > 1) unclear.add(name);
   }
   for await (const text of link.lines("/query", { query })) {
     for (const table of tablesIn(text, link)) {
@@ -141,13 +142,17 @@ function hasNumbers({ columns, values = [] }: SeriesTable, name: string): boolea
 /** JSON shows 1.0 as 1. Arithmetic tells them apart: a float cannot hold 2^53 + 1. */
 async function numberKind(
   link: ServerLink,
-  place: PointsPlace,
+  place: TypedPlace,
   { name, where }: { readonly name: string; readonly where: string },
 ): Promise<FieldKind> {
   const rest = `${quotedName(name)}::field * 0 + ${2n ** 53n + 1n} - ${2n ** 53n}`;
   const q = `SELECT ${rest} FROM ${sourceOf(place)}${where} LIMIT 1`;
   const [table] = await ask(link, q, place.database);
-  return table?.values?.[0]?.[1] === 1 ? "integer" : "float";
+  if (table?.values?.[0]?.[1] !== 1) return "float";
+  if (place.types.get(name)?.includes("unsigned") !== true) return "integer";
+  const below = `SELECT ${quotedName(name)}::field * 0 - 1 FROM ${sourceOf(place)}${where} LIMIT 1`;
+  const [wrapped] = await ask(link, below, place.database);
+  return wrapped?.values?.[0]?.[1] === -1 ? "integer" : "unsigned";
 }
 
 function sourceOf({ policy, measurement }: PointsPlace): string {
@@ -164,9 +169,7 @@ function linesOf(
   { tags = {}, columns, values = [] }: SeriesTable,
   { measurement, types }: { measurement: string; types: ReadonlyMap<string, FieldKind> },
 ): string[] {
-  const pairs = Object.entries(tags).filter(([, value]) => value !== "");
-  const tagText = pairs.map(([key, value]) => `,${escapedKey(key)}=${escapedKey(value)}`).join("");
-  const head = `${escapedMeasurement(measurement)}${tagText} `;
+  const head = `${seriesKey(measurement, Object.entries(tags))} `;
   const names = columns.map((name) => `${escapedKey(name)}=`);
   const kinds = columns.map((name) => types.get(name));
   const lines: string[] = [];
@@ -184,6 +187,7 @@ function linesOf(
 
 function fieldText(value: unknown, kind: FieldKind | undefined): string {
   if (typeof value === "string") return quotedField(value);
+  if (kind === "unsigned" && typeof value !== "boolean") return `${String(value)}u`;
   return kind === "integer" && typeof value !== "boolean" ? `${String(value)}i` : String(value);
 }
 

@@ -9,7 +9,7 @@ export interface MeasurementPlace {
   readonly policy?: string;
 }
 
-export const fieldKinds = ["float", "integer", "string", "boolean"] as const;
+export const fieldKinds = ["float", "integer", "unsigned", "string", "boolean"] as const;
 export type FieldKind = (typeof fieldKinds)[number];
 
 export interface SeriesTable {

@@ -32,7 +32,7 @@ export interface SeriesTarget {
 }
 
 type Row = readonly [BsonDocument, number];
-type FieldType = "tag" | "float" | "integer" | "string" | "boolean";
+type FieldType = "tag" | "float" | "integer" | "unsigned" | "string" | "boolean";
 
 interface Point {
   /** Measurement and tags; they and the fields are as in line protocol. */
@@ -185,6 +185,7 @@ function fieldText(name: string, value: BsonValue, type: Exclude<FieldType, "tag
   if (type === "float" && value instanceof Decimal128) return String(decimalToDouble(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
   if (type === "integer" && isWhole(value)) return `${String(value)}i`;
+  if (type === "unsigned" && isWhole(value)) return `${String(value)}u`;
   if (type === "float" && (typeof number === "number" || typeof number === "bigint")) {
     return String(number);
   }
