@@ -64,7 +64,7 @@ export function openQueries(engine: Services, parts: QueryParts): QueryService {
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
     onDefined: (kind) => {
       engine.seriesWork.defined();
-      if (changesPolicies.has(kind)) parts.onPolicies();
+      if (changesPolicies.has(kind) || kind === "alter measurement") parts.onPolicies();
     },
   });
   return queries;

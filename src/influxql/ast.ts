@@ -422,6 +422,13 @@ export type AlterStatement =
 export type MeasurementChange =
   | { readonly kind: "rename"; readonly to: string }
   | { readonly kind: "rename tag" | "rename field"; readonly from: string; readonly to: string }
+  | { readonly kind: "drop field"; readonly field: string }
+  | {
+      readonly kind: "rename value";
+      readonly tag: string;
+      readonly from: string;
+      readonly to: string;
+    }
   | { readonly kind: "set type"; readonly field: string; readonly type: FieldTypeName }
   | {
       readonly kind: "describe";

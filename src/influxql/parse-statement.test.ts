@@ -37,7 +37,7 @@ testRefused("parseStatement()", [
   ],
   [
     "ALTER MEASUREMENT m FIELD v SET TYPE int",
-    "found int, expected FLOAT, INTEGER, STRING, BOOLEAN at line 1, char 38",
+    "found int, expected FLOAT, INTEGER, STRING, BOOLEAN, UNSIGNED at line 1, char 38",
   ],
   ["ALTER USER u", "found USER, expected RETENTION at line 1, char 7"],
   ["SHOW DATABASES SHOW USERS", "found SHOW, expected ; at line 1, char 16"],

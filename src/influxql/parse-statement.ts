@@ -288,10 +288,14 @@ function parseAlterMeasurement(cursor: TokenCursor): AlterStatement {
 function parseChange(cursor: TokenCursor): MeasurementChange {
   const token = cursor.next();
   if (isWord(token, "rename")) return parseRename(cursor);
+  if (token.kind === "DROP") {
+    cursor.expect("FIELD");
+    return { kind: "drop field", field: parseName(cursor) };
+  }
   const isField = token.kind === "FIELD";
   const field = isField ? parseName(cursor) : "";
   if (isField) cursor.expect("SET");
-  else if (token.kind !== "SET") throw cursor.unexpected(token, "RENAME", "FIELD", "SET");
+  else if (token.kind !== "SET") throw cursor.unexpected(token, "RENAME", "DROP", "FIELD", "SET");
   if (isField && isWord(cursor.peek(), "type")) {
     cursor.next();
     return { kind: "set type", field, type: expectWord(cursor, ...fieldTypeNames) };
@@ -306,6 +310,12 @@ function parseRename(cursor: TokenCursor): MeasurementChange {
     throw cursor.unexpected(token, "TO", "TAG", "FIELD");
   }
   const from = parseName(cursor);
+  if (token.kind === "TAG" && isWord(cursor.peek(), "value")) {
+    cursor.next();
+    const value = parseText(cursor);
+    cursor.expect("TO");
+    return { kind: "rename value", tag: from, from: value, to: parseText(cursor) };
+  }
   cursor.expect("TO");
   const kind = token.kind === "TAG" ? "rename tag" : "rename field";
   return { kind, from, to: parseName(cursor) };

@@ -307,6 +307,12 @@ function printChange(change: MeasurementChange): string {
     case "rename tag":
     case "rename field":
       return `${change.kind.toUpperCase()} ${quoteName(change.from)} TO ${quoteName(change.to)}`;
+    case "rename value": {
+      const { tag, from, to } = change;
+      return `RENAME TAG ${quoteName(tag)} VALUE ${quoteString(from)} TO ${quoteString(to)}`;
+    }
+    case "drop field":
+      return `DROP FIELD ${quoteName(change.field)}`;
     case "set type":
       return `FIELD ${quoteName(change.field)} SET TYPE ${change.type}`;
     case "describe": {

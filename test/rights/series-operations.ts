@@ -108,6 +108,8 @@ const databases: readonly Operation[] = [
       "DROP SERIES FROM boiler",
       "ALTER MEASUREMENT boiler ON plant SET UNIT 'bar'",
       "ALTER MEASUREMENT boiler ON plant FIELD v SET TYPE float",
+      "ALTER MEASUREMENT boiler ON plant DROP FIELD nothing",
+      "ALTER MEASUREMENT boiler ON plant RENAME TAG room VALUE 'a' TO 'b'",
       "RUN CONTINUOUS QUERY hourly ON plant",
       "DROP CONTINUOUS QUERY hourly ON plant",
       "DROP RETENTION POLICY short ON plant",

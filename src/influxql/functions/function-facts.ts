@@ -24,6 +24,8 @@ export interface FunctionFacts {
   readonly returnsRows?: true;
   /** It compares a window with the one before, which is therefore read, too. */
   readonly readsWindowBefore?: true;
+  /** It draws lines between points, also to the nearest ones outside of the time range. */
+  readonly spansGaps?: true;
   /** What 1.x calls it in errors about types, if that is not its name. */
   readonly nameInErrors?: string;
 }
@@ -46,6 +48,8 @@ const facts: ReadonlyMap<string, FunctionFacts> = new Map<string, FunctionFacts>
   ["stddev", { ...aggregate, isOrderless: true }],
   ["distinct", { ...aggregate, type: "argument", accepts: "anything", returnsRows: true }],
   ["integral", { ...aggregate, readsWindowBefore: true }],
+  ["time_weighted_integral", { ...aggregate, spansGaps: true }],
+  ["time_weighted_mean", { ...aggregate, spansGaps: true }],
   ["histogram", histogram],
   [binColumn, { ...histogram, type: "float" }],
 

@@ -12,6 +12,8 @@ export interface FunctionMemory {
   readonly before: number;
   /** Whether also the next value. */
   readonly looksAhead: boolean;
+  /** It has results in windows without values. */
+  readonly spansGaps?: boolean;
   /** It never forgets a value; `before` are enough to start with. */
   readonly isEndless: boolean;
 }
@@ -21,6 +23,7 @@ export function memoryOf(call: Call): FunctionMemory | undefined {
   const { name } = call;
   const one = { before: 1, looksAhead: false, isEndless: false };
   if (name === "integral") return { ...one, looksAhead: true };
+  if (factsOf(call).spansGaps === true) return { ...one, looksAhead: true, spansGaps: true };
   if (isMathFunction(name) || factsOf(call).kind !== "transformation") return undefined;
   const [, size = 0, hold = 0] = call.args.map((arg) => {
     return arg.kind === "integer" ? Number(arg.value) : 0;

@@ -19,6 +19,8 @@ export interface PointsDelete {
   readonly to: bigint;
   /** Absent: all points between them. */
   readonly where?: FieldCondition | undefined;
+  /** Removes only these fields, and the points that have no others. */
+  readonly fieldIds?: readonly number[] | undefined;
 }
 
 export interface FieldCondition {

@@ -6,6 +6,8 @@ import type { ShardReading } from "../../../influxql/select/run/read-for-query.t
 import { timeAt } from "../../../models/series/catalog/series-time.ts";
 import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
 import type { ReadPart, StorageView } from "../../../models/series/points/view.ts";
+import { exportPoints } from "../../../models/series/points/export-points.ts";
+import type { ExportRequest } from "../../../models/series/points/export-points.ts";
 
 export interface ViewReading extends ShardReading {
   readonly view: StorageView;
@@ -28,6 +30,8 @@ export interface SinglePoints {
 export const viewQuestions = {
   scan: (request: ScanRequest, reading: ViewReading) => scanSeries(request, reading),
   fold: (request: FoldRequest, reading: ViewReading) => foldGroups(request, reading),
+
+  export: async (request: ExportRequest, { view }: ViewReading) => exportPoints(view, request),
 
   windowStarts: async (policyId: number, { view }: ViewReading) => view.windowStarts(policyId),
 

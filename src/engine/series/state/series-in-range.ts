@@ -1,17 +1,12 @@
 /**
  * Series that SHOW statements speak of: those for which the condition on tags holds and which,
- * if the condition bounds time, have points in the windows of storage that the bounds touch.
+ * if the condition bounds time, have a point within the bounds.
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import {
-  HOUR_NS_BIG,
-  TIME_MAX,
-  TIME_MIN,
-  windowStartOf,
-} from "../../../models/series/catalog/series-time.ts";
+import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { matchInSteps } from "./match-series.ts";
 import { askOwners } from "../points/point-views.ts";
 import type { ShowState } from "./series-state.ts";
@@ -31,25 +26,11 @@ export function* seriesInRange(
   if (range.from === undefined && range.to === undefined) return ids;
   const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);
   const policies = database?.policies ?? [];
-  const spans = policies.flatMap(({ id: policyId, windowHours }) => {
-    const span = wholeWindows(from, to, windowHours);
-    return span === undefined ? [] : [{ policyId, ...span }];
-  });
+  const span = { from: from < TIME_MIN ? TIME_MIN : from, to: to > TIME_MAX ? TIME_MAX : to };
+  const spans = span.from > span.to ? [] : policies.map(({ id }) => ({ policyId: id, ...span }));
   const views = yield* state.wait(state.views());
   const asking = askOwners(views, ids, (shard, seriesIds) => {
     return views.ask(shard, "withPoints", { measurementId: measurement.id, seriesIds, spans });
   });
   return Uint32Array.from((yield* state.wait(asking)).flat()).sort();
-}
-
-/** The windows that a span touches; 1.x looks at them whole. */
-function wholeWindows(
-  from: bigint,
-  to: bigint,
-  windowHours: number,
-): { readonly from: bigint; readonly to: bigint } | undefined {
-  if (from > to) return undefined;
-  const first = BigInt(windowStartOf(from, windowHours)) * HOUR_NS_BIG;
-  const last = BigInt(windowStartOf(to, windowHours) + windowHours) * HOUR_NS_BIG - 1n;
-  return { from: first < TIME_MIN ? TIME_MIN : first, to: last > TIME_MAX ? TIME_MAX : last };
 }

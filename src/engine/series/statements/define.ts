@@ -16,6 +16,7 @@ import { createContinuousQuery } from "./define-continuous.ts";
 import { renameDatabase } from "./rename-database.ts";
 import { renameInDefinitions } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import { beginChange } from "./pending-changes.ts";
 
 /** Statements of this file. */
 export type DefiningKind =
@@ -227,7 +228,13 @@ function alterMeasurement(
   if (databaseName === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const measurement = catalog.measurement(catalog.needDatabase(databaseName), name);
   if (measurement === undefined) throw seriesError("NOT_FOUND", `measurement not found: ${name}`);
+  if (measurement.pending !== undefined && waitsForChanges(statement)) {
+    throw seriesError("CONFLICT", `measurement ${name} is still being changed: try again`);
+  }
   switch (change.kind) {
+    case "drop field":
+    case "rename value":
+      return beginChange(tx, { measurement, change }, models);
     case "rename":
       catalog.renameMeasurement(tx, measurement, change.to);
       return renameInDefinitions(tx, models, (place) => {
@@ -247,6 +254,12 @@ function alterMeasurement(
     case "describe":
       return describe(tx, { measurement, change, models });
   }
+}
+
+/** Whether it is an ALTER MEASUREMENT that cannot begin while a change of all points is pending. */
+export function waitsForChanges(statement: Defining): boolean {
+  if (statement.kind !== "alter measurement") return false;
+  return ["drop field", "rename value", "rename tag"].includes(statement.change.kind);
 }
 
 function needField(measurement: Measurement, name: string): Field {

@@ -21,7 +21,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { databasesOf } from "../../auth/series-privileges.ts";
-import { define, isDefining } from "./define.ts";
+import { define, isDefining, waitsForChanges } from "./define.ts";
 import type { Defining, DefiningKind } from "./define.ts";
 import { deletePoints, deletesPoints } from "./delete-points.ts";
 import { explainLines } from "../show/explain.ts";
@@ -52,6 +52,8 @@ import type { Steps } from "../state/steps.ts";
 import { StepWaits } from "../state/steps.ts";
 import { TagCache } from "../state/stored-select-data.ts";
 import type { StoredSelectData } from "../state/stored-select-data.ts";
+import { finishChange } from "./pending-changes.ts";
+import { unlessAborted } from "../points/shard-views.ts";
 
 /** What a query may take; 0: no limit. The settings say it. */
 export interface QueryLimits {
@@ -252,6 +254,7 @@ export class QueryService {
     }
     if (isDefining(statement)) {
       const { database, asker } = request;
+      if (waitsForChanges(statement)) await this.#finishChange(statement, run);
       await shard.execute((tx) => {
         if (statement.kind.startsWith("drop ")) tx.useReserve();
         const { now } = this.#stateOf(request);
@@ -259,6 +262,7 @@ export class QueryService {
         define(tx, statement, place);
       });
       this.#options.onDefined?.(statement.kind);
+      if (waitsForChanges(statement)) await this.#finishChange(statement, run);
       if (concernsNames(statement)) this.#warnOfNames(statement, run);
       return;
     }
@@ -277,6 +281,16 @@ export class QueryService {
       });
     }
     yield* this.#show(statement, run);
+  }
+
+  /** If the query is ended, the work on the measurement continues without it. */
+  async #finishChange(statement: Defining, { request, query }: StatementRun): Promise<void> {
+    if (statement.kind !== "alter measurement") return;
+    const { catalog } = this.#options.models;
+    const database = catalog.database(statement.database || request.database);
+    const measurement = database && catalog.measurement(database, statement.name);
+    if (measurement?.pending === undefined) return;
+    await unlessAborted(finishChange(measurement, this.#options), query.signal);
   }
 
   /** Runs steps through, with turns for others in between; throws when it is to end. */

@@ -2,6 +2,8 @@
  * Applies retention policies: drops a window (drop-window.ts) when every point in it is older than
  * its policy allows, with a grace when that was shortened (retention-grace.ts). Only whole windows
  * are dropped, so a point may stay longer than its policy says, by up to the length of a window.
+ *
+ * It also continues interrupted changes of measurements (pending-changes.ts).
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
@@ -12,6 +14,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { dropWindow, policyNow } from "./drop-window.ts";
 import type { DoomedWindow } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import { finishChange, unfinishedMeasurements } from "./pending-changes.ts";
 
 /** Between two checks, and from the start or a changed policy to the next one. */
 export const RETENTION_CHECK_MS = 30 * 60_000;
@@ -63,9 +66,11 @@ export class RetentionKeeper {
 
   #arm(delayMs: number): void {
     this.#timer?.cancel();
-    if (this.#isClosed || !this.#hasLimits()) return;
+    if (this.#isClosed) return;
+    if (!this.#hasLimits() && unfinishedMeasurements(this.#options.models).length === 0) return;
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_MS);
+      this.#continueChanges();
       this.check().catch((error: unknown) => {
         if (this.#isClosed) return;
         const { message } = toCronosError(error);
@@ -88,6 +93,17 @@ export class RetentionKeeper {
       if (this.#isClosed) return;
       await this.#noteCut(each);
       await dropWindow(each, this.#options);
+    }
+  }
+
+  /** Not awaited by close(): the work may take long, and ends with the shard. */
+  #continueChanges(): void {
+    for (const measurement of unfinishedMeasurements(this.#options.models)) {
+      finishChange(measurement, this.#options).catch((error: unknown) => {
+        if (this.#isClosed) return;
+        const { message } = toCronosError(error);
+        this.#options.warn(`ALTER MEASUREMENT ${measurement.name} is not finished: ${message}`);
+      });
     }
   }
 

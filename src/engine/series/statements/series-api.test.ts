@@ -24,8 +24,8 @@ test("linesOfPoints refuses what no line can say", () => {
     { measurement: "", fields: { f: 1 } },
     { measurement: "m", fields: {} },
     { measurement: "m", fields: { f: Number.NaN } },
-    { measurement: "m", tags: { t: "a\nb" }, fields: { f: 1 } },
-    { measurement: "m", tags: { t: "a\\" }, fields: { f: 1 } },
+    { measurement: "m", fields: { "a\nb": 1 } },
+    { measurement: "m", fields: { "a\\": 1 } },
     { measurement: "m", tags: { t: true as unknown as string }, fields: { f: 1 } },
     { measurement: "m", fields: { f: 1 }, time: Number.NaN },
   ];

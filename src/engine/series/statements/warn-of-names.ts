@@ -1,6 +1,6 @@
 /**
  * Warnings about continuous queries that cannot run, or name fields or tags that there are not:
- * when one is created, and when a field or tag is renamed that others use.
+ * when one is created, and when a field or tag is renamed or dropped that others use.
  */
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
@@ -40,5 +40,6 @@ export function warnOfNames(
 function renamedFrom(statement: Defining): string | undefined {
   if (statement.kind !== "alter measurement") return undefined;
   const { change } = statement;
+  if (change.kind === "drop field") return change.field;
   return change.kind === "rename field" || change.kind === "rename tag" ? change.from : undefined;
 }

@@ -48,6 +48,7 @@ const checkers: Readonly<Record<string, Checker>> = {
   cumulative_sum: checkDifference,
   moving_average: checkMovingAverage,
   integral: checkIntegral,
+  time_weighted_integral: checkIntegral,
   holt_winters: checkHoltWinters,
   holt_winters_with_fit: checkHoltWinters,
   histogram: checkHistogram,

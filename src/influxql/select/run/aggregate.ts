@@ -30,6 +30,7 @@ import type { TimeInterval } from "../compile/windows.ts";
 import { isWholeType } from "../../column-type.ts";
 import { toUnsigned } from "../../functions/int64.ts";
 import { intOf } from "../../functions/point-function.ts";
+import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 export interface AggregateSettings {
   readonly plan: SelectPlan;
@@ -224,12 +225,32 @@ export class Aggregation {
       values.push(value);
     };
     const { bounds } = this.#settings;
-    await readValues(group.streams, { slot: node.slot, bounds, pacer }, (time, value) => {
-      made.push(time, value, emit);
-    });
+    const push = (time: bigint, value: FieldValue): void => made.push(time, value, emit);
+    const neighbour = async (isLater: boolean): Promise<void> => {
+      const found = await this.#neighbourOf(node, group, { isLater, pacer });
+      const [[time], [value]] = [found.times, found.values];
+      if (time !== undefined && value !== undefined && value !== null) push(time, value);
+    };
+    await neighbour(!bounds.isAscending);
+    await readValues(group.streams, { slot: node.slot, bounds, pacer }, push);
+    await neighbour(bounds.isAscending);
     const rest = made.end?.(emit);
     if (rest !== undefined) await pacer.run(rest);
     return { times, values, points: [], rows: [] };
+  }
+
+  /** The nearest stored point before or after the time range, if the function needs it. */
+  async #neighbourOf(
+    { call, slot }: PointLeaf,
+    group: Group,
+    { isLater, pacer }: { readonly isLater: boolean; readonly pacer: Pacer },
+  ): Promise<CallSeries> {
+    const { plan, bounds: inner, tieSlots } = this.#settings;
+    const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
+    const [from, to] = isLater ? [inner.to + 1n, TIME_MAX] : [TIME_MIN, inner.from - 1n];
+    if (factsOf(call).spansGaps !== true || !isStored || from > to) return emptySeries;
+    const bounds = { ...inner, from, to };
+    return findEdge(group, { slot, isFirst: isLater, bounds, tieSlots, pacer, time: undefined });
   }
 
   async #finish(leaf: WindowLeaf, pacer: Pacer): Promise<CallSeries> {
@@ -269,7 +290,8 @@ export class Aggregation {
   }
 }
 
-export function pointFunctionOf(call: Call, { plan, bounds }: AggregateSettings): PointFunction {
+export function pointFunctionOf(call: Call, settings: AggregateSettings): PointFunction {
+  const { plan, bounds, bucketsMax } = settings;
   const { interval, range } = plan.compiled;
   const type = call.args[0] && typeOf(call.args[0], plan.typeOfReference);
   return makePointFunction(call, {
@@ -278,6 +300,8 @@ export function pointFunctionOf(call: Call, { plan, bounds }: AggregateSettings)
     isUnsigned: type === "unsigned",
     interval,
     from: range.from,
+    bounds,
+    bucketsMax,
   });
 }
 

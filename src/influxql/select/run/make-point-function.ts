@@ -15,6 +15,8 @@ import {
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeInterval } from "../compile/windows.ts";
 import { windowOf } from "../compile/windows.ts";
+import { TimeWeighted } from "../../functions/time-weighted.ts";
+import type { TimeBounds } from "../compile/time-bounds.ts";
 
 export interface PointFunctionOptions {
   readonly isAscending: boolean;
@@ -23,6 +25,8 @@ export interface PointFunctionOptions {
   readonly interval: TimeInterval | undefined;
   /** Start of the time range, if one was said. */
   readonly from: bigint | undefined;
+  readonly bounds: TimeBounds;
+  readonly bucketsMax: number;
 }
 
 const SECOND_NS = 1_000_000_000n;
@@ -53,6 +57,16 @@ export function makePointFunction(call: Call, options: PointFunctionOptions): Po
         windowOf: interval === undefined ? undefined : (time) => windowOf(interval, time),
         // The result of floats always has the time 0, as in 1.x.
         stamp: isInteger ? (options.from ?? 0n) : 0n,
+      });
+    case "time_weighted_integral":
+    case "time_weighted_mean":
+      return new TimeWeighted({
+        ...options.bounds,
+        isMean: name === "time_weighted_mean",
+        unitNs: durationOf(call) ?? SECOND_NS,
+        windowOf: interval === undefined ? undefined : (time) => windowOf(interval, time),
+        stamp: options.from ?? 0n,
+        windowsMax: options.bucketsMax,
       });
     case "holt_winters":
     case "holt_winters_with_fit":

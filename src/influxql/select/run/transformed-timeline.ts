@@ -14,7 +14,7 @@ export interface TimelineFunction extends FunctionMemory {
 
 export function transformed(
   input: Timeline,
-  { make, before: count, looksAhead, isEndless }: TimelineFunction,
+  { make, before: count, looksAhead, isEndless, spansGaps }: TimelineFunction,
   scope: TimelineScope,
 ): Timeline {
   const compute = async (span: TimeWindow, emit: EmitPoint): Promise<void> => {
@@ -35,7 +35,7 @@ export function transformed(
         from = end;
       }
     },
-    mayHave: (span) => input.mayHave(span),
+    mayHave: async (span) => spansGaps === true || input.mayHave(span),
     reach: async (span) => {
       const { start, end } = await input.reach(span);
       const last = (await valuesAfter(input, { edge: end, count }, scope)).at(-1);

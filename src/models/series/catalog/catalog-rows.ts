@@ -6,9 +6,9 @@
  *   kind            key after "Sc" + kind               value
  *   0  counters     —                                   JSON: the next ids
  *   1  database     name                                JSON: id, default policy, policies
- *   2  measurement  database id u32, name               JSON: id, unit, description
+ *   2  measurement  database id u32, name               JSON: id, unit, description, pending
  *   3  field        measurement id u32, field id u16    JSON: name, type, isGrouped, isSet, unit,
- *                                                       description
+ *                                                       description, isDropped
  *
  * Integers big-endian; names are UTF-8. A name longer than NAME_KEY_BYTES_MAX is cut there in the
  * key and a SHA-256 of the whole follows: the whole is in the value as well.
@@ -16,6 +16,7 @@
 import type { Key } from "../../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyU16, keyU32, keyU8 } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
+import type { PendingChange } from "./measurement.ts";
 
 /** First bytes of every row of the catalog. */
 export const catalogPrefix: Key = "Sc";
@@ -59,6 +60,7 @@ export interface DatabaseRow {
 export interface MeasurementRow {
   readonly id: number;
   readonly name: string;
+  readonly pending?: PendingChange | undefined;
   readonly unit?: string;
   readonly description?: string;
 }
@@ -68,6 +70,7 @@ export interface FieldRow {
   readonly type: number;
   readonly isGrouped?: boolean;
   readonly isSet?: boolean;
+  readonly isDropped?: boolean;
   readonly unit?: string;
   readonly description?: string;
 }

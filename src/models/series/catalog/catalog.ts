@@ -15,7 +15,7 @@ import { countersKey, databaseKey, databasePrefix, fieldKey, fieldPrefix } from 
 import { fieldsOf, jsonBytes, measurementKey, measurementPrefix } from "./catalog-rows.ts";
 import { prefixEnd, readJson } from "./catalog-rows.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { Description, Field } from "./measurement.ts";
+import type { Description, Field, PendingChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
 import { alteredPolicy, checkName, checkNameLength, matchesPolicy } from "./retention-policy.ts";
@@ -386,6 +386,29 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
+  /** Hides all forms of a field; returns their ids. Removing the values is up to the caller. */
+  dropField(tx: Transaction, measurement: Measurement, name: string): number[] {
+    this.#void(tx);
+    return measurement.formsOf(name).map((form) => {
+      const dropped: Field = { ...form, isDropped: true };
+      measurement.setField(dropped);
+      tx.onUndone(() => measurement.setField(form));
+      putField(tx, measurement, dropped);
+      return form.id;
+    });
+  }
+
+  /** Notes that a change of all points begins, or that it has ended. */
+  setPending(tx: Transaction, measurement: Measurement, change: PendingChange | undefined): void {
+    const before = measurement.pending;
+    measurement.pending = change;
+    tx.onUndone(() => {
+      measurement.pending = before;
+    });
+    putMeasurement(tx, measurement);
+    this.#void(tx);
+  }
+
   /** Describes a measurement. */
   describeMeasurement(tx: Transaction, measurement: Measurement, about: Description): void {
     const before = measurement.about;
@@ -427,9 +450,11 @@ export class Catalog implements DerivedState {
     databases.sort((a, b) => a.id - b.id);
     for (const database of databases) this.#databases.set(database.name, database);
     for (const [key, value] of view.range(measurementPrefix, prefixEnd(measurementPrefix))) {
-      const { id, name, ...about } = readJson<MeasurementRow>(value);
+      const { id, name, pending, ...about } = readJson<MeasurementRow>(value);
       const databaseId = readKeyU32(key, measurementPrefix.length);
-      this.#remember(new Measurement({ id, databaseId, name }, about));
+      const measurement = new Measurement({ id, databaseId, name }, about);
+      measurement.pending = pending;
+      this.#remember(measurement);
     }
     for (const [key, value] of view.range(fieldPrefix, prefixEnd(fieldPrefix))) {
       const row = readJson<FieldRow>(value);
@@ -520,8 +545,9 @@ function aboutOf(field: Description | undefined): Description {
   };
 }
 
-function putMeasurement(tx: Transaction, { id, databaseId, name, about }: Measurement): void {
-  const row: MeasurementRow = { id, name, ...about };
+function putMeasurement(tx: Transaction, measurement: Measurement): void {
+  const { id, databaseId, name, about, pending } = measurement;
+  const row: MeasurementRow = { id, name, ...about, pending };
   tx.put(measurementKey(databaseId, name), jsonBytes(row));
 }
 

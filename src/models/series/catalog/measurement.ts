@@ -23,6 +23,20 @@ export interface Field extends Description {
   readonly isGrouped?: boolean;
   /** Whether the field has this type at all times: it was set, and older forms are read as it. */
   readonly isSet?: boolean;
+  /** It has no name for users any more; its id stays taken. */
+  readonly isDropped?: boolean;
+}
+
+/** A change of all points that has begun. It is continued after a restart. */
+export type PendingChange =
+  | { readonly kind: "drop field"; readonly fieldIds: readonly number[] }
+  | ({ readonly kind: "rename value" } & ValueRename);
+
+export interface ValueRename {
+  readonly tag: string;
+  readonly from: string;
+  /** "": the tag is removed. */
+  readonly to: string;
 }
 
 /** Changed by the catalog only; the same object for as long as the measurement exists. */
@@ -32,6 +46,8 @@ export class Measurement {
   /** Changed by a rename. */
   name: string;
   about: Description;
+  pending: PendingChange | undefined;
+  #hasDropped = false;
   readonly #byId: Field[] = [];
   /** The newest form of each. */
   readonly #byName = new Map<string, Field>();
@@ -63,14 +79,19 @@ export class Measurement {
 
   /** The newest form of each field, in the order in which they were made. */
   get newestFields(): readonly Field[] {
-    if (this.#forms.size === 0) return this.#byId;
+    if (this.#forms.size === 0 && !this.#hasDropped) return this.#byId;
     return this.#byId.filter((field) => this.#byName.get(field.name) === field);
   }
 
-  /** For the catalog: a new field, or one that was described. */
+  /** For the catalog: a new field, or one that was described or dropped. */
   setField(field: Field): void {
     assert(field.id <= this.#byId.length, "Field ids must be dense");
     this.#byId[field.id] = field;
+    if (field.isDropped === true) {
+      this.#hasDropped = true;
+      const left = this.formsOf(field.name).filter(({ id }) => id !== field.id);
+      return this.#setForms(field.name, left);
+    }
     const newest = this.#byName.get(field.name);
     const isOnly = newest?.id === field.id && !this.#forms.has(field.name);
     if (newest === undefined || isOnly) {

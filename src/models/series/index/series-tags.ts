@@ -4,6 +4,7 @@
  * "cpu,host=a,region=eu", with commas, equals signs and spaces escaped.
  */
 import { mixBits } from "../../../base/mix-bits.ts";
+import type { ValueRename } from "../catalog/measurement.ts";
 
 /** Key and value. */
 export type Tag = readonly [key: string, value: string];
@@ -25,6 +26,15 @@ export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
     if (one[0] !== other[0] || one[1] !== other[1]) return false;
   }
   return true;
+}
+
+/** Binary tags, with the value of one replaced if it is `from`; the names are text. */
+export function withRenamedValue(tags: readonly Tag[], names: ValueRename): readonly Tag[] {
+  const [key, from] = [binaryOf(names.tag), binaryOf(names.from)];
+  return tags.flatMap((tag): Tag[] => {
+    if (tag[0] !== key || tag[1] !== from) return [tag];
+    return names.to === "" ? [] : [[key, binaryOf(names.to)]];
+  });
 }
 
 /** The bytes of UTF-8 text as a binary string. */

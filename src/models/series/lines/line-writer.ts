@@ -35,7 +35,7 @@ import { fieldsIn, groupAt, makeGroup, putFieldsIn } from "../catalog/shard-grou
 import { SeriesLimits } from "../index/series-limits.ts";
 import type { SeriesMaxima } from "../index/series-limits.ts";
 import type { Tag } from "../index/series-tags.ts";
-import { textOf } from "../index/series-tags.ts";
+import { textOf, withRenamedValue } from "../index/series-tags.ts";
 import { lessonOf } from "./known-lines.ts";
 import type { Lesson } from "./known-lines.ts";
 import { measurementOf } from "./line-scan.ts";
@@ -327,7 +327,10 @@ export class LineWriter implements NewKeys {
     { measurement }: MeasurementShape,
     tags: readonly Tag[],
   ): number | string {
-    const found = this.#index.look(tx, measurement.id, tags);
+    const { pending } = measurement;
+    // The series that are being copied must get no more points.
+    const wanted = pending?.kind === "rename value" ? withRenamedValue(tags, pending) : tags;
+    const found = this.#index.look(tx, measurement.id, wanted);
     if (typeof found === "number") return found;
     const place = { view: tx, database: source.database, measurement };
     source.report.newSeries++;

@@ -44,6 +44,8 @@ export interface WindowDelete {
   /** Sequence of the last head it is about. */
   readonly head: number;
   readonly where: DeleteCondition | undefined;
+  /** Only these fields are removed, at all times, and the points that have no others. */
+  readonly fieldIds?: readonly number[] | undefined;
 }
 
 /** How far a delete in a window is. */
@@ -128,10 +130,11 @@ export class Deleter {
     cluster: readonly PointSource[],
     seriesId: number,
   ): { readonly removed: number; readonly sources: readonly PointSource[] } | undefined {
-    const { from, to, where } = this.#delete;
+    const { from, to, where, fieldIds } = this.#delete;
     const isInside = cluster.every((each) => each.firstOffset >= from && each.lastOffset <= to);
     const [only] = cluster as [PointSource];
     const source = cluster.length === 1 ? only : new MergedSource(cluster);
+    if (fieldIds !== undefined) return withoutFields(source, fieldIds);
     if (isInside && where === undefined) return { removed: source.count, sources: [] };
     const flags = this.#flags(source, seriesId);
     const removed = flags.reduce((sum, flag) => sum + flag, 0);
@@ -154,4 +157,20 @@ export class Deleter {
     }
     return flags;
   }
+}
+
+/** Undefined: the source has none of the fields. */
+function withoutFields(source: PointSource, fieldIds: readonly number[]) {
+  const all = source.fieldIds();
+  const others = all.filter((id) => !fieldIds.includes(id));
+  if (others.length === all.length) return undefined;
+  const isEmpty = new Uint8Array(source.count).fill(1);
+  for (const id of others) {
+    const column = source.column(id);
+    for (let row = 0; column !== undefined && row < source.count; row++) {
+      if (column.present?.[row] !== 0) isEmpty[row] = 0;
+    }
+  }
+  const rest = new FilteredSource(source, isEmpty, fieldIds);
+  return { removed: source.count - rest.count, sources: rest.count === 0 ? [] : [rest] };
 }

@@ -9,9 +9,11 @@ export class FilteredSource implements PointSource {
   readonly #source: PointSource;
   readonly #rows: Uint32Array;
   readonly #offsets: Float64Array;
+  readonly #hidden: readonly number[];
 
-  /** The rows of which the flag is not 1. */
-  constructor(source: PointSource, without: Uint8Array) {
+  /** The rows of which the flag is not 1, without the fields that are `hidden`. */
+  constructor(source: PointSource, without: Uint8Array, hidden: readonly number[] = []) {
+    this.#hidden = hidden;
     this.sequence = source.sequence;
     this.hasRepeats = source.hasRepeats;
     this.#source = source;
@@ -37,11 +39,11 @@ export class FilteredSource implements PointSource {
   }
 
   fieldIds(): readonly number[] {
-    return this.#source.fieldIds();
+    return this.#source.fieldIds().filter((id) => !this.#hidden.includes(id));
   }
 
   column(fieldId: number): Column | undefined {
-    const column = this.#source.column(fieldId);
+    const column = this.#hidden.includes(fieldId) ? undefined : this.#source.column(fieldId);
     if (column === undefined) return undefined;
     const filtered = new MutableColumn(column.type, this.count);
     for (const [i, row] of this.#rows.entries()) {

@@ -48,6 +48,8 @@ export interface PointsToDelete {
   readonly to: bigint;
   /** Undefined: all of them. */
   readonly where?: DeleteCondition | undefined;
+  /** See WindowDelete. */
+  readonly fieldIds?: readonly number[] | undefined;
   /** Called in each operation, after it has removed its points. */
   readonly afterStep?: (tx: Transaction) => void;
 }
@@ -225,7 +227,8 @@ export class SeriesStorage implements DerivedState {
         const from = Number(maxBig(what.from - start, 0n));
         const to = Number(minBig(what.to - start, OFFSET_END_BIG));
         if (from > to) continue;
-        const deleter = new Deleter({ window, seriesIds, from, to, head, where: what.where });
+        const { where, fieldIds } = what;
+        const deleter = new Deleter({ window, seriesIds, from, to, head, where, fieldIds });
         while (!deleter.isDone) {
           await this.#background.freeingStep((tx) => {
             deleter.step(tx);
@@ -235,7 +238,7 @@ export class SeriesStorage implements DerivedState {
         }
         removed += deleter.removed;
       }
-      if (removed > 0) this.#background.freed();
+      if (removed > 0 || what.fieldIds !== undefined) this.#background.freed();
       return removed;
     });
   }

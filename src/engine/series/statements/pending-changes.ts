@@ -1,0 +1,183 @@
+/**
+ * DROP FIELD and RENAME TAG … VALUE change all points of a measurement. The statement's operation
+ * notes the change in the catalog; the work follows in bounded steps, which may be repeated,
+ * and is continued after a restart (retention-keeper.ts).
+ *
+ *   drop field     hidden at once ─▶ blocks are rewritten ─▶ empty series are removed
+ *   rename value   writes go to the new series ─▶ points are copied ─▶ old series are dropped
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { MeasurementChange } from "../../../influxql/ast.ts";
+import { paceOn } from "../../../influxql/select/plan/pacer.ts";
+import type { Measurement, ValueRename } from "../../../models/series/catalog/measurement.ts";
+import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
+import { seriesError } from "../../../models/series/catalog/series-error.ts";
+import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import { withRenamedValue } from "../../../models/series/index/series-tags.ts";
+import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { SeriesModels } from "../state/series-models.ts";
+import { removeEmptySeries } from "./empty-series.ts";
+import { splitBatch } from "../../../models/series/lines/split-batch.ts";
+
+/** Series that are copied and then dropped together. */
+const SERIES_PER_ROUND = 1024;
+
+export interface ChangeParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly models: SeriesModels;
+}
+
+type LongChange = Extract<MeasurementChange, { kind: "drop field" | "rename value" }>;
+
+/** In the statement's operation; no other change may be pending. */
+export function beginChange(
+  tx: Transaction,
+  { measurement, change }: { readonly measurement: Measurement; readonly change: LongChange },
+  { catalog, index }: SeriesModels,
+): void {
+  if (change.kind === "drop field") {
+    const fieldIds = catalog.dropField(tx, measurement, change.field);
+    if (fieldIds.length === 0) throw seriesError("NOT_FOUND", `field not found: ${change.field}`);
+    tx.useReserve();
+    return catalog.setPending(tx, measurement, { kind: "drop field", fieldIds });
+  }
+  const { tag: key, from: value, to } = change;
+  if (key === "" || index.seriesWithTag(tx, measurement.id, { key, value }).length === 0) {
+    throw seriesError("NOT_FOUND", `tag value not found: ${key}=${value}`);
+  }
+  if (value !== to) catalog.setPending(tx, measurement, change);
+}
+
+export function unfinishedMeasurements({ catalog }: SeriesModels): Measurement[] {
+  return catalog.databases.flatMap((database) => {
+    return [...catalog.measurements(database)].filter(({ pending }) => pending !== undefined);
+  });
+}
+
+const running = new WeakMap<Measurement, Promise<void>>();
+
+/** Does the work of the pending change, or joins it. Durable when it resolves. */
+export function finishChange(measurement: Measurement, parts: ChangeParts): Promise<void> {
+  let work = running.get(measurement);
+  if (work === undefined) {
+    work = new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
+    running.set(measurement, work);
+  }
+  return work;
+}
+
+class ChangeWork {
+  readonly #measurement: Measurement;
+  readonly #parts: ChangeParts;
+
+  constructor(measurement: Measurement, parts: ChangeParts) {
+    this.#measurement = measurement;
+    this.#parts = parts;
+  }
+
+  async run(): Promise<void> {
+    const { shard, models } = this.#parts;
+    const measurement = this.#measurement;
+    const { pending } = measurement;
+    if (pending === undefined) return;
+    // Writes that began before the change have not seen it.
+    await Promise.all([shard.tipDurable(), models.spread.directWritesDone()]);
+    if (pending.kind === "drop field") await this.#dropValues(pending.fieldIds);
+    else await this.#renameValue(pending);
+    await this.#execute((tx) => {
+      tx.useReserve();
+      models.catalog.setPending(tx, measurement, undefined);
+    });
+  }
+
+  /** False: it has been dropped. Throws after a rollback, which may have undone any step. */
+  #isThere(): boolean {
+    const now = this.#parts.models.catalog.measurementById(this.#id);
+    if (now === undefined || now === this.#measurement) return now !== undefined;
+    throw new CronosError("UNAVAILABLE", "The change was interrupted, and is continued later");
+  }
+
+  get #policies(): readonly RetentionPolicy[] {
+    if (!this.#isThere()) return [];
+    return this.#parts.models.catalog.databaseById(this.#measurement.databaseId)?.policies ?? [];
+  }
+
+  #execute(operation: (tx: Transaction) => void): Promise<void> {
+    return this.#parts.shard.execute((tx) => {
+      if (this.#isThere()) operation(tx);
+    });
+  }
+
+  get #id(): number {
+    return this.#measurement.id;
+  }
+
+  async #dropValues(fieldIds: readonly number[]): Promise<void> {
+    const { shard, models } = this.#parts;
+    const seriesIds = models.index.seriesOf(shard.tip, this.#id);
+    for (const { id: policyId } of this.#policies) {
+      await models.points.delete({ policyId, seriesIds, from: TIME_MIN, to: TIME_MAX, fieldIds });
+    }
+    await removeEmptySeries({ measurement: this.#measurement, seriesIds }, models);
+  }
+
+  async #renameValue(names: ValueRename): Promise<void> {
+    const { shard, models } = this.#parts;
+    const old = { key: names.tag, value: names.from };
+    const all = models.index.seriesWithTag(shard.tip, this.#id, old);
+    for (let at = 0; at < all.length; at += SERIES_PER_ROUND) {
+      const seriesIds = all.slice(at, at + SERIES_PER_ROUND);
+      for (const policy of this.#policies) await this.#copy(seriesIds, policy, names);
+      await this.#execute((tx) => {
+        models.points.drop(tx, { seriesIds, policyIds: this.#policies.map(({ id }) => id) });
+        models.index.removeSeries(tx, this.#id, seriesIds);
+      });
+    }
+  }
+
+  async #copy(seriesIds: Uint32Array, policy: RetentionPolicy, names: ValueRename): Promise<void> {
+    const { shard, models, clock } = this.#parts;
+    const isKept = (): boolean => this.#policies.some(({ id }) => id === policy.id);
+    let [left, from] = [seriesIds, TIME_MIN];
+    while (left.length > 0 && isKept()) {
+      // A view for each piece: one that stays open keeps disk space, and slots may move.
+      const views = await models.points.views(paceOn(clock));
+      const owner = views.shardOf(left[0] as number);
+      const own = left.filter((id) => views.shardOf(id) === owner);
+      const of = { policy, measurementId: this.#id, fields: this.#measurement.fields.length };
+      const asking = views.ask(owner, "export", { ...of, seriesIds: own, from });
+      const piece = await asking.finally(views.release);
+      await (shard.room() ?? models.points.room());
+      await this.#execute((tx) => {
+        if (isKept()) this.#store(tx, piece.batch, names);
+      });
+      // The series that the piece ended in stays the first: `from` is about it.
+      const [done, next] = [new Set(own.subarray(0, piece.done)), own[piece.done]];
+      const others = left.filter((id) => !done.has(id) && id !== next);
+      left = next === undefined ? others : Uint32Array.of(next, ...others);
+      from = piece.from;
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+  }
+
+  /** Writes the points to the series with the new value. */
+  #store(tx: Transaction, batch: WriteBatch, names: ValueRename): void {
+    const { index, points } = this.#parts.models;
+    const targets = new Map<number, number>();
+    for (const id of new Set(batch.seriesIds.subarray(0, batch.rows))) {
+      const tags = index.binaryTagsOf(tx, this.#id, id);
+      // It has been dropped since it was read.
+      if (tags === undefined) continue;
+      const found = index.look(tx, this.#id, withRenamedValue(tags, names));
+      targets.set(id, typeof found === "number" ? found : index.create(tx, found));
+    }
+    index.flush(tx);
+    for (const kept of splitBatch(batch, (id) => (targets.has(id) ? 0 : undefined)).values()) {
+      points.write(tx, { ...kept, seriesIds: kept.seriesIds.map((id) => targets.get(id) ?? id) });
+    }
+  }
+}

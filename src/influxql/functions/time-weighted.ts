@@ -1,0 +1,106 @@
+/**
+ * time_weighted_integral() and time_weighted_mean(): the area under the straight lines between the
+ * points, and that area divided by its duration. Unlike integral(), every window that a line
+ * crosses gets its share, also a window without points.
+ */
+import { QueryError } from "../select/compile/query-error.ts";
+import type { IntegralOptions } from "./integral.ts";
+import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
+import { floatOf } from "./point-function.ts";
+
+export interface TimeWeightedOptions extends IntegralOptions {
+  readonly isMean: boolean;
+  /** The query's range, both included. Points outside of it only give the lines their direction. */
+  readonly from: bigint;
+  readonly to: bigint;
+  /** 0: no limit. */
+  readonly windowsMax: number;
+}
+
+interface Point {
+  readonly time: bigint;
+  readonly value: number;
+}
+
+interface OpenWindow {
+  readonly stamp: bigint;
+  /** Value × ns. */
+  area: number;
+  duration: bigint;
+  /** For the mean of a window in which the line has no length. */
+  value: number;
+}
+
+export class TimeWeighted implements PointFunction {
+  readonly #options: TimeWeightedOptions;
+  readonly #start: bigint;
+  readonly #end: bigint;
+  #before: Point | undefined;
+  #open: OpenWindow | undefined;
+  #windows = 0;
+
+  constructor(options: TimeWeightedOptions) {
+    const { from, to } = options;
+    this.#options = options;
+    // `time > t` and `time < t` have become t ± 1 ns: the area reaches to t itself.
+    this.#start = (from - 1n) % 1000n === 0n ? from - 1n : from;
+    this.#end = (to + 1n) % 1000n === 0n ? to + 1n : to;
+  }
+
+  push(time: bigint, fieldValue: FieldValue, emit: EmitPoint): void {
+    const [before, point] = [this.#before, { time, value: floatOf(fieldValue) }];
+    this.#before = point;
+    if (before !== undefined) this.#addLine(before, point, emit);
+    const { from, to } = this.#options;
+    if (time >= from && time <= to) this.#enter(time, emit).value = point.value;
+  }
+
+  end(emit: EmitPoint): void {
+    const open = this.#open;
+    if (open === undefined) return;
+    const { isMean, unitNs, windowOf } = this.#options;
+    const { stamp, area, duration, value } = open;
+    if (isMean) emit(stamp, duration === 0n ? value : area / Number(duration));
+    else if (duration > 0n || windowOf === undefined) emit(stamp, area / Number(unitNs));
+  }
+
+  #addLine(before: Point, point: Point, emit: EmitPoint): void {
+    const { isAscending, windowOf } = this.#options;
+    const [early, late] = isAscending ? [before, point] : [point, before];
+    const valueAt = (time: bigint): number => {
+      const part = Number(time - early.time) / Number(late.time - early.time);
+      return early.value + (late.value - early.value) * part;
+    };
+    let [low, high] = [max(early.time, this.#start), min(late.time, this.#end)];
+    while (low < high) {
+      const inside = isAscending ? low : high - 1n;
+      const { start = low, end = high } = windowOf?.(inside) ?? {};
+      const [from, to] = [max(low, start), min(high, end)];
+      const open = this.#enter(inside, emit);
+      open.area += 0.5 * (valueAt(from) + valueAt(to)) * Number(to - from);
+      open.duration += to - from;
+      if (isAscending) low = to;
+      else high = from;
+    }
+  }
+
+  /** The window of a time; the one before it is complete. */
+  #enter(time: bigint, emit: EmitPoint): OpenWindow {
+    const { windowOf, windowsMax } = this.#options;
+    const stamp = windowOf?.(time).start ?? this.#options.stamp;
+    if (this.#open?.stamp === stamp) return this.#open;
+    if (++this.#windows > windowsMax && windowsMax > 0) {
+      throw new QueryError(`max-select-buckets limit exceeded: (${this.#windows}/${windowsMax})`);
+    }
+    this.end(emit);
+    return (this.#open = { stamp, area: 0, duration: 0n, value: 0 });
+  }
+}
+
+function min(a: bigint, b: bigint): bigint {
+  return a < b ? a : b;
+}
+
+function max(a: bigint, b: bigint): bigint {
+  return a > b ? a : b;
+}
