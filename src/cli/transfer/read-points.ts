@@ -120,7 +120,8 @@ async function* selected(
   const unclear = new Set<string>();
   for (const [name, kinds] of place.types) {
     types.set(name, firstKind(kinds));
-    if (kinds.filter((kind) => kind !== "string" && kind !== "boolean").length > 1) unclear.add(name);
+    const numbers = kinds.filter((kind) => kind !== "string" && kind !== "boolean");
+    if (numbers.length > 1) unclear.add(name);
   }
   for await (const text of link.lines("/query", { query })) {
     for (const table of tablesIn(text, link)) {

@@ -11,7 +11,7 @@ import type { BatchBuilder } from "./batch-builder.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { HashedKey, KeyCache } from "./key-cache.ts";
 import { HASH_PRIME, hashSeed } from "./key-cache.ts";
-import { byte, LINE_FIELDS_MAX } from "./line-scan.ts";
+import { byte, KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shape.ts";
 import { precisionBySize } from "../catalog/precision.ts";
@@ -152,7 +152,7 @@ export class FastLines {
   /** Hashes the measurement and tags; returns where the space after them is. */
   #readKey(start: number): number {
     const bytes = this.#bytes;
-    const end = this.#end;
+    const end = Math.min(this.#end, start + KEY_BYTES_MAX + 1);
     let hash = this.#seed;
     this.#isEscaped = false;
     for (let i = start; i < end; i++) {

@@ -87,3 +87,9 @@ test("endOfLine ends at the first newline that is not in a string or escaped", (
     assert.equal(endOfLine(bytes, 0, bytes.length), end, text);
   }
 });
+
+test("scanLine() refuses a line with too many tags or fields", () => {
+  const refusal = (text: string): unknown => scanLine(Buffer.from(text), 0, text.length);
+  assert.equal(refusal(`m${",a=b".repeat(20_000)} v=1`), "max key length exceeded: 80001 > 65535");
+  assert.equal(refusal(`m ${"v=1,".repeat(70_000)}v=1`), "too many fields: expected at most 65535");
+});

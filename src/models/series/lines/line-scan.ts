@@ -78,6 +78,14 @@ const FLOAT_BYTES_SAFE = 26;
 
 /** Where the line that starts at `start` ends: at its newline, or at `end`. */
 export function endOfLine(bytes: Buffer, start: number, end: number): number {
+  const newline = bytes.indexOf(byte.newline, start);
+  const first = newline < 0 || newline > end ? end : newline;
+  if (first - start > KEY_BYTES_MAX) {
+    // The native searches take a fraction of the time of the loop.
+    const line = bytes.subarray(start, first);
+    const mayContinue = line.includes(byte.quote) || line.at(-1) === byte.backslash;
+    if (first === end || !mayContinue) return first;
+  }
   let isQuoted = false;
   let isBehindKey = false;
   let equals = 0;
@@ -164,11 +172,19 @@ function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
   while (bytes[i] === byte.comma) {
     const tag = scanTag(bytes, i + 1, end);
     if (typeof tag === "string") return tag;
-    // A longer key is refused, and may have millions of tags.
-    if (i - start <= KEY_BYTES_MAX) tags.push(tag);
+    tags.push(tag);
     i = tag.value.end;
+    // It is refused for its length, and may have millions of tags more.
+    if (i - start > KEY_BYTES_MAX) return { end: endOfKey(bytes, i, end), measurement, tags: [] };
   }
   return { end: i, measurement, tags };
+}
+
+/** The first space from `from` on that has no backslash before it. */
+function endOfKey(bytes: Buffer, from: number, end: number): number {
+  let i = from;
+  while (i < end && (bytes[i] !== byte.space || bytes[i - 1] === byte.backslash)) i++;
+  return i;
 }
 
 function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {

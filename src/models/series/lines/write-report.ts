@@ -24,6 +24,10 @@ export interface TornField {
   readonly newGroups: ReadonlySet<number>;
 }
 
+/** A process that passes writes on to the meta shard learns only the message. */
+export type WriteOutcome = Pick<WriteReport, "message"> &
+  Partial<Pick<WriteReport, "stored" | "dropped" | "unreadable" | "refusedLines">>;
+
 export class WriteReport {
   /** Points that were stored. */
   stored = 0;

@@ -167,7 +167,8 @@ function withoutFields(source: PointSource, fieldIds: readonly number[]) {
   const isEmpty = new Uint8Array(source.count).fill(1);
   for (const id of others) {
     const column = source.column(id);
-    for (let row = 0; column !== undefined && row < source.count; row++) {
+    if (column === undefined) continue;
+    for (let row = 0; row < source.count; row++) {
       if (column.present?.[row] !== 0) isEmpty[row] = 0;
     }
   }

@@ -3,7 +3,7 @@
  * it again, and hardly show the response, so the server logs and counts it.
  */
 import { toCronosError } from "../../../base/errors.ts";
-import type { InfluxBackend, WriteOutcome } from "./influx-route.ts";
+import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 
 export type DropReason =
   | "invalid"
@@ -21,6 +21,11 @@ export interface DroppedSamples {
   readonly count: number;
   /** Describes the first of them. */
   readonly example: string;
+}
+
+export interface DropListener {
+  /** Logs and counts what Prometheus and OpenTelemetry sent and was not stored. */
+  readonly onDropped?: ((dropped: DroppedSamples) => void) | undefined;
 }
 
 const EXAMPLE_CHARACTERS_MAX = 300;
@@ -55,7 +60,7 @@ export class DropTally {
     return reasons.flatMap((reason) => this.#reasons.get(reason)?.example ?? []).join("; ");
   }
 
-  report(to: InfluxBackend, source: Pick<DroppedSamples, "protocol" | "database">): void {
+  report(to: DropListener, source: Pick<DroppedSamples, "protocol" | "database">): void {
     for (const [reason, drops] of this.#reasons) to.onDropped?.({ ...source, reason, ...drops });
   }
 }

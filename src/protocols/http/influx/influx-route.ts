@@ -10,10 +10,10 @@ import type { QueryService } from "../../../engine/series/statements/query-servi
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { WriteLines } from "../../../engine/series/results/write-service.ts";
 import type { WriteSender } from "../../../engine/series/spread/passed-writes.ts";
-import type { WriteReport } from "../../../models/series/lines/write-report.ts";
+import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
-import type { DroppedSamples } from "./drop-tally.ts";
+import type { DropListener } from "./drop-tally.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";
@@ -21,12 +21,8 @@ export const influxVersion = "1.8.10";
 /** Longest body, as it is sent. */
 export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 
-/** A process that passes writes on to the meta shard learns only the message. */
-export type WriteOutcome = Pick<WriteReport, "message"> &
-  Partial<Pick<WriteReport, "stored" | "dropped" | "unreadable" | "refusedLines">>;
-
 /** What the routes work on. */
-export interface InfluxBackend {
+export interface InfluxBackend extends DropListener {
   readonly access: Pick<
     SeriesAccess,
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
@@ -36,8 +32,6 @@ export interface InfluxBackend {
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<RequestTracker, "count" | "watch">;
-  /** Logs and counts what Prometheus and OpenTelemetry sent and was not stored. */
-  readonly onDropped?: ((dropped: DroppedSamples) => void) | undefined;
   /** Absent: nothing is limited. */
   readonly limits?: Limits | undefined;
   /** Streaming queries, and their clock. */

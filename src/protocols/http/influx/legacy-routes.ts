@@ -16,6 +16,8 @@ import { legacyUnit } from "./json-points.ts";
 import { legacyJson } from "./legacy-json.ts";
 
 const PIECE_ROWS = 1000;
+/** Of the JSON that names a new database, which is parsed at once. */
+const NAME_BODY_BYTES_MAX = 64 * 1024;
 
 const series: InfluxRoute = {
   methods: ["GET"],
@@ -101,6 +103,7 @@ function plain(status: number, text: string): InfluxAnswer {
 }
 
 function nameIn(body: Buffer): string | undefined {
+  if (body.length > NAME_BODY_BYTES_MAX) return undefined;
   try {
     const content = plainJson(body, "Body");
     const isNamed = typeof content === "object" && content !== null && "name" in content;

@@ -4,7 +4,8 @@ import type { WriteLines } from "../../../engine/series/results/write-service.ts
 import { parseQuery } from "../../../influxql/parse.ts";
 import { measurementOfEachLine } from "../../../models/series/lines/line-measurements.ts";
 import { eachInTurns } from "./convert-lines.ts";
-import type { InfluxBackend, InfluxRequest, WriteOutcome } from "./influx-route.ts";
+import type { InfluxBackend, InfluxRequest } from "./influx-route.ts";
+import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 
 /** Rejects with PERMISSION_DENIED, LIMIT_EXCEEDED, and as SeriesWriteService.write(). */
 export async function storeLines(

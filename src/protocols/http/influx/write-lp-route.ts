@@ -1,9 +1,9 @@
 /** POST /api/v3/write_lp: line protocol with the parameters and errors of InfluxDB 3. */
 import { isCronosError } from "../../../base/errors.ts";
 import { plainLines } from "../../../models/series/lines/plain-lines.ts";
-import type { RefusedLine } from "../../../models/series/lines/write-report.ts";
+import type { RefusedLine, WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import { eachInTurns } from "./convert-lines.ts";
-import type { InfluxAnswer, InfluxRoute, WriteOutcome } from "./influx-route.ts";
+import type { InfluxAnswer, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
 import { storeCreating } from "./store-lines.ts";
 import { unpacked } from "./write-routes.ts";

@@ -12,6 +12,9 @@ import type { Encoding, Part } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
 import { attributesIn, integerOf, listIn, messageOf, textOf } from "./values.ts";
 
+/** A request with more invalid data points is refused: each costs as much as many valid ones. */
+const INVALID_POINTS_MAX = 50_000;
+
 const deltaTemporalities: readonly unknown[] = [1, 1n, "1", "AGGREGATION_TEMPORALITY_DELTA"];
 
 /** What the containers around a data point say of it. */
@@ -96,7 +99,8 @@ export class MetricLines {
       fault = error.message;
     }
     this.#drops.add("invalid", `${name}: ${fault}`);
-    return undefined;
+    if (this.#drops.countOf(["invalid"]) <= INVALID_POINTS_MAX) return undefined;
+    throw invalid(`More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`);
   }
 
   #line(part: Part, context: Context, name: string): string | undefined {

@@ -147,13 +147,18 @@ test("a bad series refuses no other, and every loss is reported", async () => {
   };
   const foreign = bytesField(1, Buffer.concat([bytesField(1, "k"), bytesField(2, Buffer.of(255))]));
   const body = Buffer.concat([
-    ...["", "job", "time", "good"].map((name) => series(name, 1)),
+    ...["", "job", "time"].map((name) => series(name, 1)),
+    bytesField(1, timeSeries.encode({ labels: up, samples: [{ value: 1, timestamp: 2 ** 53 }] })),
     series("foreign", 1, foreign),
     series("infinite", Infinity),
     series("extras", 1, bytesField(3, ""), bytesField(4, "")),
   ]);
   assert.match(await post("/api/v1/prom/write?db=db", packSnappy(body)), /^400 .* dropped=5"/);
   assert.match(await post("/query?db=db&q=SELECT+count(value)+FROM+up", ""), /Z",2\]\]/);
+  const matchers = [{ type: 0, name: "time", value: "x" }];
+  const query = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
+  const read = await server.inject({ method: "POST", url: "/api/v1/prom/read?db=db", body: query });
+  assert.deepEqual(unpackSnappy(read.rawPayload, 1000), bytesField(1, series("time", 1)));
   assert.match(await post("/api/v1/prom/write?db=none", packSnappy(body)), /^404/);
   assert.deepEqual(
     Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])),

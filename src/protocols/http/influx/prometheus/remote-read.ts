@@ -6,6 +6,8 @@ import { quoteName, quoteString } from "../../../../influxql/quote.ts";
 import type { Label, Matcher, Query, Sample } from "./messages.ts";
 import { readRequest, timeSeries } from "./messages.ts";
 import { staleSample } from "./stale-marker.ts";
+import { labelOfTag, tagOfLabel } from "./label-tags.ts";
+import { compareNames } from "../../../../engine/series/state/series-state.ts";
 
 /** Bytes of an answer before it is packed. */
 const RESPONSE_BYTES_MAX = 100_000_000;
@@ -62,7 +64,7 @@ function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
   }
   const isExpression = operator.includes("~");
   const operand = isExpression ? literal("regex", `^(?s:${value})$`) : literal("string", value);
-  return `${literal("identifier", name)}::tag ${operator} ${operand}`;
+  return `${literal("identifier", tagOfLabel(name))}::tag ${operator} ${operand}`;
 }
 
 /**
@@ -97,7 +99,9 @@ export async function responseOf(events: AsyncIterable<QueryEvent>): Promise<Buf
 }
 
 function labelsOf({ tags }: ResultSeries): Label[] {
-  return tags.flatMap(([name, value]) => (value === "" ? [] : [{ name, value }]));
+  return tags
+    .flatMap(([key, value]) => (value === "" ? [] : [{ name: labelOfTag(key), value }]))
+    .toSorted((a, b) => compareNames(a.name, b.name));
 }
 
 /** In the order of time, encoded; markers are written apart. */

@@ -13,6 +13,7 @@ import { seriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineSteps } from "../convert-lines.ts";
 import type { DropTally } from "../drop-tally.ts";
 import { holdsMarker } from "./stale-marker.ts";
+import { tagOfLabel } from "./label-tags.ts";
 
 /** Texts of a request of version 2. */
 const SYMBOLS_MAX = 1_000_000;
@@ -134,6 +135,7 @@ class Labels {
 
   /** Takes a label of version 1, or packed references of version 2. */
   read(bytes: Uint8Array): void {
+    if (this.fault !== undefined) return;
     const reader = new ProtobufReader(bytes);
     try {
       if (this.#reading.version === 2) {
@@ -167,7 +169,8 @@ class Labels {
     return this.fault === undefined ? seriesKey(this.metric, [...this.#values]) : undefined;
   }
 
-  #add(name: string | undefined, value: string | undefined): void {
+  #add(label: string | undefined, value: string | undefined): void {
+    const name = label && tagOfLabel(label);
     if (this.fault !== undefined) return;
     if (name === undefined || value === undefined) this.fault = "has a label that is not UTF-8";
     else if (name === "") this.fault = "has a label without a name";

@@ -1,0 +1,11 @@
+/** A tag cannot be named `time`, so this label is stored under a name that Prometheus reserves. */
+
+const timeTag = "__time__";
+
+export function tagOfLabel(name: string): string {
+  return name === "time" ? timeTag : name;
+}
+
+export function labelOfTag(key: string): string {
+  return key === timeTag ? "time" : key;
+}
