@@ -26,6 +26,7 @@ const likeWhole = [
   `non_negative_difference(max(v)), min(v) FROM m WHERE $ ${by} FILL(previous)`,
   `difference(sum(v)), count(v) FROM m WHERE $ ${by} FILL(linear)`,
   `integral(v) FROM m WHERE $ ${by}`,
+  `time_weighted_integral(v), time_weighted_mean(v) FROM m WHERE $ ${by}`,
   `sum(d) FROM (SELECT difference(v) AS d FROM m WHERE $ GROUP BY *) WHERE # ${by}`,
   `difference(max(s)) FROM (SELECT sum(v) AS s FROM m WHERE $ ${by} FILL(linear)) WHERE # ${by}`,
   `max(d) FROM (SELECT derivative(sum(v)) AS d FROM m WHERE $ ${by}) WHERE # GROUP BY time(20s)`,

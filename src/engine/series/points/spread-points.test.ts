@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { asWithOne, ofHosts, SpreadSeries, START } from "../../../../test/support/spread-series.ts";
+import { until } from "../../../../test/support/until.ts";
 
 test("SpreadPoints gives a continuous query late points, and takes its results back", async (t) => {
   const results = await asWithOne(t, async (series) => {
@@ -69,4 +70,37 @@ test("SpreadPoints refuses points while one disk is full, and loses none", async
   await series.all.time.advance(3_000);
   await series.write(ofHosts("v=1", 30));
   assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 23"]);
+});
+
+test("SpreadPoints drops a field and changes a tag's value on all shards", async (t) => {
+  const results = await asWithOne(t, async (series) => {
+    const lines = Array.from({ length: 12 }, (_, i) => {
+      return `m,dc=a,k=${i} ${i < 9 ? `u=${2n ** 64n - 1n - BigInt(i)}u,` : ""}w=1`;
+    });
+    await series.write(lines.join("\n"));
+    await series.ask("ALTER MEASUREMENT m RENAME TAG dc VALUE 'a' TO 'b'");
+    await series.ask("ALTER MEASUREMENT m DROP FIELD w");
+    const totals = await series.ask("SELECT count(*), spread(u), max(u) FROM m WHERE dc = 'b'");
+    return [String(totals), String(await series.ask("SHOW SERIES CARDINALITY"))];
+  });
+  assert.deepEqual(results, [`0 9 8 ${2n ** 64n - 1n}`, "9"]);
+});
+
+test("a continuous query with time_weighted_mean() fills a gap when it has ended", async (t) => {
+  const results = await asWithOne(t, async (series) => {
+    const select = "SELECT time_weighted_mean(v) AS w INTO means FROM m GROUP BY time(2s), host";
+    await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
+    for (const second of [2, 17]) {
+      await series.write(ofHosts("v=5", START + second));
+      await series.all.time.advance(15_000);
+    }
+    // A run over several shards takes many turns, which the simulated time does not wait for.
+    const hasCaughtUp = async (): Promise<boolean> => {
+      await series.all.time.advance(100);
+      return / 0s /.test(String(await series.ask("SHOW STANDING QUERIES")));
+    };
+    await until(hasCaughtUp);
+    return String(await series.ask("SELECT count(w), mean(w) FROM means"));
+  });
+  assert.equal(results, `0 ${8 * 12} 5`);
 });
