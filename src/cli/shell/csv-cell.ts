@@ -1,5 +1,5 @@
 /** A cell of CSV, as `cronosdb export` writes it and `cronosdb import` reads it. */
-import { markedText } from "../transfer/cell-values.ts";
+import { markedText } from "../transfer/cell-marks.ts";
 import { quotedCell } from "../transfer/export-documents.ts";
 import { safeText, withoutFormula } from "./safe-text.ts";
 

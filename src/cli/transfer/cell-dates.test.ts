@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dateIn } from "./cell-dates.ts";
+import { readDate } from "./cell-dates.ts";
+import type { DayOrder } from "./cell-dates.ts";
+
+function dateIn(text: string, dates?: DayOrder) {
+  const found = readDate(text, { dates });
+  return typeof found === "object" ? { ms: found.ms, ns: found.ns } : found;
+}
 
 const cases: readonly (readonly [string, string | undefined])[] = [
   ["2024-01-31", "2024-01-31T00:00:00.000Z"],
@@ -22,17 +28,20 @@ const cases: readonly (readonly [string, string | undefined])[] = [
   ["1.2.24", undefined],
   ["31 Foo 2024", undefined],
   ["10.0.0.1", undefined],
+  ["0001-01-01T00:00:00Z", "0001-01-01T00:00:00.000Z"],
+  ["3 Marketing 2024", undefined],
+  ["2024-01-31 10:30+99:99", undefined],
 ];
 
 for (const [text, expected] of cases) {
-  test(`dateIn() of ${text} is ${expected}`, () => {
+  test(`readDate() of ${text} is ${expected}`, () => {
     const found = dateIn(text);
     const shown = typeof found === "object" ? new Date(found.ms).toISOString() : found;
     assert.equal(shown, expected);
   });
 }
 
-test("dateIn() takes the order that is known, and keeps nanoseconds", () => {
+test("readDate() takes the order that is known, and keeps nanoseconds", () => {
   assert.deepEqual(dateIn("01/02/2024", "dmy"), { ms: Date.UTC(2024, 1, 1), ns: 0 });
   assert.deepEqual(dateIn("01/02/2024", "mdy"), { ms: Date.UTC(2024, 0, 2), ns: 0 });
   assert.deepEqual(dateIn("1970-01-01T00:00:00.123456789Z"), { ms: 123, ns: 456_789 });

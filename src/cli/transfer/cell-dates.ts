@@ -1,11 +1,12 @@
 /**
- * Dates as people and spreadsheets write them. Without a zone they are in UTC, whatever the zone of
- * this machine is.
+ * Dates as people and spreadsheets write them. Without a zone they are in the zone that the user
+ * names, or else in UTC, whatever the zone of this machine is.
  *
  *   2024-01-31 10:30:00.5+01:00    2024/01/31    31.01.2024 10:30    31 Jan 2024    Jan 31, 2024
  *   31/01/2024 or 1/31/2024 1:05 PM: the order must be known
  */
 import { BsonDate } from "../../bson/types.ts";
+import type { Conversion } from "./conversions.ts";
 
 export type DayOrder = "dmy" | "mdy";
 
@@ -26,7 +27,28 @@ export class ExactDate extends BsonDate {
   }
 }
 
-const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+/** A time zone. A wall time is what its clocks show, counted in ms as if it were UTC. */
+export interface WallClock {
+  wallOf(time: number): number;
+  /** Of an hour that occurs twice the first; a skipped time is moved forward. */
+  timeOf(wall: number): number;
+}
+
+export interface DateForm {
+  readonly dates?: DayOrder | undefined;
+  /** Of dates without one; default: UTC. */
+  readonly zone?: WallClock | undefined;
+}
+
+export interface CellDate extends Instant {
+  /** What was assumed or converted to get the instant. */
+  readonly conversions: readonly Conversion[];
+  /** Whether the text names its zone. */
+  readonly hasZone: boolean;
+}
+
+const months = `january february march april may june july august september october november
+  december`.split(/\s+/);
 
 const time = String.raw`(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?`;
 // PostgreSQL writes only the hours of a zone. Without seconds, 10:00-12 is rather a span of time.
@@ -39,48 +61,66 @@ const nameAndDay = new RegExp(String.raw`^([a-z]{3,9})\.? (\d\d?),? (\d{4})${clo
 
 /** Years of two digits are from 1970 to 2069. */
 const PIVOT = 70;
+const DAY_MS = 86_400_000;
+/** The calendar repeats after 400 years. */
+const CYCLE = { years: 400, ms: 146_097 * DAY_MS } as const;
 
 /** "order": day and month could be either way round. Undefined: it is no date. */
-export function dateIn(text: string, order?: DayOrder): Instant | "order" | undefined {
+export function readDate(text: string, form: DateForm = {}): CellDate | "order" | undefined {
   // Quicker than the patterns, for cells that are something else.
   if (text.length < 6 || text.length > 45 || !/\d/.test(text)) return undefined;
+  const { zone: wallClock } = form;
   let found = yearFirst.exec(text);
-  if (found !== null) return instant([found[1], found[3], found[4]], found.slice(5));
+  if (found !== null) return instant([found[1], found[3], found[4]], found.slice(5), wallClock);
   found = dayAndName.exec(text);
-  if (found !== null) return instant([found[3], monthNamed(found[2]), found[1]], found.slice(4));
+  if (found !== null) {
+    return instant([found[3], monthNamed(found[2]), found[1]], found.slice(4), wallClock);
+  }
   found = nameAndDay.exec(text);
-  if (found !== null) return instant([found[3], monthNamed(found[1]), found[2]], found.slice(4));
+  if (found !== null) {
+    return instant([found[3], monthNamed(found[1]), found[2]], found.slice(4), wallClock);
+  }
   found = yearLast.exec(text);
-  if (found === null) return undefined;
+  return found === null ? undefined : dateWithYearLast(found, form);
+}
+
+function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "order" | undefined {
   const [, first = "", mark, second = "", year = ""] = found;
+  const isShort = year.length === 2;
   // Such as 1.2.24, which may be a version.
-  if (year.length === 2 && mark !== "/") return undefined;
-  const full =
-    year.length === 4 ? year : String(Number(year) + (Number(year) < PIVOT ? 2000 : 1900));
-  const known = mark === "." ? "dmy" : (orderOf(first, second) ?? order);
-  if (known === undefined && first !== second) return "order";
-  const [month, day] = known === "mdy" ? [first, second] : [second, first];
-  return instant([full, month, day], found.slice(5));
+  if (isShort && mark !== "/" && form.dates === undefined) return undefined;
+  const full = isShort ? String(Number(year) + (Number(year) < PIVOT ? 2000 : 1900)) : year;
+  const order = form.dates ?? orderOf(first, second);
+  const [month, day] = order === "mdy" ? [first, second] : [second, first];
+  const date = instant([full, month, day], found.slice(5), form.zone);
+  if (date === undefined) return undefined;
+  const isOpen = order === undefined && Number(first) !== Number(second);
+  // Nearly all countries that write dates with dots begin with the day.
+  if (isOpen && mark !== ".") return "order";
+  const conversions = [...date.conversions];
+  if (isOpen) conversions.push("dayFirst");
+  if (isShort) conversions.push("century");
+  return { ...date, conversions };
 }
 
 const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?$/;
 
 /** 20240131, 202401311030 or 20240131103000, where a date is expected and no number. */
-export function dateInDigits(text: string): Instant | undefined {
+export function dateInDigits(text: string, wallClock?: WallClock): CellDate | undefined {
   const found = digitsOnly.exec(text);
-  return found === null ? undefined : instant(found.slice(1, 4), found.slice(4));
+  return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), wallClock);
 }
 
 /** Of a text such as 10:30 or 1:05 PM: the time since midnight. */
-export function timeOfDayIn(text: string): Instant | undefined {
-  const found = dateIn(`1970-01-01 ${text}`);
+export function timeOfDayIn(text: string): CellDate | undefined {
+  const found = readDate(`1970-01-01 ${text}`);
   return found === "order" ? undefined : found;
 }
 
-/** What a date with slashes says about the order; undefined: nothing, or it has none. */
+/** The order that a date with the year at its end must have; undefined: either, or no such date. */
 export function dayOrderIn(text: string): DayOrder | undefined {
   const found = yearLast.exec(text);
-  return found === null || found[2] === "." ? undefined : orderOf(found[1], found[3]);
+  return found === null ? undefined : orderOf(found[1], found[3]);
 }
 
 function orderOf(first: string | undefined, second: string | undefined): DayOrder | undefined {
@@ -89,29 +129,52 @@ function orderOf(first: string | undefined, second: string | undefined): DayOrde
 }
 
 function monthNamed(name = ""): string {
-  return String(months.indexOf(name.slice(0, 3).toLowerCase()) + 1);
+  return String(months.findIndex((month) => month.startsWith(name.toLowerCase())) + 1);
 }
 
 /** Undefined for a date or time that does not exist, such as the 31st of February. */
 function instant(
   date: readonly (string | undefined)[],
   parts: readonly (string | undefined)[],
-): Instant | undefined {
+  wallClock: WallClock | undefined,
+): CellDate | undefined {
   const [year = 0, month = 0, day = 0] = date.map(Number);
-  const [hours = "0", minutes = "0", seconds = "0", fraction = "", half, offset = ""] = parts;
-  let hour = Number(hours);
+  const [hours, minutes = "0", seconds = "0", fraction = "", half, offset] = parts;
+  let hour = Number(hours ?? 0);
   if (half !== undefined) {
     if (hour < 1 || hour > 12) return undefined;
     hour = (hour % 12) + (half.toLowerCase() === "pm" ? 12 : 0);
   }
   if (hour > 23 || Number(minutes) > 59 || Number(seconds) > 59) return undefined;
-  const start = Date.UTC(year, month - 1, day);
-  const made = new Date(start);
-  if (made.getUTCMonth() !== month - 1 || made.getUTCDate() !== day) return undefined;
-  const [, sign, zoneHours = 0, zoneMinutes = 0] = /^([+-])(\d\d):?(\d\d)?$/.exec(offset) ?? [];
-  const direction = sign === "-" ? -1 : 1;
-  const offsetMs = direction * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000;
+  // Date.UTC() reads the years 0 to 99 as 1900 to 1999.
+  const later = new Date(Date.UTC(year + CYCLE.years, month - 1, day));
+  if (later.getUTCMonth() !== month - 1 || later.getUTCDate() !== day) return undefined;
   const nanos = Number(fraction.padEnd(9, "0"));
   const ofDay = ((hour * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
-  return { ms: start + ofDay - offsetMs + Math.floor(nanos / 1e6), ns: nanos % 1e6 };
+  const wall = later.getTime() - CYCLE.ms + ofDay + Math.floor(nanos / 1e6);
+  const ns = nanos % 1e6;
+  if (offset === undefined) {
+    if (wallClock !== undefined) return inZone({ ms: wall, ns }, wallClock);
+    return { ms: wall, ns, conversions: hours === undefined ? [] : ["noZone"], hasZone: false };
+  }
+  const ahead = /^[+-]/.test(offset) ? offsetMs(offset) : 0;
+  if (ahead === undefined) return undefined;
+  return { ms: wall - ahead, ns, conversions: ahead === 0 ? [] : ["offset"], hasZone: true };
+}
+
+/** Of +01, +0130 or -01:30; undefined: it is no offset from UTC. */
+export function offsetMs(text: string): number | undefined {
+  const [, sign, hours, minutes = 0] = /^([+-])([01]\d|2[0-3]):?([0-5]\d)?$/.exec(text) ?? [];
+  if (sign === undefined) return undefined;
+  return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+}
+
+/** The instant at which the clocks of a zone show a wall time. */
+export function inZone({ ms: wall, ns }: Instant, wallClock: WallClock): CellDate {
+  const ms = wallClock.timeOf(wall);
+  const date = { ms, ns, hasZone: false };
+  if (wallClock.wallOf(ms) !== wall) return { ...date, conversions: ["skippedHour"] };
+  const byNextOffset = wall - (wallClock.wallOf(ms + DAY_MS) - (ms + DAY_MS));
+  const isRepeated = byNextOffset !== ms && wallClock.wallOf(byNextOffset) === wall;
+  return { ...date, conversions: isRepeated ? ["repeatedHour"] : [] };
 }

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { Double } from "../../bson/types.ts";
-import { markedText, needsMark, readCell, unmarkedText } from "./cell-values.ts";
+import { markedText, needsMark, unmarkedText } from "./cell-marks.ts";
+import { readCell } from "./cell-values.ts";
 
 const numbers = [
   ["12.50", ".", 12.5],

@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Double } from "../../bson/types.ts";
-import { cellValue, csvColumns } from "./csv-columns.ts";
-import type { ColumnOptions, ColumnType } from "./csv-columns.ts";
+import { ColumnProfile } from "./column-profile.ts";
+import { csvColumns } from "./column-types.ts";
+import type { ColumnOptions } from "./column-types.ts";
+import { cellValue } from "./csv-columns.ts";
+import type { ColumnType } from "./csv-columns.ts";
 
 /** Reads the last of the cells of a column. */
 function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions = {}) {
   const types = new Map(type === undefined ? [] : [["c", type] as const]);
-  const [column] = csvColumns(["c"], [cells], { delimiter: ";", types, ...given });
+  const profile = new ColumnProfile();
+  for (const [at, cell] of cells.entries()) profile.add(cell, at + 2);
+  const [column] = csvColumns(["c"], [profile], { delimiter: ";", types, ...given });
   assert.ok(column);
-  return cellValue(cells.at(-1) ?? "", column);
+  return cellValue(cells.at(-1) ?? "", column, () => {});
 }
 
 test("cellValue() reads a cell as the others of its column", () => {
@@ -20,10 +25,9 @@ test("cellValue() reads a cell as the others of its column", () => {
   assert.equal(last(["1E5", "12E3", "77"]), "77");
   assert.equal(last(["2.5", "1E5"]), 100_000);
   assert.equal(last(["1E+05"]), 100_000);
-  assert.equal(last(["n/a"]), undefined);
-  assert.equal(last(["1", "2", "'n/a"]), "n/a");
-  assert.throws(() => last(["1", "2", "x"]), /c is x: the others are values such as 1; --types/);
-  assert.throws(() => last(["1.234"]), /c is 1.234, which can be read in two ways: say --decimal/);
+  assert.equal(last(["n/a"]), "n/a");
+  assert.equal(last(["1", "x", "2"]), "2");
+  assert.equal(last(["1.234"]), "1.234");
 });
 
 test("cellValue() gives the type that was said", () => {

@@ -1,136 +1,153 @@
-/**
- * The types of a table's columns, from its first rows. A column has plain text, or values that are
- * read one by one: then text in it is a mistake, such as a total or a row of units.
- */
+/** Converts the cells of a column to its type, and counts what that changes. */
 import { CronosError } from "../../base/errors.ts";
+import { parseDecimal } from "../../bson/decimal-text.ts";
+import { BsonDate, doubleOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { decimalToDouble } from "../../bson/decimal.ts";
-import { BsonDate, Decimal128, doubleOf, isNumeric } from "../../bson/types.ts";
-import { dateInDigits, dayOrderIn, ExactDate } from "./cell-dates.ts";
-import type { DayOrder } from "./cell-dates.ts";
-import { readCell, unmarkedText } from "./cell-values.ts";
-import type { CellForm, DecimalMark } from "./cell-values.ts";
+import { dateInDigits, ExactDate, inZone, readDate } from "./cell-dates.ts";
+import type { CellDate } from "./cell-dates.ts";
+import { fitsDecimal, fitsFloat, hasTrailingZeros, numberValue } from "./cell-numbers.ts";
+import { shortInteger, writtenNumber } from "./cell-numbers.ts";
+import type { WrittenNumber } from "./cell-numbers.ts";
+import { ambiguousNumber, readCell, readLiteral } from "./cell-values.ts";
+import type { CellForm } from "./cell-values.ts";
+import { shownCell } from "./conversions.ts";
+import type { CountConversion } from "./conversions.ts";
 
-/** What --types can say; `tag` is text, too. */
-export const columnTypes = ["text", "integer", "float", "boolean", "date", "tag"] as const;
+/** The types of --types; `tag` is text, too. */
+export const columnTypes = [
+  "text",
+  "integer",
+  "float",
+  "decimal",
+  "boolean",
+  "date",
+  "tag",
+] as const;
 export type ColumnType = (typeof columnTypes)[number];
-
-export interface ColumnOptions {
-  readonly decimal?: "." | "," | undefined;
-  readonly dates?: DayOrder | undefined;
-  readonly types?: ReadonlyMap<string, ColumnType> | undefined;
-}
 
 export interface CsvColumn {
   readonly name: string;
   readonly form: CellForm;
-  /** Undefined: no value was seen yet, so anything may come. */
-  readonly holds: "text" | "values" | undefined;
-  readonly type: ColumnType | undefined;
-  /** A value of the first rows, for messages. */
-  readonly example: string;
+  /** `values`: each cell has the type that it shows. `decimals`: the same, with exact numbers. */
+  readonly type: ColumnType | "values" | "decimals";
+  /** The type in the summary. */
+  readonly label: string;
+  readonly isSeries: boolean;
+  /** Why a column that mostly has values is text. */
+  readonly reason?: string;
+  /** Whether such a column has quantities, which make poor tags. */
+  readonly isMeasured?: boolean;
+  /** Whether it is text only because the decimal mark is unknown. */
+  readonly isAmbiguous?: boolean;
 }
 
-/** The columns of a table; `cells` are those of each in the first rows. */
-export function csvColumns(
-  names: readonly string[],
-  cells: readonly (readonly string[])[],
-  options: ColumnOptions & { readonly delimiter: string },
-): CsvColumn[] {
-  const bare = cells.map((each) => each.filter((cell) => unmarkedText(cell) === undefined));
-  const marks = bare.map(markOf);
-  const ofAll = new Set(marks.filter((mark) => mark === "." || mark === ","));
-  // Of numbers in other columns, if they agree; a comma that separates cells is seldom decimal.
-  const usual: DecimalMark | undefined =
-    ofAll.size === 1 ? [...ofAll][0] : options.delimiter === "," ? "weak" : undefined;
-  const orders = new Set(bare.flat().flatMap((cell) => dayOrderIn(cell) ?? []));
-  const dates = options.dates ?? (orders.size === 1 ? [...orders][0] : undefined);
-  return names.map((name, at) => {
-    const type = options.types?.get(name);
-    const form = { decimal: options.decimal ?? marks[at] ?? usual, dates };
-    return { name, form, type, ...contentOf(bare[at] ?? [], form) };
-  });
-}
-
-/** Texts make a column one of text if they are more than a third. */
-function contentOf(cells: readonly string[], form: CellForm): Pick<CsvColumn, "holds" | "example"> {
-  let [texts, values, example, code] = [0, 0, "", false];
-  for (const cell of cells) {
-    const reading = readCell(cell, form);
-    if (reading === undefined) texts++;
-    else if (!("kind" in reading) || reading.kind === "unclear") values++;
-    else continue;
-    if (reading !== undefined && example === "") example = cell;
-    // A number with a zero before it is a code, and so are the others.
-    code ||= /^0\d+$/.test(cell);
+/** The value of a cell that is not empty; undefined: it has none. Throws why it cannot be read. */
+export function cellValue(
+  cell: string,
+  column: CsvColumn,
+  count: CountConversion,
+): BsonValue | undefined {
+  const { name, type } = column;
+  if (type === "text" || type === "tag") return cell;
+  const isGuessed = type === "values" || type === "decimals";
+  const literal = readLiteral(cell);
+  if (literal === undefined || ("value" in literal && literal.value !== null)) {
+    const value = isGuessed
+      ? (literal?.value ?? anyValue(cell, column, count))
+      : (typedLiteral(literal?.value, type) ?? typedValue(cell, column, count));
+    if (value !== undefined) return value;
+    const reading = readCell(cell, column.form);
+    const hint = reading !== undefined && "hint" in reading ? `, ${reading.hint}` : "";
+    const expected = `expected a value of type ${column.label}${hint}`;
+    throw new CronosError("INVALID_ARGUMENT", `${name} is ${shownCell(cell)}: ${expected}`);
   }
-  if (texts + values === 0) return { holds: undefined, example };
-  code ||= areCodesWithE(cells);
-  return { holds: code || texts * 2 > values ? "text" : "values", example };
-}
-
-/** Such as 12E3. Programs write such a number with a point or a sign: 1.2E4, 12E+03. */
-function areCodesWithE(cells: readonly string[]): boolean {
-  const isCode = (cell: string): boolean => /^\d+E\d+$/.test(cell);
-  return cells.some(isCode) && !cells.some((cell) => /\d[.,]\d|\de[+-]\d/i.test(cell));
-}
-
-const decimalComma = /^-?(?:\d+,(?:\d\d?|\d{4,})|(?:0|\d{4,}),\d{3}|\d{1,3}(?:[. ’']\d{3})+,\d+)$/;
-const decimalPoint =
-  /^-?(?:\d*\.(?:\d\d?|\d{4,})|(?:0|\d{4,})\.\d{3}|\d{1,3}(?:[, ’']\d{3})+\.\d+)$/;
-
-/** The decimal mark that the numbers of a column show without doubt. */
-function markOf(cells: readonly string[]): "." | "," | undefined {
-  const commas = cells.filter((cell) => decimalComma.test(cell.replaceAll("\u00a0", " "))).length;
-  const points = cells.filter((cell) => decimalPoint.test(cell.replaceAll("\u00a0", " "))).length;
-  if (commas === points) return undefined;
-  return commas > points ? "," : ".";
-}
-
-/** The value of a cell; undefined: there is none. Throws why it cannot be read. */
-export function cellValue(cell: string, column: CsvColumn): BsonValue | undefined {
-  const marked = unmarkedText(cell);
-  if (marked !== undefined) return marked;
-  const { type, form, holds, name } = column;
-  if (type !== undefined) return typedCell(cell, column, type);
-  if (holds === "text") return cell === "" ? undefined : cell;
-  const reading = readCell(cell, form);
-  if (reading === undefined) {
-    if (holds === undefined) return cell;
-    const others = `the others are values such as ${column.example}`;
-    throw unreadable(`${name} is ${shown(cell)}`, `${others}; --types '${name}=text' keeps both`);
+  // A document can hold NA among numbers; the field of a point cannot.
+  if (isGuessed && !column.isSeries) {
+    if ("value" in literal) return null;
+    count(name, "marker", cell);
+    return cell;
   }
-  if (!("kind" in reading)) return reading.value;
-  if (reading.kind === "missing") return undefined;
-  throw unreadable(`${name} is ${shown(cell)}, which can be read in two ways`, reading.hint);
+  count(name, "missing", cell);
+  return undefined;
 }
 
-/** What is true or false only in a column that is said to be boolean. */
+function anyValue(cell: string, column: CsvColumn, count: CountConversion): BsonValue | undefined {
+  const { form, type } = column;
+  if (type === "values" && cell.length < 10 && shortInteger.test(cell)) return Number(cell);
+  const number = writtenNumber(cell, form.decimal ?? ".");
+  if (number === undefined) return dateValue(cell, readDate(cell, form), { column, count });
+  const isDecimal = type === "decimals";
+  countNotation(cell, number, { column, count });
+  return isDecimal ? parseDecimal(number.digits) : numberValue(number);
+}
+
+interface Counting {
+  readonly column: CsvColumn;
+  readonly count: CountConversion;
+}
+
+function countNotation(cell: string, number: WrittenNumber, { column, count }: Counting): void {
+  const { name, type, isSeries } = column;
+  if (number.separator !== "") count(name, "grouped", cell);
+  if (number.hasExponent) count(name, "exponent", cell);
+  if (!hasTrailingZeros(number) || type === "decimal" || type === "decimals") return;
+  count(name, isSeries ? "zeros" : "amountZeros", cell);
+}
+
+function dateValue(
+  cell: string,
+  date: CellDate | "order" | undefined,
+  { column, count }: Counting,
+): BsonValue | undefined {
+  if (typeof date !== "object") return undefined;
+  for (const conversion of date.conversions) count(column.name, conversion, cell);
+  if (date.ns !== 0 && !column.isSeries) count(column.name, "truncated", cell);
+  return new ExactDate(date);
+}
+
+function typedLiteral(value: BsonValue | undefined, type: ColumnType): BsonValue | undefined {
+  if (type === "boolean") return typeof value === "boolean" ? value : undefined;
+  if (type === "date") return value instanceof BsonDate ? value : undefined;
+  return type === "float" && typeof value === "number" ? value : undefined;
+}
+
+/** What is true or false only in a column that is declared boolean. */
 const truths: ReadonlyMap<string, boolean> = new Map(
   Object.entries({ t: true, f: false, yes: true, no: false, 1: true, 0: false }),
 );
 
-function typedCell(cell: string, column: CsvColumn, type: ColumnType): BsonValue | undefined {
-  if (type === "text" || type === "tag") return cell === "" ? undefined : cell;
-  if (type === "boolean" && truths.has(cell.toLowerCase())) return truths.get(cell.toLowerCase());
-  const date = type === "date" ? dateInDigits(cell) : undefined;
-  if (date !== undefined) return new ExactDate(date);
-  const reading = readCell(cell, column.form);
-  if (reading !== undefined && "kind" in reading && reading.kind === "missing") return undefined;
-  const value = reading !== undefined && "value" in reading ? reading.value : undefined;
-  const typed = value === undefined ? undefined : asType(value, type);
-  if (typed !== undefined) return typed;
-  const hint = reading !== undefined && "hint" in reading ? `, ${reading.hint}` : "";
-  throw unreadable(`${column.name} is ${shown(cell)}`, `expected a value of type ${type}${hint}`);
+function typedValue(
+  cell: string,
+  column: CsvColumn,
+  count: CountConversion,
+): BsonValue | undefined {
+  const { name, type, form } = column;
+  if (type === "boolean") return truths.get(cell.toLowerCase());
+  if (type === "date") {
+    const date = dateInDigits(cell, form.zone) ?? readDate(cell, form);
+    return dateValue(cell, date ?? spreadsheetDay(cell, form), { column, count });
+  }
+  if (form.decimal === undefined && ambiguousNumber.test(cell)) return undefined;
+  // In a column that is declared numeric, +5 and 007 are no codes.
+  const bare = cell.replace(/^(?:\+|(-))?0*(?=\d)/, "$1");
+  const number = writtenNumber(bare, form.decimal ?? ".");
+  const digits = number?.digits ?? (/^-?\d{1,300}$/.test(bare) ? bare : undefined);
+  if (digits === undefined) return undefined;
+  if (number !== undefined) countNotation(cell, number, { column, count });
+  if (type === "decimal") return fitsDecimal(digits) ? parseDecimal(digits) : undefined;
+  if (type === "integer") return number === undefined ? undefined : integerOf(number);
+  if (!Number.isFinite(Number(digits))) return undefined;
+  if (!fitsFloat(digits)) count(name, "rounded", cell);
+  return doubleOf(Number(digits));
 }
 
-function asType(value: BsonValue, type: ColumnType): BsonValue | undefined {
-  if (type === "boolean") return typeof value === "boolean" ? value : undefined;
-  if (type === "date") return value instanceof BsonDate ? value : spreadsheetDay(value);
-  if (!isNumeric(value)) return undefined;
-  if (type === "float" && value instanceof Decimal128) return doubleOf(decimalToDouble(value));
-  if (type === "float") return typeof value === "object" ? value : doubleOf(Number(value));
-  return typeof value === "bigint" || Number.isInteger(value) ? value : undefined;
+/** Also of 5.0, as pandas writes integers in a column with gaps. */
+function integerOf(number: WrittenNumber): BsonValue | undefined {
+  const isWhole = !number.hasExponent && /^0*$/.test(number.fraction);
+  const digits = number.digits.replace(/\.\d*$/, "");
+  const whole = isWhole ? writtenNumber(digits, ".") : number;
+  const value = whole === undefined ? undefined : numberValue(whole);
+  return typeof value === "bigint" || Number.isSafeInteger(value) ? value : undefined;
 }
 
 /** From 1954 to 2119. */
@@ -140,21 +157,14 @@ const dayMs = 86_400_000;
 const firstDay = 25_569;
 
 /** A day as the number that a spreadsheet shows when a cell is not formatted as a date. */
-function spreadsheetDay(value: BsonValue): BsonDate | undefined {
-  if (!isDayNumber(value)) return undefined;
-  return new BsonDate(Math.round((Number(value) - firstDay) * dayMs));
+function spreadsheetDay(cell: string, { decimal, zone }: CellForm): CellDate | undefined {
+  const day = Number(writtenNumber(cell, decimal ?? ".")?.digits);
+  if (!isDayNumber(day)) return undefined;
+  const wall = { ms: Math.round((day - firstDay) * dayMs), ns: 0, hasZone: false, conversions: [] };
+  const date = zone === undefined ? wall : inZone(wall, zone);
+  return { ...date, conversions: ["spreadsheetDay", ...date.conversions] };
 }
 
 export function isDayNumber(value: BsonValue): boolean {
   return typeof value === "number" && value > dayNumbers.min && value < dayNumbers.max;
-}
-
-function unreadable(what: string, expected: string): CronosError {
-  return new CronosError("INVALID_ARGUMENT", `${what}: ${expected}`);
-}
-
-const SHOWN_MAX = 40;
-
-function shown(cell: string): string {
-  return cell.length > SHOWN_MAX ? `${cell.slice(0, SHOWN_MAX)}…` : cell;
 }

@@ -33,7 +33,9 @@ test("csvHeader() needs the names of the columns, each once", () => {
   assert.throws(() => csvHeader("a,b,a\n1,2,3\n", {}), /Line 1 has two columns a/);
   assert.throws(() => csvHeader("", {}), /the input is empty/);
   const columns = ["id", "name"];
-  assert.deepEqual(csvHeader("1,Ann\n", { columns }), { delimiter: ",", line: 0, names: columns });
+  const expected = { delimiter: ",", line: 0, names: columns, titles: 0 };
+  assert.deepEqual(csvHeader("1,Ann\n", { columns }), expected);
+  assert.equal(csvHeader("a,b,c\nx,y\nz,w\n", {}).line, 1);
   assert.equal(csvHeader(",n\n0,5\n1,6\n", { columns }).line, 1);
   assert.equal(csvHeader("a,Ann\nb,Bob\n", { columns }).line, 0);
   assert.equal(csvHeader("a,n/a\nb,5\n", { columns }).line, 0);

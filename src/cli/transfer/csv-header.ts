@@ -3,7 +3,7 @@
  * of the columns, which may have titles and empty rows above it.
  */
 import { CronosError } from "../../base/errors.ts";
-import { unmarkedText } from "./cell-values.ts";
+import { unmarkedText } from "./cell-marks.ts";
 import { readCell } from "./cell-values.ts";
 import { CsvRows } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
@@ -18,11 +18,15 @@ export interface CsvHeader {
   readonly line: number;
   /** By place; undefined: a column without a name. */
   readonly names: readonly (string | undefined)[];
+  /** How many rows above the names have content, such as a title. */
+  readonly titles: number;
 }
 
 export interface HeaderOptions {
   readonly delimiter?: string | undefined;
   readonly columns?: readonly string[] | undefined;
+  /** Whether apostrophes are data. */
+  readonly isPlain?: boolean | undefined;
 }
 
 export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
@@ -32,25 +36,34 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
   const all = rowsOf(sample, delimiter);
   if (options.columns !== undefined) {
     const names = options.columns.map((name) => (name === "" ? undefined : name));
-    return { delimiter, line: beginsWithNames(all) ? 1 : 0, names };
+    return { delimiter, line: beginsWithNames(all) ? 1 : 0, names, titles: 0 };
   }
   const { width } = usualWidth(all);
   // A row with too many cells is told when it is read.
   const rows = withNamedIndex(all.filter(({ cells }) => cells.length <= width));
   const mostNames = Math.max(0, ...rows.map(filledCells));
   const at = rows.findIndex((row) => filledCells(row) === mostNames);
-  const header = rows[at];
+  const header = widerNames(all, rows[at]) ?? rows[at];
   if (header === undefined || mostNames === 0) {
     throw new CronosError("INVALID_ARGUMENT", "There is no table: the input is empty");
   }
   checkHeader(header, rows.slice(0, at));
   const names = header.cells.map((name) => {
-    return name === "" ? undefined : (unmarkedText(name) ?? name).normalize("NFC");
+    const unmarked = options.isPlain === true ? undefined : unmarkedText(name);
+    return name === "" ? undefined : (unmarked ?? name).normalize("NFC");
   });
   const twice = names.find((name, place) => name !== undefined && names.indexOf(name) !== place);
-  if (twice === undefined) return { delimiter, line: header.line, names };
+  const above = all.filter((row) => row.line < header.line && filledCells(row) > 0);
+  const titles = above.length - (told === undefined ? 0 : 1);
+  if (twice === undefined) return { delimiter, line: header.line, names, titles };
   const text = `Line ${header.line} has two columns ${twice}: give each a name of its own`;
   throw new CronosError("INVALID_ARGUMENT", text);
+}
+
+/** The first line, if it has more names than the rows right below it have cells. */
+function widerNames([first, second]: readonly CsvRow[], found?: CsvRow): CsvRow | undefined {
+  if (first === undefined || found === undefined || found !== second) return undefined;
+  return filledCells(first) > found.cells.length && first.cells.every(isName) ? first : undefined;
 }
 
 /** pandas and R write the labels of the rows as a first column without a name. */

@@ -1,6 +1,6 @@
 /**
  * Rows of delimited text that comes in parts. Line ends are LF, CRLF or CR; cells may be in quotes,
- * with blanks around them. Blanks around other cells are left out.
+ * with blanks around them. Blanks around other cells are removed.
  */
 import { CronosError } from "../../base/errors.ts";
 
@@ -11,6 +11,14 @@ export interface CsvRow {
   /** Its first line in the file, from 1. */
   readonly line: number;
   readonly cells: readonly string[];
+  /** By place: true for a cell in quotes, or the cell with the blanks that were removed. */
+  readonly written: readonly (true | string | undefined)[];
+}
+
+interface RowInProgress {
+  readonly cells: string[];
+  readonly written: (true | string | undefined)[];
+  readonly isLast: boolean;
 }
 
 export class CsvRows {
@@ -21,7 +29,8 @@ export class CsvRows {
 
   constructor(delimiter: string) {
     this.#delimiter = delimiter;
-    this.#bare = new RegExp(`[^\\r\\n${delimiter === "|" ? "\\|" : delimiter}]*`, "y");
+    const code = delimiter.charCodeAt(0).toString(16).padStart(4, "0");
+    this.#bare = new RegExp(`[^\\r\\n\\u${code}]*`, "y");
   }
 
   /** The rows that are complete now. */
@@ -29,10 +38,10 @@ export class CsvRows {
     const given = this.#rest + text;
     let at = 0;
     while (at < given.length) {
-      const cells: string[] = [];
-      const end = this.#row(given, at, { cells, isLast });
+      const row: RowInProgress = { cells: [], written: [], isLast };
+      const end = this.#row(given, at, row);
       if (end === undefined) break;
-      yield { line: this.#line, cells };
+      yield { line: this.#line, cells: row.cells, written: row.written };
       this.#line += linesIn(given, at, end);
       at = end;
     }
@@ -43,12 +52,9 @@ export class CsvRows {
   }
 
   /** Where the row ends, behind its line end; undefined: more must come. */
-  #row(
-    text: string,
-    from: number,
-    { cells, isLast }: { readonly cells: string[]; readonly isLast: boolean },
-  ): number | undefined {
+  #row(text: string, from: number, { cells, written, isLast }: RowInProgress): number | undefined {
     for (let at = from; ; at++) {
+      const start = at;
       const quote = quoteAt(text, at, this.#delimiter);
       let value = "";
       if (quote !== undefined) {
@@ -60,7 +66,14 @@ export class CsvRows {
       this.#bare.lastIndex = at;
       const bare = this.#bare.exec(text)?.[0] ?? "";
       at += bare.length;
-      cells.push(quote === undefined ? bare.trim() : value + bare.trimEnd());
+      if (quote !== undefined && bare.trim() === "") written[cells.length] = true;
+      else {
+        // In `"Big" Joe` the quotes are part of the text.
+        const whole = quote === undefined ? bare : text.slice(start, at);
+        value = whole.trim();
+        if (value !== whole) written[cells.length] = whole;
+      }
+      cells.push(value);
       if (at >= text.length) return isLast ? at : undefined;
       const sign = text[at];
       if (sign === "\n") return at + 1;

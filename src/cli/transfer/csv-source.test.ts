@@ -13,10 +13,14 @@ async function read(text: string, options: Partial<CsvOptions> = {}): Promise<st
     yield text;
   }
   const note = (told: string): void => void notes.push(told);
-  for await (const row of csvSource(parts(), { note, ...options })) {
-    lines.push("reason" in row ? `${row.line}: ${row.reason}` : printExtendedJson(row.document));
+  const source = await csvSource(parts, { note, ...options });
+  for await (const rows of source.read(() => {})) {
+    for (const row of rows) {
+      lines.push("reason" in row ? `${row.line}: ${row.reason}` : printExtendedJson(row.document));
+    }
   }
-  return [...notes, ...lines].join("\n");
+  const reasons = [...source.columns.values()].flatMap(({ reason }) => reason ?? []);
+  return [...notes, ...source.hints, ...reasons, ...lines].join("\n");
 }
 
 const clean = "id,price,on,ok\n1,12.5,2024-01-31,true\n2,1234.75,2024-02-01,false\n";
@@ -41,28 +45,27 @@ test("csvSource() reads a table in whatever way it is written", async () => {
   for (const [name, text] of Object.entries(spellings))
     assert.equal(await read(text), result, name);
   const titled = await read(`Sales,,,\n\n${clean}`);
-  assert.equal(titled, `The names of the columns are in line 3\n${result}`);
+  const note = "The names of the columns are in line 3; 1 line above it is left out";
+  assert.equal(titled, `${note}\n${result}`);
 });
 
 test("csvSource() refuses what is no row of the table, with its line", async () => {
   const rows = "id,n\nEUR,EUR\n1,5\n2,6\n3,n/a\nx,7,8\nTotal,18\n4\n5,9\n6,9\n7,9\n8,1\n9,1";
   const found = await read(rows);
-  assert.match(
-    found,
-    /^2: id is EUR: the others are values such as 1; --types 'id=text' keeps both/,
-  );
-  assert.match(found, /\n6: id is x.*\n7: id is Total.*\n8: it has 1 cells, and the header 2\n/);
-  assert.match(found, /\n\{"id":3\}\n/);
+  assert.match(found, /^EUR in line 2 is not of type integer; see --types 'id=integer'/);
+  assert.match(found, /\n6: 8 is in column 3.*\n.*"Total"/);
+  assert.match(found, /\n8: it has 1 cells, and the header 2\n/);
+  assert.match(found, /\n\{"id":"3","n":"n\/a"\}\n/);
 });
 
 test("csvSource() tells what it cannot know", async () => {
   const dates = "id,on\n1,01/02/2024\n";
   assert.match(
     await read(dates),
-    /2: on is 01\/02\/2024, which can be read in two ways: say --dates/,
+    /^01\/02\/2024 in line 2 can be read in two ways; see --dates/,
   );
   assert.match(await read(dates, { dates: "dmy" }), /"2024-02-01T/);
-  assert.match(await read("id;n\n1;1.234"), /read in two ways: say --decimal/);
+  assert.match(await read("id;n\n1;1.234"), /read in two ways; see --decimal/);
   assert.match(await read("id;n\n1;1.234", { decimal: "," }), /"n":1234\}/);
   assert.match(await read("id,w\n1,5 kg\n2,6 kg"), /^Column w is stored as text.*5 kg\n/);
   const types = new Map<string, ColumnType>([["date", "date"]]);
@@ -89,8 +92,33 @@ test("csvSource() reads what pandas and psql write", async () => {
   assert.match(await read("id,ok\n1,t\n2,f\n"), /^ok is stored as text.*--types 'ok=boolean'\n/);
 });
 
-test("csvSource() reads a field with an empty name, and makes nothing of empty rows", async () => {
+test("csvSource() reads a field with an empty name, and leaves out missing values", async () => {
   assert.equal(await read("id,'\n1,2\n"), '{"id":1,"":2}');
-  const found = await read("id,n\n-,n/a\n1,2\n-,-\n");
-  assert.equal(found, 'Rows without a value are left out, as line 2\n{"id":1,"n":2}');
+  const found = await read("id,n\n-,n/a\n1,2\n-,-\n", { missing: ["-", "n/a"] });
+  assert.equal(found, '{}\n{"id":1,"n":2}\n{}');
+});
+
+test("csvSource() converts a column only if no cell loses anything", async () => {
+  const texts = [
+    ["1.10", "1.9"],
+    ["192.168.100.200", "10.100.100.100"],
+    ["612 345 678", "112"],
+    ["3/25/65", "3/26/65"],
+    ["31/01/2024", "01/31/2024"],
+    ["2024-01-31T10:00:00.123456Z"],
+    ["NA"],
+    ["10²", "5"],
+    ["[1.10]"],
+    [...Array.from({ length: 3000 }, (_, at) => String(at)), "1-684"],
+  ];
+  for (const cells of texts) {
+    const lines = (await read(`c\n${cells.join("\n")}\n`)).split("\n").slice(-cells.length);
+    assert.deepEqual(lines, cells.map((c) => JSON.stringify({ c })));
+  }
+  assert.match(await read('c\n"1.10"\n'), /\{"c":"1.10"\}$/);
+  assert.match(await read("c\n3.99\n12.50\n"), /"\$numberDecimal":"12.50"/);
+  assert.equal(await read("c\n5\nNA\n"), '{"c":5}\n{"c":"NA"}');
+  assert.match(await read("c\n01.02.2024\n", { dates: "mdy" }), /2024-01-02T/);
+  const exact = await read(`a,b,c\n 1 ,'5,""\n`, { isAllText: true });
+  assert.equal(exact, `{"a":" 1 ","b":"'5","c":""}`);
 });

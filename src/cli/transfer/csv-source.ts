@@ -1,66 +1,82 @@
-/** The rows of a table as documents, with the names of its header. */
+/**
+ * The rows of a table as documents, with the names of its header. The whole table is read once
+ * beforehand, so that the type of a column fits every one of its cells.
+ */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { readCell } from "./cell-values.ts";
-import { cellValue, csvColumns, isDayNumber } from "./csv-columns.ts";
-import type { ColumnOptions, CsvColumn } from "./csv-columns.ts";
+import { unmarkedText } from "./cell-marks.ts";
+import { NULL_CELL } from "./cell-values.ts";
+import { ColumnProfile } from "./column-profile.ts";
+import { csvColumns } from "./column-types.ts";
+import type { ColumnOptions } from "./column-types.ts";
+import { shownCell } from "./conversions.ts";
+import type { CountConversion } from "./conversions.ts";
+import { cellValue, isDayNumber } from "./csv-columns.ts";
+import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 import { csvHeader } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRows } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
-import { sampled } from "./source-rows.ts";
-import type { RefusedRow, Rows, SourceRow } from "./source-rows.ts";
+import { sampleOf } from "./source-rows.ts";
+import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
+
+/** The rows that hints about a column's meaning are based on. */
+const HINT_ROWS = 200;
 
 export interface CsvOptions extends HeaderOptions, ColumnOptions {
   /** Columns that flags name. One that is written in another letter case gets this name. */
   readonly named?: readonly string[];
-  /** Told to the user. */
+  /** The types of columns that `types` does not name, if the table has such columns. */
+  readonly knownTypes?: ReadonlyMap<string, ColumnType> | undefined;
+  /** Whether columns without a type in `types` are text, exactly as written. */
+  readonly isAllText?: boolean | undefined;
+  /** Cells that mean that there is no value. */
+  readonly missing?: readonly string[] | undefined;
+  /** Receives lines for the summary. */
   readonly note: (text: string) => void;
 }
 
-export async function* csvSource(text: AsyncIterable<string>, options: CsvOptions): Rows {
-  const { sample, isWhole, rest } = await sampled(text);
-  const ended = isWhole && !/[\r\n]$/.test(sample) ? `${sample}\n` : sample;
-  const header = csvHeader(ended, options);
-  if (header.line > 1 && !/^sep=/i.test(sample)) {
-    options.note(`The names of the columns are in line ${header.line}`);
-  }
-  if (header.line > 0 && options.columns !== undefined) {
-    options.note(`Line ${header.line} has names, which --columns replaces`);
-  }
-  const rows = new CsvRows(header.delimiter);
-  const first = [...rows.read(ended, isWhole)].filter(({ line }) => line > header.line);
-  const reader = readerOf(header, first, options);
-  yield* reader(first);
-  if (isWhole) return;
-  for await (const part of rest) yield* reader(rows.read(part));
-  yield* reader(rows.read("", true));
-}
-
-function readerOf(header: CsvHeader, first: readonly CsvRow[], options: CsvOptions) {
-  const { delimiter } = header;
+/** Each call of `text` reads the input from its beginning. */
+export async function csvSource(
+  text: () => AsyncIterable<string>,
+  given: CsvOptions,
+): Promise<RowSource> {
+  const options = { ...given, isPlain: given.isPlain === true || given.isAllText === true };
+  const header = csvHeader(await sampleOf(text()), options);
+  noteHeader(header, options);
   const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
-  const given = Array.from(options.types ?? []);
-  const types = new Map(given.map(([name, type]) => [names[columnOf(name, names)] ?? name, type]));
-  const cells = names.map((_, at) => first.map((row) => row.cells[at] ?? ""));
-  const columns = csvColumns(names, cells, { ...options, delimiter, types });
-  for (const [at, column] of columns.entries()) noteDoubts(column, cells[at] ?? [], options.note);
+  const types = typesOf(names, options);
+  const { profiles, first } = await profiled(rowsOf(text(), header), header, options);
+  const columns = csvColumns(names, profiles, { ...options, delimiter: header.delimiter, types });
   const named = columns.map((column, at) => (header.names[at] === undefined ? undefined : column));
-  let hasEmpty = false;
-  return function* (rows: Iterable<CsvRow>): Generator<SourceRow | RefusedRow, void, undefined> {
-    for (const row of rows) {
-      if (row.cells.every((cell) => cell === "")) continue;
-      try {
-        const document = documentOf(row, named);
-        if (document.size > 0) yield { line: row.line, document };
-        else if (!hasEmpty) options.note(`Rows without a value are left out, as line ${row.line}`);
-        hasEmpty ||= document.size === 0;
-      } catch (error) {
-        yield { line: row.line, reason: toCronosError(error).message };
+  const cellsOf = (at: number): string[] => first.map((row) => row.cells[at] ?? "");
+  return {
+    columns: new Map(named.flatMap((each) => (each === undefined ? [] : [[each.name, each]]))),
+    hints: columns.flatMap((each, at) => (types.has(each.name) ? [] : hintsOf(each, cellsOf(at)))),
+    async *read(count) {
+      for await (const rows of rowsOf(text(), header)) {
+        yield rows.map((row) => sourceRow(row, { header, columns: named, options, count }));
       }
-    }
+    },
   };
+}
+
+function noteHeader({ line, titles }: CsvHeader, { columns, note }: CsvOptions): void {
+  if (titles > 0) {
+    const above = titles === 1 ? "1 line above it is" : `${titles} lines above it are`;
+    note(`The names of the columns are in line ${line}; ${above} left out`);
+  }
+  if (line > 0 && columns !== undefined) note(`Line ${line} has names, which --columns replaces`);
+}
+
+function typesOf(names: readonly string[], options: CsvOptions): Map<string, ColumnType> {
+  const types = new Map(options.knownTypes);
+  for (const name of options.isAllText === true ? names : []) types.set(name, "text");
+  for (const [name, type] of options.types ?? []) {
+    types.set(names[columnOf(name, names)] ?? name, type);
+  }
+  return types;
 }
 
 /** Where the column is that a flag names: as it is written, or else in any letter case. */
@@ -72,56 +88,120 @@ function columnOf(name: string, names: readonly string[]): number {
   throw new CronosError("INVALID_ARGUMENT", `No column ${name}: there are ${found}`);
 }
 
-/** Undefined: a column without a name. */
-type NamedColumns = readonly (CsvColumn | undefined)[];
-
-function documentOf({ cells }: CsvRow, columns: NamedColumns): Map<string, BsonValue> {
-  const document = new Map<string, BsonValue>();
-  if (cells.length < columns.length && cells.length < lastNamed(columns)) {
-    throw new Error(`it has ${cells.length} cells, and the header ${columns.length}`);
-  }
-  for (const [at, cell] of cells.entries()) {
-    const column = columns[at];
-    if (column === undefined) {
-      if (cell === "") continue;
-      throw new Error(`${cell} is in column ${at + 1}, which has no name`);
-    }
-    const value = cellValue(cell, column);
-    if (value !== undefined) document.set(column.name, value);
-  }
-  return document;
+/** The rows below the header that have any content, in batches. */
+async function* rowsOf(
+  text: AsyncIterable<string>,
+  header: CsvHeader,
+): AsyncGenerator<CsvRow[], void, undefined> {
+  const rows = new CsvRows(header.delimiter);
+  const isData = ({ line, cells }: CsvRow): boolean => {
+    return line > header.line && cells.some((cell) => cell !== "");
+  };
+  for await (const part of text) yield [...rows.read(part)].filter(isData);
+  yield [...rows.read("", true)].filter(isData);
 }
 
-function lastNamed(columns: NamedColumns): number {
-  return columns.findLastIndex((column) => column !== undefined) + 1;
+async function profiled(
+  batches: AsyncIterable<readonly CsvRow[]>,
+  header: CsvHeader,
+  { isPlain, missing = [] }: CsvOptions,
+): Promise<{ readonly profiles: ColumnProfile[]; readonly first: CsvRow[] }> {
+  const profiles = header.names.map(() => new ColumnProfile());
+  const first: CsvRow[] = [];
+  for await (const rows of batches) {
+    for (const row of rows) {
+      // The cells of such a row may be shifted, and it is refused.
+      if (shapeFault(row, header) !== undefined) continue;
+      if (first.length < HINT_ROWS) first.push(row);
+      for (const [at, cell] of row.cells.entries()) {
+        if (cell === "" || missing.includes(cell)) continue;
+        if (isPlain !== true && (cell === NULL_CELL || unmarkedText(cell) !== undefined)) continue;
+        profiles[at]?.add(cell, row.line, row.written[at] === true);
+      }
+    }
+  }
+  return { profiles, first };
+}
+
+function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined {
+  if (cells.length <= names.findLastIndex((name) => name !== undefined)) {
+    return `it has ${cells.length} cells, and the header ${names.length}`;
+  }
+  const at = cells.findIndex((cell, place) => cell !== "" && names[place] === undefined);
+  if (at < 0) return undefined;
+  return `${shownCell(cells[at] ?? "")} is in column ${at + 1}, which has no name`;
+}
+
+interface Reading {
+  readonly header: CsvHeader;
+  /** Undefined: a column without a name. */
+  readonly columns: readonly (CsvColumn | undefined)[];
+  readonly options: CsvOptions;
+  readonly count: CountConversion;
+}
+
+function sourceRow(row: CsvRow, reading: Reading): SourceRow | RefusedRow {
+  const { line } = row;
+  const reason = shapeFault(row, reading.header);
+  if (reason !== undefined) return { line, reason };
+  const document = new Map<string, BsonValue>();
+  try {
+    for (const [at, column] of reading.columns.entries()) {
+      if (column === undefined) continue;
+      const value = valueAt({ row, at }, column, reading);
+      if (value !== undefined) document.set(column.name, value);
+    }
+  } catch (error) {
+    return { line, reason: toCronosError(error).message };
+  }
+  return { line, document };
+}
+
+function valueAt(
+  { row, at }: { readonly row: CsvRow; readonly at: number },
+  column: CsvColumn,
+  { options, count }: Reading,
+): BsonValue | undefined {
+  const [cell = "", written] = [row.cells[at], row.written[at]];
+  const { name, type } = column;
+  const isText = type === "text" || type === "tag";
+  if (options.missing?.includes(cell) === true) return void count(name, "missing", cell);
+  if (isText && typeof written === "string") {
+    if (options.isAllText === true) return written;
+    count(name, "trimmed", written);
+  }
+  // As in PostgreSQL, only an empty cell in quotes is an empty text.
+  if (cell === "") return isText && written === true && !column.isSeries ? "" : undefined;
+  if (options.isPlain === true) return cellValue(cell, column, count);
+  if (cell === NULL_CELL) {
+    count(name, column.isSeries ? "missing" : "null", cell);
+    return null;
+  }
+  const unmarked = unmarkedText(cell);
+  if (unmarked === undefined) return cellValue(cell, column, count);
+  count(name, "apostrophe", cell);
+  return unmarked;
 }
 
 const withUnit = /^(?:[$€£¥]|[A-Z]{3} )?\s?-?[\d.,]+\s?(?:[%€$£¥°℃]|[a-zA-Zµ]{1,4}[²³]?)?$/;
 
 const dateNames = /date|datum|fecha|day|joined|born|created|updated|time/i;
 
-/** What is read in one way and may be meant in another must not go unseen. */
-function noteDoubts(
-  { name, holds, type, form }: CsvColumn,
-  cells: readonly string[],
-  note: (text: string) => void,
-): void {
+/** Points out columns that may have been meant as another type. */
+function hintsOf({ name, type, reason }: CsvColumn, cells: readonly string[]): string[] {
   const filled = cells.filter((cell) => cell !== "");
   const [example] = filled;
-  if (example === undefined || type !== undefined) return;
+  if (example === undefined || reason !== undefined) return [];
   const hasUnits = filled.every((cell) => withUnit.test(cell)) && /[^\d.,-]/.test(example);
-  if (holds === "text" && hasUnits) {
-    note(`Column ${name} is stored as text, because its values have units: ${example}`);
+  if (type === "text" && hasUnits) {
+    return [`Column ${name} is stored as text, because its values have units: ${example}`];
   }
   if (filled.every((cell) => cell === "t" || cell === "f") && filled.includes("t")) {
-    note(`${name} is stored as text. If t and f are true and false, say --types '${name}=boolean'`);
+    const flag = `--types '${name}=boolean'`;
+    return [`${name} is stored as text. If t and f are true and false, say ${flag}`];
   }
-  const isDays = filled.every((cell) => {
-    const reading = readCell(cell, form);
-    return reading !== undefined && "value" in reading && isDayNumber(reading.value);
-  });
-  if (!isDays || !dateNames.test(name)) return;
-  note(
-    `${name} has numbers. If ${example} is the day of a spreadsheet, say --types '${name}=date'`,
-  );
+  const isDays = filled.every((cell) => isDayNumber(Number(cell.replace(",", "."))));
+  if (!isDays || !dateNames.test(name)) return [];
+  const flag = `--types '${name}=date'`;
+  return [`${name} has numbers. If ${example} is the day of a spreadsheet, say ${flag}`];
 }

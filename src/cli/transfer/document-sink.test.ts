@@ -29,6 +29,11 @@ test("DocumentSink writes each document once, however often it runs", async () =
   assert.equal(await write({}, '{"n":3}', '{"n":1}'), "2 documents written");
   const count = await ask("buckets/b/count");
   assert.equal(count, `200 {"count":6}`);
+  const mixed = ['{"_id":1}', '{"_id":2}', '{"_id":2}', '{"_id":2,"n":1}', '{"_id":3,"n":1}'];
+  await write({}, '{"_id":1}', '{"_id":3}');
+  const predicted = await write({ isDryRun: true }, ...mixed);
+  assert.match(predicted, /^1 documents would be written, 2 skipped .* 2 refused/);
+  assert.equal(await write({}, ...mixed), predicted.replace("would be ", ""));
   await close();
 });
 

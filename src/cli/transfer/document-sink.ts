@@ -16,6 +16,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { CountedPart } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
 import { OneAhead } from "./one-ahead.ts";
+import { sortable, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The server tells the reasons of so many documents. */
@@ -43,6 +44,8 @@ export class DocumentSink {
   #characters = 0;
   #seed: string | undefined;
   #row = 0;
+  readonly #planned = new SortedLines();
+  #plannedCount = 0;
 
   constructor(link: ServerLink, target: DocumentTarget, tally: TransferTally) {
     this.#link = link;
@@ -71,6 +74,7 @@ export class DocumentSink {
   async end(): Promise<void> {
     await this.#flush();
     await this.#ahead.end();
+    if (this.#target.isDryRun) this.#predict();
   }
 
   async #flush(): Promise<void> {
@@ -84,6 +88,7 @@ export class DocumentSink {
   }
 
   async #send(lines: readonly string[], places: readonly string[]): Promise<void> {
+    if (this.#target.isDryRun) return this.#plan(lines, places);
     const to = { link: this.#link, target: this.#target, tally: this.#tally };
     const placeOf = (at: number): string => places[at] ?? "A document";
     const taken = await sendDocuments(to, lines, placeOf);
@@ -91,7 +96,8 @@ export class DocumentSink {
     const documents = taken.map((at) => parseExtendedDocument(must(lines[at])));
     const stored = await this.#storedLike(documents);
     for (const [at, document] of documents.entries()) {
-      if (stored?.has(documentDigest(document)) ?? true) this.#tally.skipped++;
+      const isSame = stored?.get(idKey(document)) === documentDigest(document);
+      if (stored === undefined || isSame) this.#tally.skipped++;
       else {
         const id = printExtendedValue(document.get("_id") ?? null);
         this.#tally.refuse(placeOf(must(taken[at])), `another document has the _id ${id}`);
@@ -99,8 +105,37 @@ export class DocumentSink {
     }
   }
 
-  /** The documents of the bucket with the ids of these. Undefined: the user may only write. */
-  async #storedLike(documents: readonly BsonDocument[]): Promise<Set<string> | undefined> {
+  /** Records each _id with the digests of its document and of the stored one. */
+  async #plan(lines: readonly string[], places: readonly string[]): Promise<void> {
+    const documents = lines.map((line) => parseExtendedDocument(line));
+    const stored = await this.#storedLike(documents).catch((error: unknown) => {
+      // The real run creates a namespace that is missing.
+      if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
+      throw error;
+    });
+    for (const [at, document] of documents.entries()) {
+      const [id, order] = [idKey(document), sortable(this.#plannedCount++)];
+      const digests = [documentDigest(document), stored?.get(id) ?? ""];
+      this.#planned.add([id, order, ...digests, places[at]].join("\t"));
+    }
+  }
+
+  /** Of the documents with one _id, the stored or else the first one stays. */
+  #predict(): void {
+    let kept = { id: "", digest: "" };
+    for (const line of this.#planned.sorted()) {
+      const [id = "", , digest = "", stored = "", place = ""] = line.split("\t");
+      const isFirst = id !== kept.id;
+      if (isFirst) kept = { id, digest: stored === "" ? digest : stored };
+      if (isFirst && stored === "") this.#tally.wrote(1);
+      else if (digest === kept.digest) this.#tally.skipped++;
+      else this.#tally.refuse(place, `another document has the _id ${id}`);
+    }
+    this.#planned.close();
+  }
+
+  /** Digests of the stored documents with these ids. Undefined: the user may only write. */
+  async #storedLike(documents: readonly BsonDocument[]): Promise<Map<string, string> | undefined> {
     const { bucket, namespace } = this.#target;
     const ids = documents.map((document) => document.get("_id") ?? null);
     const request = {
@@ -108,10 +143,12 @@ export class DocumentSink {
       headers: { "content-type": "application/json" },
       body: `{"filter":{"_id":{"$in":${printExtendedValue(ids, { isCanonical: true })}}}}`,
     };
-    const stored = new Set<string>();
+    const stored = new Map<string, string>();
     try {
       for await (const line of this.#link.lines(`${bucketPath(bucket)}/find`, request)) {
-        if (line !== "") stored.add(documentDigest(parseExtendedDocument(line)));
+        if (line === "") continue;
+        const document = parseExtendedDocument(line);
+        stored.set(idKey(document), documentDigest(document));
       }
     } catch (error) {
       if (isCronosError(error, "PERMISSION_DENIED")) return undefined;
@@ -169,6 +206,11 @@ export async function sendDocuments(
   }
   tally.wrote(inserted);
   return taken;
+}
+
+/** 1 and 1.0 are the same _id. */
+function idKey(document: BsonDocument): string {
+  return printExtendedValue(document.get("_id") ?? null).replace(/^(-?\d+)\.0$/, "$1");
 }
 
 function bucketPath(bucket: string): string {

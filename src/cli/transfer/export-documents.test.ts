@@ -40,10 +40,12 @@ test("documents are the same after an export and an import, as lines and as a ta
     }
     const sink = new DocumentSink(link, { bucket: format, isDryRun: false }, tally);
     const rows =
-      format === "csv" ? csvSource(parts(), { note: assert.fail }) : ndjsonSource(parts());
-    for await (const row of rows) {
-      assert.ok("document" in row, JSON.stringify(row));
-      await sink.add(row.document, "");
+      format === "csv" ? await csvSource(parts, { note: assert.fail }) : ndjsonSource(parts);
+    for await (const batch of rows.read(() => {})) {
+      for (const row of batch) {
+        assert.ok("document" in row, JSON.stringify(row));
+        await sink.add(row.document, "");
+      }
     }
     await sink.end();
     const found = await ask(`buckets/${format}/documents?json=canonical&format=ndjson`);

@@ -3,10 +3,12 @@
  * table needs its columns first, so the bucket is read twice.
  */
 import { CronosError } from "../../base/errors.ts";
+import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
-import { BsonDate, ObjectId } from "../../bson/types.ts";
+import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { markedText } from "./cell-values.ts";
+import { markedText } from "./cell-marks.ts";
+import { NULL_CELL } from "./cell-values.ts";
 import type { WriteText } from "./output.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -29,12 +31,13 @@ export async function exportLines(
   }
 }
 
+/** A plain table has bare values, and so does not show their types. */
 export async function exportTable(
-  source: { readonly link: ServerLink; readonly place: DocumentsPlace },
+  source: { readonly link: ServerLink; readonly place: DocumentsPlace; readonly isPlain?: boolean },
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
-  const { link, place } = source;
+  const { link, place, isPlain = false } = source;
   const columns = new Map<string, ColumnContent>();
   for await (const line of documentLines(link, place)) {
     for (const [name, value] of parseExtendedDocument(line)) {
@@ -45,10 +48,12 @@ export async function exportTable(
     }
   }
   if (columns.size === 0) return;
-  await write(`${[...columns.keys()].map((name) => quotedCell(markedText(name))).join(",")}\n`);
+  await write(`${Array.from(columns.keys(), (name) => textCell(name, isPlain)).join(",")}\n`);
   for await (const line of documentLines(link, place)) {
     const document = parseExtendedDocument(line);
-    const cells = Array.from(columns, ([name, content]) => cellOf(document, name, content));
+    const cells = Array.from(columns, ([name, content]) => {
+      return isPlain ? plainCell(document.get(name)) : cellOf(document, name, content);
+    });
     const wrong = [...document.keys()].find((name) => !columns.has(name));
     if (wrong !== undefined) {
       const text = `The new field ${wrong} was written meanwhile: export again`;
@@ -90,6 +95,7 @@ const typedNumber = /\{"\$number(Int|Long|Double)":"(-?[\d.]+)"\}/g;
 const int32End = 2 ** 31;
 /** Years of four digits. */
 const plainDatesMs = 253_402_300_800_000;
+const firstYearMs = -62_135_596_800_000;
 
 /**
  * Canonical JSON without the types that a number shows anyway. Texts have no such part: their
@@ -110,17 +116,32 @@ function plainLine(line: string): string {
 function cellOf(document: BsonDocument, name: string, content: ColumnContent): string {
   const value = document.get(name);
   if (value === undefined) return "";
+  if (value === null && content.hasText && !content.hasOthers) return NULL_CELL;
   if (typeof value !== "string") return quotedCell(valueText(value));
   // Among values a text is one of JSON, so that an import does not take the column for text.
   return quotedCell(content.hasOthers ? JSON.stringify(value) : markedText(value));
 }
 
+function plainCell(value: BsonValue | undefined): string {
+  if (value === undefined || value === null) return "";
+  if (typeof value === "string") return textCell(value, true);
+  if (typeof value !== "object") return String(value);
+  if (value instanceof ObjectId) return value.hex;
+  return value instanceof Decimal128 ? printDecimal(value) : quotedCell(valueText(value));
+}
+
+export function textCell(text: string, isPlain: boolean): string {
+  if (!isPlain) return quotedCell(markedText(text));
+  return text === "" ? '""' : quotedCell(text);
+}
+
 /** As readCell() reads it. */
 export function valueText(value: BsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
-  if (value instanceof ObjectId) return value.hex;
+  // A spreadsheet would take some for numbers.
+  if (value instanceof ObjectId && !/^\d+(?:e\d+)?$/.test(value.hex)) return value.hex;
   if (value instanceof BsonDate) {
-    const isPlain = value.ms >= 0 && value.ms < plainDatesMs;
+    const isPlain = value.ms >= firstYearMs && value.ms < plainDatesMs;
     return isPlain ? new Date(value.ms).toISOString() : printExtendedValue(value);
   }
   return plainLine(printExtendedValue(value, { isCanonical: true }));
@@ -128,5 +149,5 @@ export function valueText(value: BsonValue): string {
 
 /** In quotes where it needs them; blanks at its ends would be left out. */
 export function quotedCell(text: string): string {
-  return /^\s|\s$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return /^\s|\s$|[",;|\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

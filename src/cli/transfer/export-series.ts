@@ -1,7 +1,6 @@
 /** Points of a database as line protocol, and results of queries as tables or lines of JSON. */
-import { markedText } from "./cell-values.ts";
 import { continuousQueries } from "./continuous-queries.ts";
-import { quotedCell } from "./export-documents.ts";
+import { textCell } from "./export-documents.ts";
 import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
@@ -70,11 +69,12 @@ export interface QueryPlace {
   readonly database: string | undefined;
   readonly query: string;
   readonly format: "csv" | "ndjson";
+  readonly isPlain?: boolean;
 }
 
 /** The rows of one statement, with the tags of GROUP BY as columns. */
 export async function exportQuery(
-  { link, database, query: q, format }: QueryPlace,
+  { link, database, query: q, format, isPlain = false }: QueryPlace,
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
@@ -89,7 +89,7 @@ export async function exportQuery(
       }
       const names = [columns[0] ?? "", ...Object.keys(tags), ...columns.slice(1)];
       const isFloat = names.map((name) => types.get(measurement)?.get(name) === "float");
-      const own = names.map((name) => quotedCell(markedText(name))).join(",");
+      const own = names.map((name) => textCell(name, isPlain)).join(",");
       if (format === "csv" && header !== own) {
         if (header !== undefined) throw severalTables(header, own);
         await write(`${(header = own)}\n`);
@@ -98,7 +98,8 @@ export async function exportQuery(
         // Without the tag it is an empty text.
         const ofTags = Object.values(tags).map((value) => (value === "" ? null : value));
         const row = [first, ...ofTags, ...others];
-        await write(format === "csv" ? csvRow(row, isFloat) : jsonRow(row, names, isFloat));
+        const style = { isFloat, isPlain, hasTime: names[0] === "time" };
+        await write(format === "csv" ? csvRow(row, style) : jsonRow(row, names, isFloat));
         tally.wrote(1);
       }
     }
@@ -118,12 +119,18 @@ function checkReads(query: string): void {
   throw new CronosError("INVALID_ARGUMENT", `--query has ${printStatement(change)}: ${state}`);
 }
 
-function csvRow(row: readonly unknown[], isFloat: readonly boolean[]): string {
+interface RowStyle {
+  readonly isFloat: readonly boolean[];
+  readonly isPlain: boolean;
+  readonly hasTime: boolean;
+}
+
+function csvRow(row: readonly unknown[], { isFloat, isPlain, hasTime }: RowStyle): string {
   const cells = row.map((value, at) => {
     if (value === null || value === undefined) return "";
     // The time is a text that is to be read as a date.
-    if (typeof value !== "string" || at === 0) return numberText(value, isFloat[at]);
-    return quotedCell(markedText(value));
+    if (typeof value !== "string" || (at === 0 && hasTime)) return numberText(value, isFloat[at]);
+    return textCell(value, isPlain);
   });
   return `${cells.join(",")}\n`;
 }

@@ -23,9 +23,10 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     return tally.summary();
   };
   const csv = { bucket: "a", id: "id", types: "zip=text" };
-  assert.equal(await run("csv", "id;zip\nx;12345\n", csv), "1 documents written\n");
+  const summary = "Columns: id text, zip text\nEncoding: utf-8\n1 documents written\n";
+  assert.equal(await run("csv", "id;zip\nx;12345\n", csv), summary);
   assert.equal(await ask("buckets/a/documents"), '200 {"documents":[{"_id":"x","zip":"12345"}]}');
-  assert.equal(await run("csv", "ID;Zip\ny;12345\n", csv), "1 documents written\n");
+  assert.equal(await run("csv", "ID;Zip\ny;12345\n", csv), summary.replace("zip", "Zip"));
   assert.match(await ask("buckets/a/documents"), /\{"_id":"y","Zip":"12345"\}/);
   const lines =
     '{"_id":1,"d":{"$date":"2024-01-01T00:00:00Z"}}\r\n\r\n{"_id":2,}\r\n5\r\n{"_id":3}';
@@ -57,6 +58,6 @@ test("importRows() creates a namespace that is missing", async (t) => {
   const source = { file: join(folder, "a.csv"), given: { server, bucket: "a", namespace: "new" } };
   writeFileSync(source.file, "id,n\n1,2\n");
   const run = () => summaryOf((tally) => importRows("csv", source, tally));
-  assert.equal(await run(), "1 items written\n");
-  assert.equal(await run(), "0 items written, 1 skipped (already there)\n");
+  assert.match(await run(), /\n1 items written\n$/);
+  assert.match(await run(), /\n0 items written, 1 skipped \(already there\)\n$/);
 });

@@ -1,14 +1,23 @@
 /** `cronosdb import csv` and `ndjson`: rows of a file become documents or points. */
 import { CronosError } from "../../base/errors.ts";
-import type { DayOrder } from "./cell-dates.ts";
+import { printExtendedValue } from "../../bson/extended-json.ts";
+import { Zone } from "../shell/zone.ts";
+import { offsetMs } from "./cell-dates.ts";
+import type { DayOrder, WallClock } from "./cell-dates.ts";
+import { Conversions } from "./conversions.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { csvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
 import { ndjsonSource } from "./ndjson-source.ts";
-import { SeriesSink } from "./series-sink.ts";
+import type { FieldType } from "./point-format.ts";
+import { repeatableInput } from "./repeatable-input.ts";
+import { checkOverwrites, layoutOf } from "./series-plan.ts";
+import type { MeasurementPlace } from "./series-schema.ts";
+import { SeriesSink, storedTypes } from "./series-sink.ts";
 import { ServerLink } from "./server-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
+import type { RowSource, SourceRow } from "./source-rows.ts";
 import { sourceText } from "./source-text.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -25,6 +34,21 @@ export interface RowsGiven extends TransferGiven {
   readonly columns?: string;
   readonly decimal?: "." | ",";
   readonly dates?: DayOrder;
+  readonly tz?: string;
+  readonly missing?: string;
+  readonly allText?: boolean;
+  readonly plain?: boolean;
+}
+
+interface RowsImport {
+  readonly format: "csv" | "ndjson";
+  readonly given: RowsGiven;
+  readonly types: Types;
+  readonly zone: WallClock | undefined;
+  readonly link: ServerLink;
+  readonly tally: TransferTally;
+  readonly conversions: Conversions;
+  readonly text: () => AsyncIterable<string>;
 }
 
 export async function importRows(
@@ -32,23 +56,117 @@ export async function importRows(
   { file, given }: { readonly file: string; readonly given: RowsGiven },
   tally: TransferTally,
 ): Promise<void> {
-  const types = typesOf(given.types);
-  const sink = sinkOf({ ...given, types }, tally);
-  if (given.bucket !== undefined && given.dryRun !== true) await createNamespace(given);
-  const text = sourceText(sourceBytes(file, tally.read), given.encoding);
-  const { delimiter, decimal, dates } = given;
-  const columns = given.columns?.split(",").map((name) => name.trim());
-  const note = (line: string): void => tally.note(line);
-  const options = { types, delimiter: signOf(delimiter), decimal, dates, columns, note };
-  // The sinks find these columns by the names that the flags have.
-  const typed = given.series === undefined ? [] : [...types.keys()];
-  const named = [given.id ?? [], given.time ?? [], typed].flat();
-  const rows = format === "csv" ? csvSource(text, { ...options, named }) : ndjsonSource(text);
-  for await (const row of rows) {
-    if ("reason" in row) tally.refuse(`Line ${row.line}`, row.reason);
-    else await sink(row.document, row.line);
+  const [types, zone, place] = [typesOf(given.types), zoneOf(given.tz), placeOf(given)];
+  const [link, conversions] = [new ServerLink(given), new Conversions()];
+  // Lines of JSON become documents in one pass, so a pipe is imported while it is written.
+  const isOnePass = format === "ndjson" && place === undefined;
+  const input = isOnePass ? undefined : await repeatableInput(file, tally.read);
+  let encoding = format === "csv" ? "utf-8" : undefined;
+  const text = () => {
+    const bytes = input?.read() ?? sourceBytes(file, tally.read);
+    return sourceText(bytes, given.encoding, (found) => (encoding = found));
+  };
+  const job = { format, given, types, zone, link, tally, conversions, text };
+  try {
+    await (place === undefined ? importDocuments(job) : importPoints(job, place));
+  } finally {
+    input?.close();
+    if (encoding !== undefined) tally.note(`Encoding: ${encoding}`);
+    for (const note of conversions.notes()) tally.note(note);
   }
-  await sink();
+}
+
+async function importDocuments(job: RowsImport): Promise<void> {
+  const { format, given, link, tally, conversions } = job;
+  const { bucket = "", namespace, id, dryRun: isDryRun = false } = given;
+  if (format === "ndjson" && (given.types ?? given.tz) !== undefined) {
+    tally.note("--types and --tz have no effect: documents keep the types that the JSON has");
+  }
+  const source = await sourceOf(job);
+  const columns = Array.from(source.columns.values(), ({ name, label }) => `${name} ${label}`);
+  if (columns.length > 0) tally.note(`Columns: ${columns.join(", ")}`);
+  noteColumns(source, [], tally);
+  if (!isDryRun) await createNamespace(given);
+  const sink = new DocumentSink(link, { bucket, namespace, id, isDryRun }, tally);
+  await readRows(job, source, ({ document, line }) => {
+    const own = id === undefined || id === "_id" ? undefined : document.get("_id");
+    if (own !== undefined) conversions.count("_id", "replacedId", printExtendedValue(own));
+    return sink.add(document, `Line ${line}`);
+  });
+  await sink.end();
+}
+
+async function importPoints(job: RowsImport, place: MeasurementPlace): Promise<void> {
+  const { given, types, zone, link, tally, conversions } = job;
+  const { time, allText: isAllText, dryRun: isDryRun = false } = given;
+  const stored = await storedTypes(link, place);
+  const source = await sourceOf(job, stored);
+  const target = { ...place, time, zone, types, stored, isAllText, isDryRun };
+  const series = { link, source, target, tally };
+  const layout = await layoutOf(series);
+  if (layout === undefined) return readRows(job, source, async () => {});
+  const { time: day, clock, doubt } = layout.times;
+  const shown = Array.from(layout.types, ([name, type]) => `${name} ${type}`).join(", ");
+  tally.note(`Time: ${clock === undefined ? day : `${day} and ${clock}`}; columns: ${shown}`);
+  if (doubt !== undefined) tally.note(doubt);
+  noteColumns(source, [day], tally);
+  const merged = await checkOverwrites(series, layout);
+  const sink = new SeriesSink(series, layout, conversions.count);
+  await sink.begin();
+  await readRows(job, source, (row) => sink.add(row));
+  await sink.end();
+  tally.wrote(-Math.min(merged, tally.written));
+}
+
+/** `stored` has the types of the measurement; undefined: the rows become documents. */
+async function sourceOf(
+  { format, given, types, zone, tally, text }: RowsImport,
+  stored?: ReadonlyMap<string, FieldType>,
+): Promise<RowSource> {
+  if (format === "ndjson") return ndjsonSource(text);
+  const known = Array.from(stored ?? [], ([name, type]) => {
+    return [name, type === "string" ? "text" : type === "unsigned" ? "integer" : type] as const;
+  });
+  return csvSource(text, {
+    types,
+    zone,
+    knownTypes: new Map(known),
+    decimal: given.decimal,
+    dates: given.dates,
+    delimiter: signOf(given.delimiter),
+    columns: given.columns?.split(",").map((name) => name.trim()),
+    missing: given.missing?.split(","),
+    isAllText: given.allText,
+    isPlain: given.plain,
+    isSeries: stored !== undefined,
+    // The sinks find these columns by the names that the flags have.
+    named: [given.id ?? [], given.time ?? [], stored === undefined ? [] : [...types.keys()]].flat(),
+    note: (line) => tally.note(line),
+  });
+}
+
+/** `times` are columns that are read as times even though they are text. */
+function noteColumns(source: RowSource, times: readonly string[], tally: TransferTally): void {
+  for (const { name, reason } of source.columns.values()) {
+    if (reason !== undefined && !times.includes(name)) tally.note(`${name} stays text: ${reason}`);
+  }
+  for (const hint of source.hints) tally.note(hint);
+}
+
+async function readRows(
+  { format, tally, conversions }: RowsImport,
+  source: RowSource,
+  add: (row: SourceRow) => Promise<void>,
+): Promise<void> {
+  let empty = 0;
+  for await (const rows of source.read(conversions.count)) {
+    for (const row of rows) {
+      if ("reason" in row) tally.refuse(`Line ${row.line}`, row.reason);
+      else if (row.document.size === 0 && format === "csv") empty++;
+      else await add(row);
+    }
+  }
+  if (empty > 0) tally.note(`${empty} rows without a value are left out`);
 }
 
 /** If it exists, that is an error. The first documents tell all others. */
@@ -62,30 +180,24 @@ async function createNamespace(given: RowsGiven): Promise<void> {
 
 type Types = ReadonlyMap<string, ColumnType>;
 
-/** Takes rows, and ends without one. */
-function sinkOf(
-  given: Omit<RowsGiven, "types"> & { readonly types: Types },
-  tally: TransferTally,
-): (document?: Parameters<SeriesSink["add"]>[0], line?: number) => Promise<void> {
-  const { bucket, series, namespace, id, time, types, dryRun: isDryRun = false } = given;
-  const link = new ServerLink(given);
+/** Undefined: the rows go into a bucket. */
+function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
   if ((bucket === undefined) === (series === undefined)) {
-    throw new CronosError(
-      "INVALID_ARGUMENT",
-      "Say --bucket name, or --series database.measurement",
-    );
-  }
-  if (bucket !== undefined) {
-    const sink = new DocumentSink(link, { bucket, namespace, id, isDryRun }, tally);
-    return (row, line) => (row === undefined ? sink.end() : sink.add(row, `Line ${line}`));
-  }
-  const [, database, measurement] = /^([^.]+)\.(.+)$/.exec(series ?? "") ?? [];
-  if (database === undefined || measurement === undefined) {
-    const text = `Invalid --series ${series}: expected database.measurement`;
+    const text = "Say --bucket name, or --series database.measurement";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  const sink = new SeriesSink(link, { database, measurement, time, types, isDryRun }, tally);
-  return (row, line = 0) => (row === undefined ? sink.end() : sink.add(row, line));
+  if (series === undefined) return undefined;
+  const [, database, measurement] = /^([^.]+)\.(.+)$/.exec(series) ?? [];
+  if (database !== undefined && measurement !== undefined) return { database, measurement };
+  const text = `Invalid --series ${series}: expected database.measurement`;
+  throw new CronosError("INVALID_ARGUMENT", text);
+}
+
+function zoneOf(name: string | undefined): WallClock | undefined {
+  if (name === undefined) return undefined;
+  const ahead = offsetMs(name);
+  if (ahead === undefined) return Zone.named(name);
+  return { wallOf: (time) => time + ahead, timeOf: (wall) => wall - ahead };
 }
 
 function typesOf(text = ""): Types {

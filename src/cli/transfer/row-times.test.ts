@@ -7,7 +7,7 @@ const rowOf = (row: object) => parseExtendedDocument(JSON.stringify(row));
 
 /** The time of the last row, when all but `later` are the sample. */
 function timeOf(rows: readonly object[], later = rows.at(-1) ?? {}): string {
-  const columns = timeColumns(rows.map(rowOf), undefined, new Set());
+  const columns = timeColumns(rows.map(rowOf), undefined, { others: new Set() });
   return new Date(Number(timeOfRow(rowOf(later), columns) / 1_000_000n)).toISOString();
 }
 
@@ -33,6 +33,6 @@ test("timeOfRow() refuses a row that is not like the first ones", () => {
 });
 
 test("timeColumns() doubts numbers that are hardly Unix time", () => {
-  const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, new Set());
+  const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, { others: new Set() });
   assert.match(doubt, /^date has small numbers/);
 });

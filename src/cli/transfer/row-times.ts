@@ -1,13 +1,17 @@
 /** Finds the columns with the times of points, and reads them. The first rows tell how. */
 import { CronosError } from "../../base/errors.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
+import { numberIn } from "../../bson/json-parser.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { dateIn, dateInDigits, ExactDate, timeOfDayIn } from "./cell-dates.ts";
-import type { Instant } from "./cell-dates.ts";
+import { dateInDigits, ExactDate, inZone, readDate, timeOfDayIn } from "./cell-dates.ts";
+import type { CellDate, DateForm, Instant } from "./cell-dates.ts";
+import { uncounted } from "./conversions.ts";
+import type { CountConversion } from "./conversions.ts";
 import { isDayNumber } from "./csv-columns.ts";
 
-const DAY_NS = 86_400_000_000_000n;
+const DAY_MS = 86_400_000;
+const TIME_MAX = 2n ** 63n - 2n;
 /** Unix time in seconds has been larger since 1973. */
 const SECONDS_USUAL_MIN = 100_000_000;
 
@@ -16,9 +20,9 @@ const clockNames = /^(?:time|time[ _]?of[ _]?day|zeit|uhrzeit|heure|hora)$/i;
 
 /** Up to here a number of that unit is before the year 5000. */
 const units = [
-  [1e11, 1_000_000_000n],
-  [1e14, 1_000_000n],
-  [1e17, 1000n],
+  [1e11, 1_000_000_000n, "seconds"],
+  [1e14, 1_000_000n, "milliseconds"],
+  [1e17, 1000n, "microseconds"],
 ] as const;
 
 export interface TimeColumns {
@@ -27,6 +31,8 @@ export interface TimeColumns {
   readonly clock: string | undefined;
   /** Whether numbers are dates such as 20240131, and no Unix time. */
   readonly hasDigits: boolean;
+  /** How times that are text are read. */
+  readonly form?: DateForm;
   /** What the user should know. */
   readonly doubt: string | undefined;
 }
@@ -35,7 +41,7 @@ export interface TimeColumns {
 export function timeColumns(
   sample: readonly BsonDocument[],
   given: string | undefined,
-  others: ReadonlySet<string>,
+  { others, zone }: DateForm & { readonly others: ReadonlySet<string> },
 ): TimeColumns {
   const names = [...new Set(sample.flatMap((document) => [...document.keys()]))];
   const all = (name: string, holds: (value: BsonValue) => boolean): boolean => {
@@ -45,7 +51,7 @@ export function timeColumns(
   const clocks = names.filter((name) => all(name, (value) => clockOf(value) !== undefined));
   const time = given ?? timeColumn(names.filter((name) => !clocks.includes(name)), sample);
   const hasDigits = all(time, (value) => digitsDate(value) !== undefined);
-  const hasDays = all(time, (value) => (dateOf(value, hasDigits) ?? 1n) % DAY_NS === 0n);
+  const hasDays = all(time, (value) => isDay(value, hasDigits, { zone }));
   const clock = clocks.find((name) => hasDays && clockNames.test(name) && !others.has(name));
   const early = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
   return { time, clock, hasDigits, doubt: !hasDigits && all(time, isSmall) ? early : undefined };
@@ -58,46 +64,73 @@ function isSmall(value: BsonValue): boolean {
 
 function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]): string {
   const named = names.find((name) => timeNames.test(name));
-  const dated = names.filter((name) => first?.get(name) instanceof BsonDate);
+  const dated = names.filter((name) => {
+    const value = first?.get(name);
+    return typeof value === "string" ? readDate(value) !== undefined : value instanceof BsonDate;
+  });
   const found = named ?? (dated.length === 1 ? dated[0] : undefined);
   if (found !== undefined) return found;
   throw refusal(`No column is called time: say --time with one of ${names.join(", ")}`);
 }
 
 /** Nanoseconds since 1970. Throws why the row has none. */
-export function timeOfRow(row: BsonDocument, { time, clock, hasDigits }: TimeColumns): bigint {
+export function timeOfRow(row: BsonDocument, columns: TimeColumns, count = uncounted): bigint {
+  const { time, clock, hasDigits, form = {} } = columns;
   const value = row.get(time);
   if (value === undefined || value === null) throw refusal(`it has no ${time}`);
-  const date = dateOf(value, hasDigits);
+  let date = dateOf(value, hasDigits, form);
   if (date === undefined && hasDigits) {
     throw refusal(`${time} is ${shown(value)}: expected a date such as 20240131`);
   }
-  const start = date ?? unixTime(time, value);
-  if (clock === undefined) return start;
+  if (date !== undefined && clock !== undefined) date = withClock(date, { row, clock, form });
+  for (const conversion of date?.conversions ?? []) count(time, conversion, shown(value));
+  const result = date === undefined ? unixTime(time, value, count) : nanoseconds(date);
+  if (result >= -TIME_MAX && result <= TIME_MAX) return result;
+  throw refusal(`${time} is ${shown(value)}: expected a time from 1678 to 2261`);
+}
+
+function withClock(
+  day: CellDate,
+  { row, clock, form }: { row: BsonDocument; clock: string; form: DateForm },
+): CellDate {
   const ofDay = clockOf(row.get(clock) ?? null);
-  if (ofDay !== undefined) return start + nanoseconds(ofDay);
-  throw refusal(`${clock} is ${shown(row.get(clock) ?? "empty")}: expected a time such as 10:30`);
-}
-
-function dateOf(value: BsonValue, hasDigits: boolean): bigint | undefined {
-  if (value instanceof BsonDate) {
-    return nanoseconds({ ms: value.ms, ns: value instanceof ExactDate ? value.ns : 0 });
+  if (ofDay === undefined) {
+    throw refusal(`${clock} is ${shown(row.get(clock) ?? "empty")}: expected a time such as 10:30`);
   }
-  const written = typeof value === "string" ? dateIn(value.trim()) : undefined;
-  const date = written ?? (hasDigits ? digitsDate(value) : undefined);
-  return date === undefined || date === "order" ? undefined : nanoseconds(date);
+  // The zone's offset may change during the day.
+  const wall = { ...ofDay, ms: (form.zone?.wallOf(day.ms) ?? day.ms) + ofDay.ms };
+  const date = form.zone === undefined || ofDay.hasZone ? wall : inZone(wall, form.zone);
+  return { ...date, conversions: [...day.conversions, ...date.conversions] };
 }
 
-function digitsDate(value: BsonValue): Instant | undefined {
-  return isWhole(value) || typeof value === "string" ? dateInDigits(String(value)) : undefined;
+function dateOf(value: BsonValue, hasDigits: boolean, form: DateForm): CellDate | undefined {
+  if (value instanceof BsonDate) {
+    const ns = value instanceof ExactDate ? value.ns : 0;
+    return { ms: value.ms, ns, conversions: [], hasZone: true };
+  }
+  const written = typeof value === "string" ? readDate(value.trim(), form) : undefined;
+  if (written !== "order") return written ?? (hasDigits ? digitsDate(value, form) : undefined);
+  throw refusal(`${shown(value)} can be read in two ways: say --dates dmy or mdy`);
 }
 
-function clockOf(value: BsonValue): Instant | undefined {
+function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolean {
+  if (typeof value === "string" && readDate(value) === "order") return !value.includes(":");
+  const date = dateOf(value, hasDigits, { zone });
+  return date !== undefined && (zone?.wallOf(date.ms) ?? date.ms) % DAY_MS === 0;
+}
+
+function digitsDate(value: BsonValue, { zone }: DateForm = {}): CellDate | undefined {
+  const hasDigits = isWhole(value) || typeof value === "string";
+  return hasDigits ? dateInDigits(String(value), zone) : undefined;
+}
+
+function clockOf(value: BsonValue): CellDate | undefined {
   return typeof value === "string" ? timeOfDayIn(value.trim()) : undefined;
 }
 
 /** In the unit that gives a date near ours. */
-function unixTime(name: string, value: BsonValue): bigint {
+function unixTime(name: string, given: BsonValue, count: CountConversion): bigint {
+  const value = typeof given === "string" && /^-?\d{1,19}$/.test(given) ? numberIn(given) : given;
   if (isDayNumber(value)) {
     const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;
     throw refusal(`${name} is ${shown(value)}, which is no time: ${how}`);
@@ -105,11 +138,13 @@ function unixTime(name: string, value: BsonValue): bigint {
   if (!isWhole(value)) throw refusal(`${name} is ${shown(value)}: expected a date or Unix time`);
   const whole = BigInt(value as number | bigint);
   const size = Math.abs(Number(whole));
-  return whole * (units.find(([max]) => size < max)?.[1] ?? 1n);
+  const [, factor = 1n, unit = "nanoseconds"] = units.find(([max]) => size < max) ?? [];
+  count(name, unit, String(value));
+  return whole * factor;
 }
 
 export function isWhole(value: BsonValue): boolean {
-  return typeof value === "bigint" || (typeof value === "number" && Number.isInteger(value));
+  return typeof value === "bigint" || Number.isSafeInteger(value);
 }
 
 function nanoseconds({ ms, ns }: Instant): bigint {

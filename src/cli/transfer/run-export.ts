@@ -15,6 +15,8 @@ export interface ExportGiven extends ServerPlace {
   readonly filter?: string;
   readonly query?: string;
   readonly db?: string;
+  readonly bom?: boolean;
+  readonly plain?: boolean;
 }
 
 export async function runExport(
@@ -33,8 +35,12 @@ export async function runExport(
     if ((bucket === undefined) === (query === undefined)) {
       throw new CronosError("INVALID_ARGUMENT", "Say --bucket name, or --query with a statement");
     }
-    if (query !== undefined) return exportQuery({ link, database, query, format }, write, tally);
-    const source = { link, place: { bucket: bucket ?? "", namespace, filter } };
+    if (given.bom === true) await write("\ufeff");
+    const isPlain = given.plain === true;
+    if (query !== undefined) {
+      return exportQuery({ link, database, query, format, isPlain }, write, tally);
+    }
+    const source = { link, isPlain, place: { bucket: bucket ?? "", namespace, filter } };
     return (format === "csv" ? exportTable : exportLines)(source, write, tally);
   });
 }

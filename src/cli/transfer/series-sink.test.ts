@@ -1,47 +1,67 @@
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { SeriesSink } from "./series-sink.ts";
-import { ServerLink } from "./server-link.ts";
-import { TransferTally } from "./transfer-tally.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { importRows } from "./import-rows.ts";
+import type { RowsGiven } from "./import-rows.ts";
 
-test("SeriesSink keeps the types of a measurement, and makes text to tags", async () => {
-  const { server, post } = await influxServer();
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
-  const target = { database: "new", measurement: "a b", isDryRun: false };
-  const write = async (...rows: readonly (readonly (readonly [string, string | number])[])[]) => {
-    const tally = new TransferTally("points", { write: undefined, now: () => 0 });
-    const sink = new SeriesSink(link, target, tally);
-    for (const [at, row] of rows.entries()) await sink.add(new Map(row), at + 1);
-    await sink.end();
-    return tally.summary();
+async function importer(t: TestContext) {
+  const { server: http, post } = await influxServer();
+  const server = await http.listen({ host: "127.0.0.1", port: 0 });
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-points-"));
+  t.after(() => http.close().then(() => rmSync(folder, { recursive: true })));
+  const write = (text: string, given: RowsGiven = {}) => {
+    const source = { file: join(folder, "rows"), given: { server, series: "new.a b", ...given } };
+    writeFileSync(source.file, text);
+    return summaryOf((tally) => importRows(text.startsWith("{") ? "ndjson" : "csv", source, tally));
   };
-  const time = ["time", "1970-01-01T00:00:00.000000007Z"] as const;
-  const first = await write([time, ["room", "a,b"], ["temp", 21.5], ["count", 3]]);
-  assert.match(
-    first,
-    /^Time: time; columns: room tag, temp float, count integer\n1 points written\n$/,
-  );
-  const second = await write(
-    [
-      ["Time", 1700000000],
-      ["temp", 21],
-    ],
-    [
-      ["Time", 45000],
-      ["temp", 21],
-    ],
-  );
-  assert.match(second, /\n1 points written, 1 refused\nLine 2: Time is 45000, which is no time: /);
-  const third = await write([time, ["temp", 1], ["count", 2.5]]);
+  const query = (q: string) => post(`/query?db=new&epoch=ns&q=${encodeURIComponent(q)}`, "");
+  return { write, query };
+}
+
+test("SeriesSink keeps the types of a measurement, and makes text to tags", async (t) => {
+  const { write, query } = await importer(t);
+  const time = "1970-01-01T00:00:00.000000007Z";
+  const first = await write(`{"time":"${time}","room":"a,b","temp":21.5,"count":3}`);
+  const columns = "room tag, temp float, count integer";
+  assert.equal(first, `Time: time; columns: ${columns}\n1 items written\n`);
+  const second = await write("Time,temp\n1700000000,21\n45000,21");
+  assert.match(second, /\n1 items written, 1 refused\nLine 3: Time is 45000, which is no time: /);
+  const third = await write(`{"time":"${time}","temp":1,"count":2.5}`);
   assert.match(third, /Line 1: count is 2.5, and the field has the type integer; --types/);
-  const found = await post("/query?db=new&epoch=ns&q=SELECT+*+FROM+%22a+b%22", "");
+  const found = await query('SELECT * FROM "a b"');
   assert.match(found, /\[\[7,3,"a,b",21.5\],\[1700000000000000000,null,null,21\]\]/);
-  const same = await write([time, ["temp", 1]], [time, ["temp", 2]], [time, ["temp", 3]]);
-  assert.match(same, /\n1 points written, 2 refused\nLine 1: line 2 replaces it: same time and t/);
-  const joined = await write([time, ["temp", 4]], [time, ["count", 5]], [time, ["temp", 4]]);
-  assert.match(joined, /\n1 points written\n$/);
-  assert.match(await post("/query?db=new&epoch=ns&q=SELECT+*+FROM+/a/", ""), /\[7,5,null,4\]/);
-  await assert.rejects(write([["n", 1]]), /No column is called time: say --time with one of n/);
-  await server.close();
+  const same = await write(`time,temp\n${time},1\n${time},2\n${time},3`);
+  assert.match(same, /\n1 items written, 2 refused\nLine 2: line 3 replaces it: same time and t/);
+  const joined = await write(`time,temp,count\n${time},4,\n${time},,5\n${time},4,`);
+  assert.match(joined, /\n2 rows are merged.*\n1 existing points get different values\n/);
+  assert.match(joined, /\n1 items written\n$/);
+  assert.match(await query("SELECT * FROM /a/"), /\[7,5,null,4\]/);
+  await assert.rejects(write("n\n1"), /No column is called time: say --time with one of n/);
+});
+
+test("an import stops before it writes if a field was meant as a tag", async (t) => {
+  const { write, query } = await importer(t);
+  const rows = [1, 2].flatMap((sensor) => {
+    return Array.from({ length: 500 }, (_, at) => `${1_700_000_000 + at},${sensor},${at}.5`);
+  });
+  const text = `time,sensor,temp\n${rows.join("\n")}`;
+  for (const dryRun of [true, false]) {
+    await assert.rejects(write(text, { dryRun }), /500 rows would be .* --types sensor=tag /);
+  }
+  assert.doesNotMatch(await query("SHOW DATABASES"), /new/);
+  const last = await write(text, { types: "sensor=integer", dryRun: true });
+  assert.match(last, /\n500 items written, 500 refused\n/);
+  assert.match(await write(text, { types: "sensor=tag" }), /\n1000 items written\n$/);
+  assert.match(await query('SELECT count(temp) FROM "a b"'), /,1000\]/);
+});
+
+test("an import adds the time of day in the zone of --tz", async (t) => {
+  const { write, query } = await importer(t);
+  await write("date,time,v\n2024-03-31,12:00,1", { tz: "Europe/Berlin" });
+  assert.match(await query('SELECT v FROM "a b"'), new RegExp(`${Date.UTC(2024, 2, 31, 10)}0{6}`));
 });

@@ -1,5 +1,7 @@
-/** What all inputs of rows give, and how they begin: with a sample that shows their form. */
+/** What all inputs of rows provide. */
 import type { BsonDocument } from "../../bson/types.ts";
+import type { CountConversion } from "./conversions.ts";
+import type { CsvColumn } from "./csv-columns.ts";
 
 export interface SourceRow {
   /** In the file, from 1. */
@@ -13,26 +15,23 @@ export interface RefusedRow {
   readonly reason: string;
 }
 
-export type Rows = AsyncIterable<SourceRow | RefusedRow>;
+export interface RowSource {
+  /** By name; empty for JSON, whose values have their own types. */
+  readonly columns: ReadonlyMap<string, CsvColumn>;
+  /** Lines for the summary about columns that may have been meant as another type. */
+  readonly hints: readonly string[];
+  /** Reads all rows from the beginning, in batches. */
+  read(count: CountConversion): AsyncIterable<readonly (SourceRow | RefusedRow)[]>;
+}
 
 const SAMPLE_CHARACTERS = 256 * 1024;
 
-/** The beginning of a text, and all of it. */
-export async function sampled(text: AsyncIterable<string>): Promise<{
-  readonly sample: string;
-  readonly isWhole: boolean;
-  readonly rest: AsyncIterable<string>;
-}> {
-  const parts = text[Symbol.asyncIterator]();
+/** The beginning of a text. If that is all of it, it ends with a line end. */
+export async function sampleOf(text: AsyncIterable<string>): Promise<string> {
   let sample = "";
-  while (sample.length < SAMPLE_CHARACTERS) {
-    const { value, done } = await parts.next();
-    if (done === true) return { sample, isWhole: true, rest: iterable(parts) };
-    sample += value;
+  for await (const part of text) {
+    sample += part;
+    if (sample.length >= SAMPLE_CHARACTERS) return sample;
   }
-  return { sample, isWhole: false, rest: iterable(parts) };
-}
-
-function iterable(parts: AsyncIterator<string>): AsyncIterable<string> {
-  return { [Symbol.asyncIterator]: () => parts };
+  return sample.endsWith("\n") ? sample : `${sample}\n`;
 }

@@ -38,3 +38,11 @@ test("sourceText() refuses text that stops being UTF-8, with the place", async (
   await assert.rejects(read(Buffer.from("x"), "nix"), /Invalid --encoding nix/);
   await assert.rejects(read(gzipSync(text).subarray(0, 20)), /file: gzip data is damaged or cut/);
 });
+
+test("sourceText() refuses code pages that are not Western, and invalid bytes", async () => {
+  const whole = (hex: string) => sourceText(Readable.from([Buffer.from(hex, "hex")])).next();
+  await assert.rejects(whole("cceef1eae2e00a"), /--encoding.*windows-1251 \(Москва\)/);
+  await assert.rejects(whole("938c8b9e0a"), /--encoding.*shift_jis \(東京\)/);
+  await assert.rejects(read(Buffer.from([0x61, 0xff, 0x0a]), "utf-8"), /not valid utf-8/);
+  await assert.rejects(read(utf16.subarray(0, -1)), /not valid utf-16le/);
+});

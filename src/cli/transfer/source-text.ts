@@ -2,7 +2,7 @@
  * The text of a file, in the encodings that people and spreadsheets save:
  *
  *   UTF-8, UTF-16     with a byte-order mark or without
- *   Windows-1252      what is not UTF-8 from its first character behind ASCII on
+ *   Windows-1252      what is not UTF-8 from its first character behind ASCII on, if plausible
  *
  * A file that is UTF-8 and then is not any more is refused, with the place.
  */
@@ -10,14 +10,21 @@ import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { notUtf8, utf16Of } from "../../base/plain-text.ts";
+import { shownCell } from "./conversions.ts";
+import { checkWestern } from "./legacy-encoding.ts";
 
 const lineFeed = 0x0a;
 
+/** Without bytes it ends the text. */
+type Decode = (bytes?: Buffer) => string;
+
+/** `onEncoding` receives a description of the encoding unless it is UTF-8 by default. */
 export async function* sourceText(
   parts: AsyncIterable<Buffer>,
   encoding?: string,
+  onEncoding: (text: string) => void = () => {},
 ): AsyncGenerator<string, void, undefined> {
-  let decoder: TextDecoder | undefined = encoding === undefined ? undefined : decoderOf(encoding);
+  let decode: Decode | undefined;
   let isAscii = true;
   let isFirst = true;
   let line = 1;
@@ -25,13 +32,10 @@ export async function* sourceText(
   /** The beginning of the last line, for messages. */
   let begun: Buffer = Buffer.alloc(0);
   for await (const part of parts) {
-    if (isFirst) {
-      const wide = utf16Of(evenPart(part));
-      if (wide !== undefined) decoder ??= new TextDecoder(wide);
-      isFirst = false;
-    }
-    if (decoder !== undefined) {
-      yield decoder.decode(part, { stream: true });
+    if (isFirst) decode = declaredDecoder(part, encoding, onEncoding);
+    isFirst = false;
+    if (decode !== undefined) {
+      yield decode(part);
       continue;
     }
     const bytes = held.length === 0 ? part : Buffer.concat([held, part]);
@@ -39,26 +43,70 @@ export async function* sourceText(
     const whole = bytes.subarray(0, end);
     if (isUtf8(whole)) {
       held = bytes.subarray(end);
-      isAscii &&= whole.every((byte) => byte < 0x80);
       const text = whole.toString("utf8");
+      isAscii &&= text.length === whole.length;
       yield line === 1 && text.startsWith("\ufeff") ? text.slice(1) : text;
       line += countLines(whole);
       begun = lastLine(begun, whole);
       continue;
     }
     if (!isAscii || hasMoreUtf8(whole)) throw notText(Buffer.concat([begun, whole]), line);
-    decoder = new TextDecoder("windows-1252");
+    decode = westernDecoder(onEncoding);
     held = Buffer.alloc(0);
-    yield decoder.decode(bytes, { stream: true });
+    yield decode(bytes);
   }
-  if (held.length === 0) yield decoder?.decode() ?? "";
-  else if (isAscii) yield new TextDecoder("windows-1252").decode(held);
+  if (held.length === 0) yield decode?.() ?? "";
+  else if (isAscii) yield westernDecoder(onEncoding)(held);
   else throw notText(Buffer.concat([begun, held]), line);
+}
+
+/** For the encoding that a byte-order mark, the user or the zeros of UTF-16 indicate. */
+function declaredDecoder(
+  first: Buffer,
+  encoding: string | undefined,
+  onEncoding: (text: string) => void,
+): Decode | undefined {
+  const start = first.toString("hex", 0, 4);
+  if (/^(?:fffe0000|0000feff|504b0304|d0cf11e0)/.test(start)) {
+    const text = "The input is a workbook, an archive or UTF-32: save it as text in UTF-8";
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  const wide = utf16Of(evenPart(first));
+  const isMarked = /^(?:fffe|feff)/.test(start);
+  const given = encoding !== undefined && start.startsWith("efbbbf") ? "utf-8" : encoding;
+  const name = isMarked ? wide : (given ?? wide);
+  if (name === undefined) return undefined;
+  const decoder = decoderOf(name);
+  const guess = isMarked || given !== undefined ? "" : " (guessed; --encoding sets another)";
+  onEncoding(decoder.encoding + guess);
+  return (bytes) => {
+    try {
+      return decoder.decode(bytes, { stream: bytes !== undefined });
+    } catch (cause) {
+      const text = `The input is not valid ${decoder.encoding}: set the right --encoding`;
+      throw new CronosError("INVALID_ARGUMENT", text, { cause });
+    }
+  };
+}
+
+function westernDecoder(onEncoding: (text: string) => void): Decode {
+  const decoder = new TextDecoder("windows-1252");
+  let example: string | undefined;
+  return (bytes = Buffer.alloc(0)) => {
+    // Without `stream`, some versions of Node decode Latin-1 instead.
+    const text = decoder.decode(bytes, { stream: true });
+    const word = checkWestern(text, bytes);
+    if (example === undefined && word !== undefined) {
+      example = shownCell(word);
+      onEncoding(`windows-1252 (guessed; if ${example} is wrong, set --encoding)`);
+    }
+    return text;
+  };
 }
 
 function decoderOf(encoding: string): TextDecoder {
   try {
-    return new TextDecoder(encoding);
+    return new TextDecoder(encoding, { fatal: true });
   } catch {
     const expected = "a name such as utf-8, windows-1250 or shift_jis";
     const text = `Invalid --encoding ${encoding}: expected ${expected}`;

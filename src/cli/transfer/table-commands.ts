@@ -18,13 +18,17 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
     .option("--id <column>", "Column that is the _id of the documents")
     .option("--series <database.measurement>", "Write points of this measurement")
     .option("--time <column>", "Column with the time of the points")
-    .option("--types <column=type,…>", "text, integer, float, boolean, date, or tag of a point")
-    .option("--encoding <name>", "Encoding of the text; found out for UTF and Windows-1252")
+    .option("--types <column=type,…>", "text, integer, float, decimal, boolean, date, or tag")
+    .option("--tz <zone>", "Time zone of times without one, such as Europe/Berlin; default: UTC")
+    .option("--encoding <name>", "Encoding of the text; detected for UTF, guessed for Windows-1252")
     .addHelpText("after", serverHelp);
   if (format === "csv") {
     command
       .option("--delimiter <sign>", "What separates cells: one character, or tab")
       .option("--columns <name,…>", "Names of the columns, if there is no line with them")
+      .option("--all-text", "Keep cells exactly as written, except in the columns of --types")
+      .option("--missing <text,…>", "Cells that are left out, such as NA")
+      .option("--plain", "Keep leading apostrophes and \\N, which an export uses as marks")
       .addOption(choice("--decimal <sign>", "Decimal mark", [".", ","]))
       .addOption(choice("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]));
   }
@@ -39,7 +43,8 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
 
 export function exportTableCommand(format: "csv" | "ndjson"): Command {
   const what = format === "csv" ? "a table" : "lines of JSON";
-  return formatCommand(format, `Documents of a bucket, or the result of a query, as ${what}`)
+  const description = `Documents of a bucket, or the result of a query, as ${what}`;
+  const command = formatCommand(format, description)
     .argument("[file]", `File; ${noFile}`, "-")
     .option("--bucket <name>", "Bucket of the documents")
     .option("--namespace <name>", "Namespace of the bucket")
@@ -51,4 +56,8 @@ export function exportTableCommand(format: "csv" | "ndjson"): Command {
       const noun = "query" in given ? "rows" : "documents";
       await runTask(noun, (tally) => runExport(file, { ...given, format }, tally));
     });
+  if (format === "ndjson") return command;
+  return command
+    .option("--bom", "Begin with a byte-order mark, which Excel needs to recognize UTF-8")
+    .option("--plain", "Write bare values for other programs: no protection against spreadsheets");
 }

@@ -1,0 +1,137 @@
+/**
+ * What all cells of a column contain, in constant memory. Numbers are recorded for both decimal
+ * marks, because the mark is known only at the end. column-types.ts draws the conclusions.
+ */
+import { ObjectId } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { dayOrderIn, readDate } from "./cell-dates.ts";
+import type { DayOrder } from "./cell-dates.ts";
+import { fitsDecimal, fitsFloat, hasTrailingZeros, isInteger } from "./cell-numbers.ts";
+import { shortInteger, writtenNumber } from "./cell-numbers.ts";
+import type { WrittenNumber } from "./cell-numbers.ts";
+import { ambiguousNumber, readLiteral } from "./cell-values.ts";
+import { isExactJson } from "./json-losses.ts";
+
+export interface Example {
+  readonly cell: string;
+  readonly line: number;
+}
+
+/** What a cell can show about its column. */
+export type Trait =
+  // Kinds of values
+  | "text" | "number" | "date" | "boolean" | "ObjectId" | "JSON" | "jsonString" | "infinity"
+  | "null" | "marker"
+  // Numbers
+  | "code" | "codeWithE" | "ambiguousNumber" | "negative" | "address"
+  // Dates
+  | DayOrder | "ambiguousDate" | "century" | "nanoseconds" | "version";
+
+/** What a number shows if it is read with a certain decimal mark. */
+export type NumberTrait =
+  | "misfit" | "fraction" | "exponent" | "grouped" | "spaced" | "dotted" | "short"
+  | "padded" | "quotedPadded" | "uneven" | "beyondFloat" | "beyondDecimal";
+
+/** The first cell with each trait. */
+export type Examples<Name extends string> = Partial<Record<Name, Example>>;
+
+/** A column with so many more texts than values is not examined further. */
+const TEXTS_DECISIVE = 1000;
+
+const address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
+/** 2024.1.5 is rather a version, and 4711-1-2 a part number. */
+const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
+
+export class ColumnProfile {
+  readonly traits: Examples<Trait> = {};
+  readonly numbers: Readonly<Record<"." | ",", Examples<NumberTrait>>> = { ".": {}, ",": {} };
+  texts = 0;
+  values = 0;
+  readonly #places = { ".": 0, ",": 0 };
+
+  /** `cell` is not empty. */
+  add(cell: string, line: number, isQuoted = false): void {
+    if (this.texts - this.values > TEXTS_DECISIVE) return;
+    const example = { cell, line };
+    const kind = this.#kindOf(example, isQuoted);
+    this.traits[kind] ??= example;
+    if (kind === "text") this.texts++;
+    else if (kind !== "marker" && kind !== "null") this.values++;
+  }
+
+  #kindOf(example: Example, isQuoted: boolean): Trait {
+    const { cell } = example;
+    if (shortInteger.test(cell)) {
+      if (cell.length <= 3) this.numbers[","].short ??= example;
+      if (cell.startsWith("-")) this.traits.negative ??= example;
+      return "number";
+    }
+    const literal = readLiteral(cell);
+    if (literal !== undefined) {
+      return "value" in literal ? kindOfLiteral(cell, literal.value) : "marker";
+    }
+    if (this.#addNumber(example, isQuoted)) return "number";
+    if (this.#addDate(example)) return "date";
+    if (/^0\d+$/.test(cell)) this.traits.code ??= example;
+    return "text";
+  }
+
+  #addNumber(example: Example, isQuoted: boolean): boolean {
+    const { cell } = example;
+    const [withPoint, withComma] = [writtenNumber(cell, "."), writtenNumber(cell, ",")];
+    if (withPoint === undefined && withComma === undefined) return false;
+    this.#addReading(".", withPoint, example);
+    this.#addReading(",", withComma, example);
+    if (isQuoted && withPoint !== undefined && hasTrailingZeros(withPoint)) {
+      this.numbers["."].quotedPadded ??= example;
+    }
+    if (/^[-−]/.test(cell)) this.traits.negative ??= example;
+    if (ambiguousNumber.test(cell)) this.traits.ambiguousNumber ??= example;
+    else if (/^\d+e\d+$/i.test(cell)) this.traits.codeWithE ??= example;
+    else if (address.test(cell)) this.traits.address ??= example;
+    return true;
+  }
+
+  #addReading(mark: "." | ",", number: WrittenNumber | undefined, example: Example): void {
+    const found = this.numbers[mark];
+    if (number === undefined) return void (found.misfit ??= example);
+    const { digits, separator, fraction } = number;
+    if (separator !== "") found.grouped ??= example;
+    if (separator === " ") found.spaced ??= example;
+    if (separator === ".") {
+      found[ambiguousNumber.test(example.cell) ? "short" : "dotted"] ??= example;
+    }
+    if (isInteger(number)) return;
+    if (/e[+-]/i.test(digits)) found.exponent ??= example;
+    if (!fitsFloat(digits)) found.beyondFloat ??= example;
+    if (digits.length > 30 && !fitsDecimal(digits)) found.beyondDecimal ??= example;
+    if (fraction === "") return;
+    found.fraction ??= example;
+    if (hasTrailingZeros(number)) found.padded ??= example;
+    this.#places[mark] ||= fraction.length;
+    if (this.#places[mark] !== fraction.length) found.uneven ??= example;
+  }
+
+  #addDate(example: Example): boolean {
+    const { cell } = example;
+    const found = readDate(cell);
+    if (found === undefined) return false;
+    const order = dayOrderIn(cell);
+    if (order !== undefined) this.traits[order] ??= example;
+    if (found === "order") this.traits.ambiguousDate ??= example;
+    const date = found === "order" ? readDate(cell, { dates: "dmy" }) : found;
+    if (typeof date !== "object") return false;
+    if (date.conversions.includes("century")) this.traits.century ??= example;
+    if (date.ns !== 0) this.traits.nanoseconds ??= example;
+    if (cell.length < 10 && version.test(cell)) this.traits.version ??= example;
+    return true;
+  }
+}
+
+function kindOfLiteral(cell: string, value: BsonValue): Trait {
+  if (cell.startsWith('"')) return "jsonString";
+  if (/^[[{]/.test(cell)) return isExactJson(cell) ? "JSON" : "text";
+  if (value instanceof ObjectId) return "ObjectId";
+  if (value === null) return "null";
+  return typeof value === "boolean" ? "boolean" : "infinity";
+}

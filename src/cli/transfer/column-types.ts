@@ -1,0 +1,178 @@
+/**
+ * Chooses the types of a table's columns from their profiles. A column is converted only if no cell
+ * loses anything; otherwise it stays text, and the summary names the cell that prevents it.
+ */
+import type { DayOrder, WallClock } from "./cell-dates.ts";
+import type { CellForm } from "./cell-values.ts";
+import type { ColumnProfile, Example } from "./column-profile.ts";
+import { shownCell } from "./conversions.ts";
+import type { ColumnType, CsvColumn } from "./csv-columns.ts";
+
+export interface ColumnOptions {
+  readonly decimal?: "." | "," | undefined;
+  readonly dates?: DayOrder | undefined;
+  readonly zone?: WallClock | undefined;
+  readonly types?: ReadonlyMap<string, ColumnType> | undefined;
+  /** Whether the rows become points, which have no decimals and no JSON. */
+  readonly isSeries?: boolean | undefined;
+}
+
+/** A cell that prevents a conversion. */
+interface Obstacle {
+  readonly example: Example;
+  readonly problem: string;
+  /** The flag that converts the column nevertheless. */
+  readonly flag: string;
+}
+
+interface Candidate {
+  readonly name: string;
+  readonly profile: ColumnProfile;
+  readonly form: CellForm;
+  readonly options: ColumnOptions;
+}
+
+const identifierNames =
+  /version|release|revision|section|chapter|firmware|(?:^|[\W_])(?:id|code|ver|rev|sku|fw)$/i;
+
+export function csvColumns(
+  names: readonly string[],
+  profiles: readonly ColumnProfile[],
+  options: ColumnOptions & { readonly delimiter: string },
+): CsvColumn[] {
+  const converted = profiles.filter(({ texts, values }) => texts < values);
+  const withFractions = converted.filter((each) => {
+    const mark = markOf(each);
+    return mark !== undefined && each.numbers[mark].fraction !== undefined;
+  });
+  const usualMark = agreed(withFractions.map(markOf));
+  const usualOrder = agreed(converted.map(orderOf));
+  return profiles.map((profile, at) => {
+    const name = names[at] ?? "";
+    // Where commas separate cells, 1.234 has a decimal point; 1,234 in quotes may be either.
+    const isPoint = options.delimiter === "," && profile.numbers["."].grouped === undefined;
+    const decimal = options.decimal ?? markOf(profile) ?? usualMark ?? (isPoint ? "." : undefined);
+    const dates = options.dates ?? orderOf(profile) ?? usualOrder;
+    return columnOf({ name, profile, form: { decimal, dates, zone: options.zone }, options });
+  });
+}
+
+/** The one value that all have which have any. */
+function agreed<T>(values: readonly (T | undefined)[]): T | undefined {
+  const found = new Set(values.filter((value) => value !== undefined));
+  return found.size === 1 ? [...found][0] : undefined;
+}
+
+/** The decimal mark that the column's own numbers require; of two, the one that comes first. */
+function markOf({ numbers }: ColumnProfile): "." | "," | undefined {
+  return earlier([".", numbers[","].misfit], [",", numbers["."].misfit]);
+}
+
+function orderOf({ traits }: ColumnProfile): DayOrder | undefined {
+  return earlier(["dmy", traits.dmy], ["mdy", traits.mdy]);
+}
+
+function earlier<const T>(...choices: (readonly [T, Example | undefined])[]): T | undefined {
+  const seen = choices.filter(([, example]) => example !== undefined);
+  return seen.toSorted(([, a], [, b]) => (a?.line ?? 0) - (b?.line ?? 0))[0]?.[0];
+}
+
+function columnOf(candidate: Candidate): CsvColumn {
+  const { name, profile, form, options } = candidate;
+  const { traits, texts, values } = profile;
+  const type = options.types?.get(name);
+  const column = { name, form, isSeries: options.isSeries === true };
+  if (type !== undefined) return { ...column, type, label: type };
+  const text = { ...column, type: "text", label: "text" } as const;
+  const kinds = kindsOf(candidate);
+  const hasOnlyNull = texts + values === 0 && traits.null !== undefined && !traits.marker;
+  if (kinds.length === 0 && !hasOnlyNull) return text;
+  if (texts > values || traits.code !== undefined) return text;
+  if (column.isSeries && (traits.JSON ?? traits.jsonString) !== undefined) return text;
+  const stray = obstacle(traits.text, `is not of type ${kinds[0]}`, typeFlag(name, kinds[0]));
+  const identifier = identifierObstacle(candidate);
+  const found = identifier ?? stray ?? numberObstacle(candidate) ?? dateObstacle(candidate);
+  if (found === undefined) {
+    const label = kinds.join(" or ") || "null";
+    return { ...column, type: kinds.includes("decimal") ? "decimals" : "values", label };
+  }
+  const { example, problem, flag } = found;
+  const reason = `${shownCell(example.cell)} in line ${example.line} ${problem}; see ${flag}`;
+  const isMeasured = traits.number !== undefined && identifier === undefined;
+  const isAmbiguous = isMeasured && form.decimal === undefined && !!traits.ambiguousNumber;
+  return { ...text, reason, isMeasured, isAmbiguous };
+}
+
+/** JSON strings and `inf` are values only among other values. */
+function kindsOf({ profile, form, options }: Candidate): string[] {
+  const { traits, numbers } = profile;
+  const others = (["date", "boolean", "ObjectId", "JSON"] as const).filter((kind) => traits[kind]);
+  if (traits.number === undefined) return others;
+  const mark = form.decimal ?? ".";
+  const { fraction, exponent, padded, grouped, beyondFloat, beyondDecimal } = numbers[mark];
+  // 1,10 and 1,234.50 can only be quantities, so their zeros are formatting. 1.10 may be a label.
+  const keepsZeros = padded !== undefined && mark === "." && grouped === undefined;
+  const isDecimal = (keepsZeros || beyondFloat !== undefined) && beyondDecimal === undefined;
+  if (isDecimal && options.isSeries !== true) return ["decimal", ...others];
+  return [(fraction ?? exponent ?? traits.infinity) === undefined ? "integer" : "float", ...others];
+}
+
+/** Cells that can be read as numbers, but are more likely addresses, codes or versions. */
+function identifierObstacle({ name, profile, form, options }: Candidate): Obstacle | undefined {
+  const { traits } = profile;
+  const found = profile.numbers[form.decimal ?? "."];
+  const [integer, float] = [typeFlag(name, "integer"), typeFlag(name, "float")];
+  if (found.fraction === undefined) {
+    const isDotted = options.decimal === undefined && found.short === undefined;
+    const grouped = traits.address ?? found.spaced ?? (isDotted ? found.dotted : undefined);
+    const code = found.exponent === undefined ? traits.codeWithE : undefined;
+    return obstacle(grouped ?? code, "may be an identifier", integer);
+  }
+  const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
+  if (isQuantity) return undefined;
+  const label = identifierNames.test(name) ? found.padded : undefined;
+  return obstacle(label, "would lose its last zero", float);
+}
+
+function numberObstacle({ name, profile, form, options }: Candidate): Obstacle | undefined {
+  const { traits } = profile;
+  const found = profile.numbers[form.decimal ?? "."];
+  const float = typeFlag(name, "float");
+  const ambiguous = form.decimal === undefined ? traits.ambiguousNumber : undefined;
+  const isExact = options.isSeries !== true && found.beyondDecimal === undefined;
+  // Amounts have a fixed number of places. In 1.9, 1.10 and in "1.10" the zero has a meaning.
+  const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
+  const quoted = options.isSeries === true ? undefined : found.quotedPadded;
+  const label = isQuantity ? undefined : found.uneven === undefined ? quoted : found.padded;
+  return (
+    obstacle(found.misfit, "has another decimal mark", float) ??
+    obstacle(ambiguous, "can be read in two ways", "--decimal . or --decimal ,") ??
+    obstacle(isExact ? undefined : found.beyondFloat, "has more digits than a float", float) ??
+    obstacle(label, "would lose its last zero", float)
+  );
+}
+
+function dateObstacle({ name, profile: { traits }, form }: Candidate): Obstacle | undefined {
+  const date = typeFlag(name, "date");
+  const contrary = traits[form.dates === "dmy" ? "mdy" : "dmy"];
+  const ambiguous = form.dates === undefined ? traits.ambiguousDate : undefined;
+  return (
+    obstacle(contrary, `is not in the order ${form.dates}`, "--dates") ??
+    obstacle(traits.century, "has no century", date) ??
+    obstacle(ambiguous, "can be read in two ways", "--dates dmy or --dates mdy") ??
+    obstacle(traits.nanoseconds, "is more precise than a millisecond", date) ??
+    obstacle(traits.version, "may be an identifier", date)
+  );
+}
+
+function obstacle(
+  example: Example | undefined,
+  problem: string,
+  flag: string,
+): Obstacle | undefined {
+  return example === undefined ? undefined : { example, problem, flag };
+}
+
+function typeFlag(name: string, kind = ""): string {
+  return /^(?:JSON|ObjectId)$/.test(kind) ? "import ndjson" : `--types '${name}=${kind}'`;
+}

@@ -1,0 +1,78 @@
+/** Counts, for the summary, the values that an import guesses, converts or leaves out. */
+
+/** Pairs of a column and a conversion that are listed; the rest is counted together. */
+const LISTED_MAX = 100;
+const SHOWN_CHARACTERS_MAX = 40;
+
+/** What happens to a value. COLUMN stands for the name of its column. */
+const conversionTexts = {
+  apostrophe: "the leading apostrophe is removed; --plain keeps it",
+  null: "stored as null",
+  missing: "left out as missing",
+  marker: "kept as text; --missing leaves such cells out",
+  trimmed: "surrounding spaces are removed; --all-text keeps them",
+  grouped: "thousands separators are removed",
+  exponent: "stored as a number; --types 'COLUMN=text' keeps the notation",
+  zeros: "trailing zeros are dropped; --types 'COLUMN=text' keeps them",
+  amountZeros: "trailing zeros are dropped; --types 'COLUMN=decimal' keeps them",
+  rounded: "rounded to a float",
+  truncated: "truncated to milliseconds",
+  century: "the year is assumed to be from 1970 to 2069",
+  dayFirst: "the day is assumed to come first; --dates sets the order",
+  noZone: "assumed to be in UTC; --tz sets the zone",
+  offset: "converted to UTC",
+  repeatedHour: "the time occurs twice in this zone, and the earlier one is assumed",
+  skippedHour: "the time does not exist in this zone, and is moved forward",
+  spreadsheetDay: "read as the day number of a spreadsheet",
+  seconds: "read as Unix time in seconds",
+  milliseconds: "read as Unix time in milliseconds",
+  microseconds: "read as Unix time in microseconds",
+  nanoseconds: "read as Unix time in nanoseconds",
+  asText: "stored as text",
+  asDecimal: "stored as a decimal, because a float would lose digits",
+  replacedId: "left out, because --id names another column",
+} as const;
+
+export type Conversion = keyof typeof conversionTexts;
+
+/** Records that `value` in `column` was converted. */
+export type CountConversion = (column: string, conversion: Conversion, value: string) => void;
+
+/** For the passes that only examine the input. */
+export const uncounted: CountConversion = () => {};
+
+export class Conversions {
+  readonly #columns = new Map<string, Map<Conversion, { count: number; example: string }>>();
+  #listed = 0;
+  #others = 0;
+
+  readonly count: CountConversion = (column, conversion, value) => {
+    const counts = this.#columns.get(column);
+    const known = counts?.get(conversion);
+    if (known !== undefined) known.count++;
+    else if (this.#listed === LISTED_MAX) this.#others++;
+    else {
+      this.#listed++;
+      const first = { count: 1, example: shownCell(value) };
+      this.#columns.set(column, (counts ?? new Map()).set(conversion, first));
+    }
+  };
+
+  notes(): string[] {
+    const notes = [...this.#columns].flatMap(([column, counts]) => {
+      return Array.from(counts, ([conversion, { count, example }]) => {
+        const values = count === 1 ? `1 value, ${example}` : `${count} values such as ${example}`;
+        const text = conversionTexts[conversion].replace("COLUMN", () => column);
+        return `${column === "" ? "" : `${column}: `}${values}: ${text}`;
+      });
+    });
+    return this.#others === 0 ? notes : [...notes, `… and ${this.#others} more converted values`];
+  }
+}
+
+/** A cell in a message: short, on one line, and without control characters. */
+export function shownCell(cell: string): string {
+  const isLong = cell.length > SHOWN_CHARACTERS_MAX;
+  const text = isLong ? `${cell.slice(0, SHOWN_CHARACTERS_MAX)}…` : cell;
+  return /^\s|\s$|\p{Cc}/u.test(text) ? JSON.stringify(text) : text;
+}

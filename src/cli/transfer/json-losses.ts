@@ -1,0 +1,78 @@
+/** Finds what parsing a JSON text would lose: digits of numbers, and members with the same name. */
+import { CronosError } from "../../base/errors.ts";
+import { fitsDecimal, fitsFloat, isInt64 } from "./cell-numbers.ts";
+import { shownCell } from "./conversions.ts";
+
+/** Only such numbers can exceed a float. The pattern also matches within strings. */
+const longNumber = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
+const NUMBER_CHARACTERS_MAX = 400;
+
+interface Token {
+  readonly text: string;
+  readonly at: number;
+}
+
+/** The strings, numbers, bare words, braces and colons of valid JSON. */
+function* tokensOf(json: string): Generator<Token, void, undefined> {
+  const start = /["{}:]|[\w$.+-]+/g;
+  for (let found = start.exec(json); found !== null; found = start.exec(json)) {
+    const at = found.index;
+    if (found[0] === '"') {
+      let end = at + 1;
+      while (end < json.length && json[end] !== '"') end += json[end] === "\\" ? 2 : 1;
+      start.lastIndex = end + 1;
+    }
+    yield { text: json.slice(at, start.lastIndex), at };
+  }
+}
+
+function isInexact(token: string): boolean {
+  if (!/^-?\d/.test(token)) return false;
+  if (token.length > NUMBER_CHARACTERS_MAX) return true;
+  return /[.e]/i.test(token) ? !fitsFloat(token) : !isInt64(token) && !fitsFloat(token);
+}
+
+/**
+ * Valid JSON with decimals in the place of numbers that a float would round. `onDecimal` receives
+ * each of them. Throws if a decimal cannot hold one either.
+ */
+export function withExactNumbers(json: string, onDecimal: (digits: string) => void): string {
+  if (!longNumber.test(json)) return json;
+  let [result, copied] = ["", 0];
+  for (const { text, at } of tokensOf(json)) {
+    if (!isInexact(text)) continue;
+    if (text.length > NUMBER_CHARACTERS_MAX || !fitsDecimal(text)) {
+      const reason = `the number ${shownCell(text)} exceeds a decimal of 34 digits: quote it`;
+      throw new CronosError("INVALID_ARGUMENT", reason);
+    }
+    onDecimal(text);
+    result += `${json.slice(copied, at)}{"$numberDecimal":"${text}"}`;
+    copied = at + text.length;
+  }
+  return result + json.slice(copied);
+}
+
+/** A name that occurs twice in one object of valid JSON. Only its last value would be kept. */
+export function repeatedName(json: string): string | undefined {
+  const objects: Set<string>[] = [];
+  let last = "";
+  for (const { text } of tokensOf(json)) {
+    if (text === "{") objects.push(new Set());
+    else if (text === "}") objects.pop();
+    else if (text === ":") {
+      const name = last.includes("\\") ? String(JSON.parse(last)) : last.replaceAll('"', "");
+      if (objects.at(-1)?.has(name) === true) return name;
+      objects.at(-1)?.add(name);
+    }
+    last = text;
+  }
+  return undefined;
+}
+
+/** Whether the value of a JSON cell has all that its text has, including the zero of [1.10]. */
+export function isExactJson(json: string): boolean {
+  for (const { text } of tokensOf(json)) {
+    if (isInexact(text) || /^-?\d+\.\d+0$/.test(text)) return false;
+  }
+  return repeatedName(json) === undefined;
+}

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { PointOverwrites, STORED } from "./point-overwrites.ts";
+
+test("PointOverwrites finds a row that is replaced much later", () => {
+  const overwrites = new PointOverwrites([]);
+  const add = (time: number, value: string, line: number): void => {
+    overwrites.add({ tags: "", time: BigInt(time), fields: [["v", value]] }, line);
+  };
+  for (let line = 1; line <= 25_000; line++) add(line, "1", line);
+  add(1, "2", 25_001);
+  add(2, "1", 25_002);
+  add(3, "9", STORED);
+  const lost: number[] = [];
+  const found = overwrites.find((line, by) => lost.push(line, by));
+  overwrites.close();
+  assert.deepEqual([found, lost], [{ lost: 1, merged: 2, replaced: 1, tags: [] }, [1, 25_001]]);
+});

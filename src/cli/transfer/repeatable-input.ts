@@ -1,0 +1,65 @@
+/**
+ * Input that can be read several times with the same result. A pipe is copied to a temporary file.
+ * Of a file that is still growing, each pass reads the length that it had at the start.
+ */
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { sourceBytes, unpacked } from "./source-bytes.ts";
+import { TemporaryFile } from "./temporary-file.ts";
+
+const PART_BYTES = 256 * 1024;
+
+export interface RepeatableInput {
+  read(): AsyncIterable<Buffer>;
+  close(): void;
+}
+
+/** `-` is standard input. `onRead` receives the progress of each pass, from 0 to 1. */
+export async function repeatableInput(
+  file: string,
+  onRead: (share: number) => void,
+): Promise<RepeatableInput> {
+  // sourceBytes() reports what is wrong with a file that cannot be examined.
+  const found = file === "-" ? undefined : await stat(file).catch(() => undefined);
+  if (found === undefined || !found.isFile() || found.size === 0) {
+    return spooled(sourceBytes(file), onRead);
+  }
+  const { size } = found;
+  async function* read(): AsyncGenerator<Buffer, void, undefined> {
+    const source = createReadStream(file, { highWaterMark: PART_BYTES, end: size - 1 });
+    for await (const part of unpacked(source, file)) {
+      onRead(source.bytesRead / size);
+      yield part;
+    }
+  }
+  return { read, close: () => {} };
+}
+
+async function spooled(
+  parts: AsyncIterable<Buffer>,
+  onRead: (share: number) => void,
+): Promise<RepeatableInput> {
+  const copy = new TemporaryFile();
+  // Short input needs no file, so it also works where no directory is writable.
+  let tail: Buffer = Buffer.alloc(0);
+  try {
+    for await (const part of parts) {
+      tail = Buffer.concat([tail, part]);
+      if (tail.length < PART_BYTES) continue;
+      copy.append(tail);
+      tail = Buffer.alloc(0);
+    }
+  } catch (error) {
+    copy.close();
+    throw error;
+  }
+  async function* read(): AsyncGenerator<Buffer, void, undefined> {
+    let done = 0;
+    for (const part of copy.read(0, copy.size, PART_BYTES)) {
+      onRead((done += part.length) / copy.size);
+      yield part;
+    }
+    if (tail.length > 0) yield tail;
+  }
+  return { read, close: () => copy.close() };
+}
