@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { rounds, seeds } from "../../../test/support/torture.ts";
+import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, doubleOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -18,6 +19,7 @@ const values: fc.Arbitrary<BsonValue> = fc.oneof(
   { arbitrary: texts, weight: 4 },
   fc.constantFrom(null, true, 1.234),
   fc.integer(),
+  fc.constantFrom("12.50", "3.99", "-1.00", "1.250", "1.5").map((text) => parseDecimal(text) ?? 0),
   fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
   fc.double().map(doubleOf),
   fc.date({ noInvalidDate: true }).map((date) => new BsonDate(date.getTime())),

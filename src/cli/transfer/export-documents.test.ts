@@ -60,3 +60,20 @@ async function sorted(answer: string): Promise<unknown[]> {
   const lines = answer.slice("200 ".length).trim().split("\n");
   return lines.map((line) => JSON.parse(line) as unknown);
 }
+
+test("exportTable() writes amounts as digits, and a plain table without marks", async () => {
+  const link = new ServerLink({});
+  link.lines = async function* () {
+    yield '{"t":"50%","p":{"$numberDecimal":"12.50"}}';
+    yield '{"t":null,"p":{"$numberDecimal":"3.99"}}';
+  };
+  const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
+  const table = async (isPlain: boolean): Promise<string> => {
+    let text = "";
+    const source = { link, place: { bucket: "a" }, isPlain };
+    await exportTable(source, async (part) => void (text += part), tally);
+    return text;
+  };
+  assert.equal(await table(false), "t,p\n'50%,12.50\n\\N,3.99\n");
+  assert.equal(await table(true), "t,p\n50%,12.50\n,3.99\n");
+});

@@ -9,6 +9,8 @@ import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { markedText } from "./cell-marks.ts";
 import { NULL_CELL } from "./cell-values.ts";
+import { ColumnProfile } from "./column-profile.ts";
+import { csvColumns } from "./column-types.ts";
 import type { WriteText } from "./output.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -41,18 +43,22 @@ export async function exportTable(
   const columns = new Map<string, ColumnContent>();
   for await (const line of documentLines(link, place)) {
     for (const [name, value] of parseExtendedDocument(line)) {
-      const known = columns.get(name) ?? { hasText: false, hasOthers: false };
+      const known = columns.get(name) ?? { hasText: false, hasOthers: false, amounts: [] };
       if (typeof value === "string") known.hasText = true;
       else if (value !== null) known.hasOthers = true;
+      if (value !== null) known.amounts = amountsWith(known.amounts, value);
       columns.set(name, known);
     }
   }
   if (columns.size === 0) return;
+  const bare = new Set([...columns].flatMap((each) => (hasBareDecimals(...each) ? each[0] : [])));
   await write(`${Array.from(columns.keys(), (name) => textCell(name, isPlain)).join(",")}\n`);
   for await (const line of documentLines(link, place)) {
     const document = parseExtendedDocument(line);
     const cells = Array.from(columns, ([name, content]) => {
-      return isPlain ? plainCell(document.get(name)) : cellOf(document, name, content);
+      const value = document.get(name);
+      const isBare = isPlain || (bare.has(name) && value instanceof Decimal128);
+      return isBare ? plainCell(value) : cellOf(document, name, content);
     });
     const wrong = [...document.keys()].find((name) => !columns.has(name));
     if (wrong !== undefined) {
@@ -67,6 +73,24 @@ export async function exportTable(
 interface ColumnContent {
   hasText: boolean;
   hasOthers: boolean;
+  /** If all values are decimals with the same number of places: one of them, preferably as 1.50. */
+  amounts: readonly string[] | undefined;
+}
+
+function amountsWith(known: ColumnContent["amounts"], value: BsonValue): ColumnContent["amounts"] {
+  if (known === undefined || !(value instanceof Decimal128)) return undefined;
+  const text = printDecimal(value);
+  const [example = text] = known;
+  const placesOf = (amount: string) => /^-?\d+\.(\d{2,})$/.exec(amount)?.[1]?.length;
+  if (placesOf(text) === undefined || placesOf(text) !== placesOf(example)) return undefined;
+  return [text.endsWith("0") ? text : example];
+}
+
+/** Whether an import reads the bare digits of the column's values as decimals. */
+function hasBareDecimals(name: string, { amounts = [] }: ColumnContent): boolean {
+  const profile = new ColumnProfile();
+  for (const amount of amounts) profile.add(amount, 1);
+  return csvColumns([name], [profile], { delimiter: "," })[0]?.type === "decimals";
 }
 
 async function* documentLines(
