@@ -13,6 +13,8 @@ const program = String.raw`
   import net from "node:net";
   const [, platform, root, library] = process.argv;
   const { open } = await import(library);
+  // Loads the native build of LMDB for the real system.
+  await (await open(root + "/first")).close();
   Object.defineProperty(process, "platform", { value: platform });
   const refuse = (code, what) => { throw Object.assign(new Error(code + ": " + what), { code }); };
   for (const [owner, name] of [[fs, "open"], [fs, "openSync"], [fs.promises, "open"]]) {

@@ -47,7 +47,7 @@ test("a tree outgrows its map several times while snapshots are read", async (t)
     snapshots.push({ value, snapshot: tree.snapshot() });
   }
   for (const { value, snapshot } of snapshots) {
-    assert.ok(value.equals(snapshot.get("k")!));
+    assert.ok(value.equals(snapshot.get("k") ?? Buffer.alloc(0)));
     snapshot.release();
   }
   await tree.close();
