@@ -123,7 +123,9 @@ const json = '{\n  "node-id": "node-7", "data-dir": "Köln",\n  "max-retries": 7
 test("JSON: bodies of HTTP are read however they were saved", async () => {
   await checkSaved(json, async (bytes) => parseJson(bytes));
   const points = '[\n{"name": "m", "columns": ["ö"],\n "points": [[1.5]]}\n]';
-  await checkSaved(points, async (bytes) => linesOfJson(bytes, "ms"));
+  const read = async (bytes: Buffer) => [...linesOfJson(bytes, "ms")].filter(Boolean);
+  await checkSaved(points, read);
+  await checkSaved(points.replace("[1.5]", `${"[1.5],".repeat(12_000)}[2]`), read);
 });
 
 test("JSON: the configuration is read however it was saved", async (t) => {

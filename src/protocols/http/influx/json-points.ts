@@ -40,8 +40,8 @@ export function legacyUnit(precision: string): bigint {
 export function* linesOfJson(body: Buffer, precision: string): LineSteps {
   const unit = legacyUnit(precision);
   const bytes = plainBytes(body);
-  if (bytes.length <= SMALL_BYTES) plainJson(bytes, "Body");
-  else if (!isUtf8(bytes)) throw refused("Body must be UTF-8");
+  // Another encoding is refused before anything is parsed.
+  if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) plainJson(bytes, "Body");
   let place = 0;
   for (const series of jsonItems(bytes, "Body")) {
     if (series === undefined) yield;
