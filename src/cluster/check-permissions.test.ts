@@ -7,6 +7,7 @@ import { documentedPermissions, usersWith } from "../../test/support/nats-permis
 import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { until } from "../../test/support/until.ts";
+import { accountInfoSubject } from "./check-permissions.ts";
 import { connectNode } from "./connect-node.ts";
 
 const all = documentedPermissions();
@@ -41,6 +42,11 @@ test("connectNode() names a documented permission that is missing", async (t) =>
     const isPublish = index < all.indexOf("subscribe");
     const isOptional = isPublish && /DIRECT|CONSUMER|INBOX/.test(subject);
     const said = await problemsOf(`u${at}`);
+    if (subject === accountInfoSubject) {
+      // Lists written for earlier releases lack it, and the limit is then found in another way.
+      assert.equal(said, "");
+      continue;
+    }
     assert.ok(said.includes(subject.replace(/[.*>]+$/, "")), `${subject}: ${said}`);
     assert.match(said, isOptional ? /^warning/ : /^error/, subject);
     assert.match(said, isPublish ? /publish to/i : /subscribe to/);
