@@ -39,6 +39,7 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers, streams: second({ copies: [] }) }, /no leader for stream log-1: /],
     [{ servers, streams: second({ copies: [], isMissing: true }) }, /longer have stream log-1: /],
     [{ servers: [a, b, away], streams }, /^NATS server c:4222 \(refused\) cannot be reached/],
+    [{ servers: [a, b, away], streams: late }, /^NATS server c:4222 \(refused\) cannot be reached/],
     [{ servers: [a, b, server("c", "2.8.4")], streams }, /^c:4222: .* too old.* 2\.9 or newer/],
     [{ servers, streams: late }, /^NATS server c has not all records.*disk is full$/],
     [{ servers, streams: offline }, /^NATS server c cannot be reached.*--cluster$/],

@@ -236,12 +236,11 @@ function explainedServers(facts: BrokerFacts): string[] {
   return [...formerServers(facts), ...cutOff];
 }
 
-function lateCopies(facts: BrokerFacts): BrokerFinding | undefined {
-  const explained = explainedServers(facts);
-  const copies = facts.streams.flatMap((stream) => stream.copies);
-  const late = copies.filter(({ server, state }) => {
-    return state === "behind" && !explained.includes(server);
-  });
+/** Only servers that work: one that is stopped or cut off has a finding with the cause. */
+function lateCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
+  const working = servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
+  const copies = streams.flatMap((stream) => stream.copies);
+  const late = copies.filter(({ server, state }) => state === "behind" && working.includes(server));
   if (late.length === 0) return undefined;
   const names = [...new Set(late.map(({ server }) => server))].join(", ");
   return {
