@@ -27,6 +27,8 @@ export interface Setting {
   readonly help: string;
   /** Parses the text (or the file's JSON value); its error says what was expected. */
   readonly check: z.ZodType;
+  /** A smaller duration or size without a unit was probably meant in another unit. */
+  readonly plausibleMin?: number;
   /** The value must not appear in messages. */
   readonly isSecret?: boolean;
   /** An invalid value must not appear in messages. */
@@ -306,6 +308,7 @@ export const declaration = {
     default: formatSize(engine.logKeptBytes),
     help: "Log that is kept for backups with --since; 0B: only what the next start needs",
     check: size(0, 2 ** 42),
+    plausibleMin: 2 ** 16,
   },
   "index-interval": {
     form: "size",
@@ -326,6 +329,7 @@ export const declaration = {
     default: formatDuration(engine.flushIntervalMs),
     help: "Time between two syncs in fsync-mode periodic",
     check: duration(1, 60_000),
+    plausibleMin: 10,
   },
   "tick-ms": {
     form: "duration",
@@ -344,6 +348,7 @@ export const declaration = {
     default: formatDuration(engine.ackTimeoutMs),
     help: "Time to acknowledge a delivery; after it, the event is delivered again",
     check: duration(10, day),
+    plausibleMin: 1_000,
     reload: "yes",
   },
   "max-retries": {
@@ -358,6 +363,7 @@ export const declaration = {
     default: formatDuration(engine.retryBackoffMs),
     help: "Wait before the first retry; doubles with each one, at most 1 h",
     check: duration(0, 3_600_000),
+    plausibleMin: 100,
     reload: "yes",
   },
   "max-credits": {
@@ -372,6 +378,7 @@ export const declaration = {
     default: formatDuration(engine.dedupTtlMs),
     help: "How long the id of a finished event is remembered",
     check: duration(0, 10 * year),
+    plausibleMin: 3_600_000,
     reload: "yes",
   },
   "memtable-size": {
@@ -385,6 +392,7 @@ export const declaration = {
     default: formatSize(engine.diskReserveBytes),
     help: "Disk space reserved for operations that free space; at most an eighth of the disk",
     check: size(0, 2 ** 40),
+    plausibleMin: 2 ** 16,
   },
   "series-head-size": {
     form: "size",
@@ -411,6 +419,7 @@ export const declaration = {
     default: formatDuration(engine.queryTimeoutMs),
     help: "Longest run time of a query of time series; 0s: no limit",
     check: duration(0, 7 * day),
+    plausibleMin: 1_000,
     reload: "yes",
   },
   "query-max-concurrent": {
@@ -453,6 +462,7 @@ export const declaration = {
     default: formatSize(engine.queryMemoryBytes),
     help: "Memory that all queries of documents and time series may hold; 0: no limit",
     check: size(0, 2 ** 40),
+    plausibleMin: 2 ** 16,
     reload: "yes",
   },
   "query-max-rows": {
@@ -467,6 +477,7 @@ export const declaration = {
     default: "10s",
     help: "How often figures of topics and groups are written to the database _server; 0: never",
     check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+    plausibleMin: 1_000,
     reload: "yes",
   },
   "webhook-hosts": {

@@ -181,3 +181,19 @@ test("the shell's variables are no mistake, but its password alone does not prot
   assert.deepEqual(warningsOf({ CRONOS_REQUIREPASS: "x" }), []);
   assert.match(warningsOf({}).join(), /^CRONOS_PASSWORD is for clients: .* CRONOS_REQUIREPASS$/);
 });
+
+test("readSettings() warns of a number that is implausible without a unit", () => {
+  const warningsOf = (sources: object) => readSettings({ ...nothing, ...sources }).warnings;
+  assert.deepEqual(warningsOf({ flags: { "dedup-ttl": "168" } }), [
+    "--dedup-ttl is 168 without a unit, which means milliseconds; the default is 168h. " +
+      "Add the unit that you mean, such as 168ms, 168s or 168h",
+  ]);
+  const file = fileWith('{"ack-timeout": 30}');
+  assert.match(warningsOf({ file }).join(), /^ack-timeout in .* is 30 without a unit/);
+  const environment = { CRONOS_QUERY_MAX_MEMORY: "512" };
+  assert.match(warningsOf({ environment }).join(), /^CRONOS_QUERY_MAX_MEMORY .* means bytes/);
+
+  assert.deepEqual(warningsOf({ file, flags: { "ack-timeout": "30s" } }), []);
+  const clear = { "dedup-ttl": "168ms", "query-timeout": "0", "ack-timeout": 5000, "tick-ms": 1 };
+  assert.deepEqual(warningsOf({ flags: clear }), []);
+});

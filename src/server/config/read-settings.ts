@@ -24,7 +24,7 @@ export interface SettingSources {
 
 export interface ReadSettings {
   readonly values: SettingValues;
-  /** Variables that look like a mistake and are ignored. */
+  /** About ignored variables, and values that look like a mistake. */
   readonly warnings: readonly string[];
 }
 
@@ -38,9 +38,12 @@ export function readSettings(sources: SettingSources): ReadSettings {
     readFlags(sources.flags),
   ];
   // Every row of the declaration has a default that passes its check, so nothing is missing.
-  const values = Object.freeze(Object.assign({}, ...layers) as SettingValues);
+  const effective = Object.entries(Object.assign({}, ...layers) as Record<SettingName, Entry>);
+  const pairs = effective.map(([name, { value }]) => [name, value]);
+  const values = Object.freeze(Object.fromEntries(pairs) as SettingValues);
   if (values.requirepass === "") rejectMissedPassword(sources.environment);
-  return { values, warnings: unknownVariables(sources.environment) };
+  const doubts = effective.flatMap(([, { warning }]) => warning ?? []);
+  return { values, warnings: [...unknownVariables(sources.environment), ...doubts] };
 }
 
 /** The same for a server that runs. A pipe is empty by now, or would make the server wait. */
@@ -57,7 +60,12 @@ function fileOf({ file, environment }: SettingSources): string | undefined {
   return file ?? environment[environmentName("config")];
 }
 
-type Layer = Partial<Record<SettingName, unknown>>;
+interface Entry {
+  readonly value: unknown;
+  readonly warning: string | undefined;
+}
+
+type Layer = Partial<Record<SettingName, Entry>>;
 
 function readDefaults(): Layer {
   return layer(settingNames, (name) => ({ value: declaration[name].default, place: `--${name}` }));
@@ -157,9 +165,23 @@ function layer(
       const { isSecret = false, mayHaveSecret = isSecret }: Setting = declaration[name];
       throw mayHaveSecret ? invalidSecret(place, expected) : invalid(place, value, expected);
     }
-    values[name] = result.data;
+    values[name] = { value: result.data, warning: missingUnit(declaration[name], place, value) };
   }
   return values;
+}
+
+/** Only a warning, because earlier releases accepted these values. 0 is the same in every unit. */
+function missingUnit(setting: Setting, place: string, value: unknown): string | undefined {
+  const text = String(value).trim();
+  if (!/^0*[1-9]\d*$/.test(text) || Number(text) >= (setting.plausibleMin ?? 0)) return undefined;
+  const [unit, examples] =
+    setting.form === "duration"
+      ? ["milliseconds", `${text}ms, ${text}s or ${text}h`]
+      : ["bytes", `${text}B, ${text}MB or ${text}GB`];
+  return (
+    `${place} is ${text} without a unit, which means ${unit}; the default is ` +
+    `${setting.default}. Add the unit that you mean, such as ${examples}`
+  );
 }
 
 function invalid(place: string, value: unknown, expected: string): CronosError {
