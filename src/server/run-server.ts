@@ -18,6 +18,7 @@ import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
 import { firstSignal } from "./first-signal.ts";
 import type { EndSignal } from "./first-signal.ts";
+import { notifyReady } from "./notify-ready.ts";
 import { RunningSettings } from "./running-settings.ts";
 import { listenerNames, Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
@@ -132,6 +133,7 @@ function tellReady(log: Logger, config: ServerConfig, line: ReadyLine): void {
   const address = consoleAddress(config, line.http);
   if (address !== undefined) log.info({}, `The console is at ${address}`);
   process.stdout.write(`${JSON.stringify(line)}\n`);
+  void notifyReady(process.env).then((problem) => problem && log.warn(problem));
   // At a terminal the line above is there to be read already.
   if (!(process.stdout.isTTY && process.stderr.isTTY)) log.info({ dataDir, ...line }, "Ready");
 }

@@ -26,9 +26,15 @@ export async function rehearseUnit(stage: Stage): Promise<void> {
   };
 
   configure({});
-  const { child, end } = stage.start(start);
+  // Node cannot receive on a Unix datagram socket, so a script stands in for systemd's program.
+  const env = { NOTIFY_SOCKET: stage.path("/notified") };
+  const script = '#!/bin/sh\ntouch "$NOTIFY_SOCKET$1"\n';
+  writeFileSync(stage.path("/usr/local/bin/systemd-notify"), script, { mode: 0o755 });
+  const { child, end } = stage.start(start, { env });
   await Promise.race([once(must(child.stdout), "data"), end]);
   if (child.exitCode !== null) assert.fail((await end).stderr);
+  assert.deepEqual([setting("Type"), setting("NotifyAccess")], ["notify", "all"]);
+  await until(() => existsSync(`${env.NOTIFY_SOCKET}--ready`));
   const status = await stage.addressed("http://127.0.0.1:8080/api/v1/server", "unit");
   // It writes where the sandbox lets it.
   assert.ok(existsSync(stage.path(`${state}/records`)));

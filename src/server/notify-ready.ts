@@ -1,0 +1,17 @@
+/** Reports to a service manager that the server is ready (sd_notify, `Type=notify` of systemd). */
+
+/**
+ * The protocol needs a Unix datagram socket, which Node does not have, so systemd's own program
+ * sends the message. Resolves with a warning if that fails.
+ */
+export async function notifyReady(env: NodeJS.ProcessEnv): Promise<string | undefined> {
+  if (!env["NOTIFY_SOCKET"]) return undefined;
+  const { execFile } = await import("node:child_process");
+  return new Promise((resolve) => {
+    execFile("systemd-notify", ["--ready"], { env }, (error) => {
+      if (error === null) return resolve(undefined);
+      const cause = error.message.trim().replaceAll("\n", ": ");
+      resolve(`Cannot report readiness to NOTIFY_SOCKET (${cause}): use Type=exec in the unit`);
+    });
+  });
+}
