@@ -1,6 +1,6 @@
 /** Follows deploy/Containerfile in the root of a stage. What it does not know is an error. */
-import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
-import { basename, join, posix } from "node:path";
+import { cpSync, mkdirSync, symlinkSync } from "node:fs";
+import { join, relative } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { deployFile } from "./stage.ts";
 import type { Stage } from "./stage.ts";
@@ -32,7 +32,7 @@ export async function buildImage(stage: Stage, options: BuildOptions): Promise<I
     const [, word, rest = ""] = /^([A-Z]+) (.*)$/.exec(line) ?? [];
     const cwd = stage.path(directory);
     if (word === "WORKDIR") mkdirSync(stage.path((directory = rest)), { recursive: true });
-    else if (word === "COPY") copy(rest, { from: options.context, to: cwd });
+    else if (word === "COPY") copy(rest, { stage, context: options.context, to: cwd });
     else if (word === "RUN" && options.isQuick && rest.startsWith("npm install")) {
       mkdirSync(join(cwd, "node_modules"));
       symlinkSync(join(projectRoot, "node_modules/lmdb"), join(cwd, "node_modules/lmdb"));
@@ -59,13 +59,22 @@ function describe(image: Image, word: string, rest: string): void {
   } else if (word !== "FROM" && word !== "VOLUME") throw new Error(`${word} is not rehearsed`);
 }
 
-function copy(words: string, { from, to }: { readonly from: string; readonly to: string }): void {
-  const [source = "", target = ""] = words.split(" ");
-  const pattern = new RegExp(`^${source.replace(".", "\\.").replace("*", ".*")}$`);
-  const names = source.includes("*") ? readdirSync(from).filter((n) => pattern.test(n)) : [source];
-  for (const name of names) {
-    const isInto = target.endsWith("/") && statSync(join(from, name)).isFile();
-    const path = isInto ? posix.join(target, basename(name)) : target;
-    cpSync(join(from, name), join(to, path), { recursive: true });
-  }
+/** Copies a directory. All stages of the build share one root. */
+function copy(words: string, { stage, context, to }: CopyPlaces): void {
+  const [, fromStage, source] = /^(--from=\w+ )?(\S+) \.$/.exec(words) ?? [];
+  if (source === undefined) throw new Error(`COPY ${words} is not rehearsed`);
+  if (fromStage !== undefined) return cpSync(stage.path(source), to, { recursive: true });
+  const rules = deployFile("Containerfile.dockerignore").split("\n").filter(Boolean);
+  const filter = (absolute: string): boolean => {
+    const path = `${relative(context, absolute)}/`;
+    const isException = rules.some((rule) => `${rule}/`.startsWith(`!${path}`));
+    return isException || !rules.some((rule) => path.startsWith(`${rule}/`));
+  };
+  cpSync(join(context, source), to, { recursive: true, filter });
+}
+
+interface CopyPlaces {
+  readonly stage: Stage;
+  readonly context: string;
+  readonly to: string;
 }

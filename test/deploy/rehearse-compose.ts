@@ -1,6 +1,6 @@
 /** The steps of docs/deploy.md with the compose files: start, upgrade, backup, a new disk. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
 import { openRedis } from "../../src/cli/transfer/redis-links.ts";
 import type { RespCommand, RespReply } from "../../src/cli/transfer/resp-link.ts";
@@ -23,6 +23,9 @@ export async function rehearseOne(parts: ComposeParts): Promise<void> {
   await compose.up();
   const topics = await fetch(`http://${await compose.published(8080)}/api/v1/topics`);
   assert.equal(topics.status, 401);
+  const page = await fetch(`http://${await compose.published(8080)}/console/`);
+  assert.match(await page.text(), /<script type="module"/);
+  assert.ok(existsSync(parts.stage.path("/opt/cronosdb/LICENSE")));
   await ask(compose, 5484, ["SET", "kept", "yes"]);
   await until(() => readdirSync(compose.volume("backups")).length > 1);
 
