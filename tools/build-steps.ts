@@ -4,6 +4,7 @@
  */
 import { bundleConsole, consoleFolder } from "./bundle-console.ts";
 import { bundle, bundleFiles } from "./bundle.ts";
+import { listFile, writeSbom } from "./bundled-packages.ts";
 import { runIfOutdated } from "./build-stamps.ts";
 import type { BuildStep } from "./build-stamps.ts";
 import { removeStaleOutputs } from "./clean-dist.ts";
@@ -15,7 +16,12 @@ import { runCompiler } from "./typescript-compiler.ts";
 const everywhere = ["tools", "package.json", "package-lock.json", "tsconfig.json"];
 
 const packageSteps: readonly BuildStep[] = [
-  { name: "bundle", inputs: ["src", ...everywhere], outputs: bundleFiles, run: bundle },
+  {
+    name: "bundle",
+    inputs: ["src", ...everywhere],
+    outputs: [...bundleFiles, listFile("lib")],
+    run: bundle,
+  },
   {
     name: "types",
     inputs: ["src", ...everywhere],
@@ -25,7 +31,7 @@ const packageSteps: readonly BuildStep[] = [
   {
     name: "console",
     inputs: ["console", ...everywhere],
-    outputs: [`${consoleFolder}/index.html`],
+    outputs: [`${consoleFolder}/index.html`, listFile("console")],
     run: bundleConsole,
   },
 ];
@@ -53,5 +59,7 @@ export async function runBuild(args: readonly string[]): Promise<number> {
   const results = await Promise.allSettled(steps.map((step) => runIfOutdated(projectRoot, step)));
   const failures = results.filter((result) => result.status === "rejected");
   for (const { reason } of failures) process.stderr.write(`${String(reason)}\n`);
-  return failures.length === 0 ? 0 : 1;
+  if (failures.length > 0) return 1;
+  writeSbom(projectRoot);
+  return 0;
 }

@@ -8,7 +8,7 @@ import { basename, join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import type { Metafile } from "esbuild";
-import { licenseTexts } from "./bundle.ts";
+import { recordBundled } from "./bundled-packages.ts";
 
 export const consoleFolder = "dist/console";
 
@@ -47,7 +47,8 @@ export async function bundleConsole(root: string): Promise<void> {
   const folder = join(root, consoleFolder);
   mkdirSync(folder, { recursive: true });
   for (const [name, contents] of files) write(join(folder, name), contents);
-  writeFileSync(join(folder, "LICENSES.txt"), licenseTexts(root, Object.keys(metafile.inputs)));
+  const licenses = recordBundled(root, "console", Object.keys(metafile.inputs));
+  writeFileSync(join(folder, "LICENSES.txt"), licenses);
   // Its folders have the compiled tests.
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const isKept =

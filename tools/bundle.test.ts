@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { asAscii, licenseTexts } from "./bundle.ts";
+import { asAscii } from "./bundle.ts";
 import { filesUnder, projectRoot } from "./source-tree.ts";
 
 test("the bundle has no require() of its own, and its licenses with it", () => {
@@ -13,11 +13,6 @@ test("the bundle has no require() of its own, and its licenses with it", () => {
   }
   const texts = readFileSync(join(projectRoot, "dist/lib/LICENSES.txt"), "utf8");
   assert.match(texts, /^@grpc\/grpc-js \S+ \(Apache-2\.0\)$/m);
-});
-
-test("licenseTexts() has each package once", () => {
-  const inputs = ["src/index.ts", "node_modules/lmdb/open.js", "node_modules/lmdb/read.js"];
-  assert.equal(licenseTexts(projectRoot, inputs).match(/^lmdb \S+ \(MIT\)$/gm)?.length, 1);
 });
 
 test("an error in the program tells the line of its source", () => {

@@ -11,11 +11,12 @@
  *
  * lmdb stays a package of its own: it is native.
  */
-import { chmodSync, existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build } from "esbuild";
 import type { BuildOptions, Plugin } from "esbuild";
+import { recordBundled } from "./bundled-packages.ts";
 import { fastSpreads } from "./fast-spreads.ts";
 import { withoutNeedlessImports } from "./needless-imports.ts";
 
@@ -90,7 +91,7 @@ export async function bundle(root: string): Promise<void> {
   const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const outputs = results.flatMap(({ metafile }) => Object.keys(metafile.outputs));
   const licenses = `${libraryFolder}/LICENSES.txt`;
-  writeFileSync(join(root, licenses), licenseTexts(root, inputs));
+  writeFileSync(join(root, licenses), recordBundled(root, "lib", inputs));
   removeOthers(root, new Set([...outputs, licenses]));
 }
 
@@ -112,21 +113,4 @@ function removeOthers(root: string, written: ReadonlySet<string>): void {
     const path = `${libraryFolder}/${name}`;
     if (!written.has(path)) rmSync(join(root, path), { recursive: true });
   }
-}
-
-/** The licenses of the packages that these files are from. */
-export function licenseTexts(root: string, inputs: readonly string[]): string {
-  const packages = inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
-  const texts = [...new Set(packages)].sort().map((folder) => {
-    const { name, version, license } = JSON.parse(
-      readFileSync(join(root, folder, "package.json"), "utf8"),
-    ) as Readonly<Record<string, string>>;
-    const file = readdirSync(join(root, folder)).find((each) => /^licen[cs]e/i.test(each));
-    const path = file === undefined ? undefined : join(root, folder, file);
-    const text = path !== undefined && existsSync(path) ? readFileSync(path, "utf8").trim() : "";
-    return `${name} ${version} (${license})\n\n${text}\n`;
-  });
-  const line = `${"=".repeat(80)}\n`;
-  const title = "Packages inside the files of this folder, and their licenses.\n";
-  return [title, ...texts].join(line);
 }

@@ -80,6 +80,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/server/processes/front.test.ts",
     "src/server/processes/shard-process.test.ts",
     "src/server/processes/supervisor.test.ts",
+    "tools/audit-bundled.test.ts",
     "tools/testing/shared-brokers.test.ts",
   ], "integration"),
   // Simulations of several shards, and the properties that take longest.
