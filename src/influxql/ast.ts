@@ -320,7 +320,11 @@ export type ShowStatement =
         readonly filter: TagKeyFilter | undefined;
       })
   | (Plain<"show tag values"> & ShowParts & { readonly filter: TagKeyFilter })
-  | (Plain<"show field keys"> & ShowParts)
+  | (Plain<"show field keys"> &
+      ShowParts & {
+        /** SHOW FIELD TYPES. */
+        readonly isByTime?: true;
+      })
   | (Plain<"show cardinality"> &
       ShowParts & {
         readonly of: "series" | "measurement" | "tag key" | "tag values" | "field key";

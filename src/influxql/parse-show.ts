@@ -167,9 +167,11 @@ function parseShowTagValues(cursor: TokenCursor): ShowStatement {
 function parseShowField(cursor: TokenCursor): ShowStatement {
   const token = cursor.next();
   if (token.kind === "KEY") return parseCardinality(cursor, "field key", acceptExact(cursor));
-  if (token.kind !== "KEYS") throw cursor.unexpected(token, "KEY", "KEYS");
+  const isByTime = isWord(token, "types");
+  if (token.kind !== "KEYS" && !isByTime) throw cursor.unexpected(token, "KEY", "KEYS");
   return {
     kind: "show field keys",
+    ...(isByTime && { isByTime }),
     database: parseOn(cursor),
     sources: parseFrom(cursor),
     condition: undefined,

@@ -138,8 +138,9 @@ function printShow(statement: ShowStatement): string {
       return printShowParts(statement, text === "" ? "" : ` WITH MEASUREMENT ${text}`);
     }
     case "show series":
-    case "show field keys":
       return printShowParts(statement, "");
+    case "show field keys":
+      return printShowParts(statement, "").replace("KEYS", statement.isByTime ? "TYPES" : "KEYS");
     case "show tag keys": {
       const { slimit, soffset } = statement;
       const counts = printCount("SLIMIT", slimit) + printCount("SOFFSET", soffset);

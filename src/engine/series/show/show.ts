@@ -4,6 +4,7 @@ import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { ShowState } from "../state/series-state.ts";
 import { showCardinality } from "./show-cardinality.ts";
+import { showFieldTypes } from "./show-field-types.ts";
 import { showFieldKeys, showMeasurements, showSeries } from "./show-schema.ts";
 import { showTagKeys, showTagValues } from "./show-schema.ts";
 import type { Tables } from "./show-schema.ts";
@@ -36,7 +37,7 @@ export function show(statement: Statement, parts: ShowParts): Tables {
     case "show tag values":
       return showTagValues(statement, state);
     case "show field keys":
-      return showFieldKeys(statement, state);
+      return (statement.isByTime === true ? showFieldTypes : showFieldKeys)(statement, state);
     case "show cardinality":
       return showCardinality(statement, state);
     case "show continuous queries":

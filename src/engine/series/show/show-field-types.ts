@@ -1,0 +1,67 @@
+/**
+ * SHOW FIELD TYPES: the types in which the values of fields were written, by retention policy and
+ * time. Adjacent shard groups are one row. The type of SET TYPE is a row without policy and times.
+ */
+import type { StatementOf } from "../../../influxql/ast.ts";
+import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
+import { allSeconds, fieldsIn } from "../../../models/series/catalog/shard-groups.ts";
+import { groupsBetween, keepsGroups } from "../../../models/series/catalog/shard-groups.ts";
+import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { table } from "../results/query-result.ts";
+import { compareNames, databaseOf, limited, measurementsOf } from "../state/series-state.ts";
+import type { ShowState } from "../state/series-state.ts";
+import type { Tables } from "./show-schema.ts";
+
+const columns = ["fieldKey", "fieldType", "retentionPolicy", "startTime", "endTime"];
+/** The seconds that points can have. */
+const allTime = { from: -9_223_372_037, to: 9_223_372_037 };
+
+interface Span {
+  readonly field: Field;
+  readonly from: number;
+  to: number;
+}
+
+export function* showFieldTypes(
+  statement: StatementOf<"show field keys">,
+  state: ShowState,
+): Tables {
+  const database = databaseOf(state, statement.database);
+  for (const measurement of measurementsOf(state, database, statement.sources)) {
+    const rows: (string | null)[][] = measurement.newestFields
+      .filter(({ isSet }) => isSet === true)
+      .map(({ name, type }) => [name, fieldTypeName(type), null, null, null]);
+    for (const policy of database.policies) {
+      for (const { field, from, to } of spansOf(state.view, measurement, policy.id)) {
+        rows.push([field.name, fieldTypeName(field.type), policy.name, timeOf(from), timeOf(to)]);
+      }
+      yield undefined;
+    }
+    rows.sort((a, b) => compareNames(a[0] ?? "", b[0] ?? ""));
+    const shown = limited(rows, statement);
+    if (shown.length > 0) yield table(columns, shown, measurement.name);
+  }
+}
+
+function spansOf(view: ReadView, measurement: Measurement, policyId: number): Span[] {
+  if (!keepsGroups(view)) return measurement.newestFields.map((field) => ({ field, ...allTime }));
+  const spans: Span[] = [];
+  const last = new Map<number, Span>();
+  for (const group of groupsBetween(view, policyId, allSeconds)) {
+    for (const id of fieldsIn(view, group, measurement)) {
+      const [field, before] = [measurement.fields[id], last.get(id)];
+      if (before?.to === group.from) before.to = group.to;
+      else if (field !== undefined && field.isDropped !== true) {
+        const span = { field, from: group.from, to: group.to };
+        spans.push(span);
+        last.set(id, span);
+      }
+    }
+  }
+  return spans;
+}
+
+function timeOf(second: number): string {
+  return new Date(second * 1000).toISOString().replace(".000", "");
+}
