@@ -9,8 +9,8 @@ function tallyOf(checkpoint?: Checkpoint): TransferTally {
   return new TransferTally("items", { write: undefined, now: () => 0 }, checkpoint);
 }
 
-export async function summaryOf(run: Run): Promise<string> {
-  const tally = tallyOf();
+export async function summaryOf(run: Run, checkpoint?: Checkpoint): Promise<string> {
+  const tally = tallyOf(checkpoint);
   await run(tally);
   return tally.summary();
 }

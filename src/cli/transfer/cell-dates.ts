@@ -36,6 +36,8 @@ export interface WallClock {
 
 export interface DateForm {
   readonly dates?: DayOrder | undefined;
+  /** Whether `dates` is inferred from dates that are written differently. */
+  readonly isOrderAssumed?: boolean | undefined;
   /** Of dates without one; default: UTC. */
   readonly zone?: WallClock | undefined;
 }
@@ -98,7 +100,10 @@ function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "o
   // Nearly all countries that write dates with dots begin with the day.
   if (isOpen && mark !== ".") return "order";
   const conversions = [...date.conversions];
-  if (isOpen) conversions.push("dayFirst");
+  const isEither = Number(first) !== Number(second) && orderOf(first, second) === undefined;
+  if (isOpen || (form.isOrderAssumed === true && isEither)) {
+    conversions.push(order === "mdy" ? "monthFirst" : "dayFirst");
+  }
   if (isShort) conversions.push("century");
   return { ...date, conversions };
 }
@@ -121,6 +126,11 @@ export function timeOfDayIn(text: string): CellDate | undefined {
 export function dayOrderIn(text: string): DayOrder | undefined {
   const found = yearLast.exec(text);
   return found === null ? undefined : orderOf(found[1], found[3]);
+}
+
+/** The sign between the parts of a date with the year at its end. */
+export function dateSignIn(text: string): string | undefined {
+  return yearLast.exec(text)?.[2];
 }
 
 function orderOf(first: string | undefined, second: string | undefined): DayOrder | undefined {

@@ -58,6 +58,11 @@ export function isInt64(digits: string): boolean {
   return digits.length < 19 || BigInt.asIntN(64, BigInt(digits)) === BigInt(digits);
 }
 
+/** Whether it is an integer from 2^63 to 2^64 - 1. */
+export function isUnsignedOnly(text: string): boolean {
+  return /^[1-9]\d{18,19}$/.test(text) && BigInt(text) >> 63n === 1n;
+}
+
 /** Whether a float would print fewer places. 5.0 is how a float prints. */
 export function hasTrailingZeros({ fraction, hasExponent }: WrittenNumber): boolean {
   return fraction.length > 1 && fraction.endsWith("0") && !hasExponent;

@@ -11,6 +11,8 @@ import { numberValue, writtenNumber } from "./cell-numbers.ts";
 
 export interface CellForm extends DateForm {
   readonly decimal?: "." | "," | undefined;
+  /** Whether `decimal` is inferred from the cells, and not set by a flag. */
+  readonly isMarkAssumed?: boolean | undefined;
 }
 
 /** A cell that is no plain text, or why it cannot be read. Undefined: it is text. */

@@ -4,10 +4,10 @@
  */
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { dayOrderIn, readDate } from "./cell-dates.ts";
+import { dateSignIn, dayOrderIn, readDate } from "./cell-dates.ts";
 import type { DayOrder } from "./cell-dates.ts";
 import { fitsDecimal, fitsFloat, hasTrailingZeros, isInteger } from "./cell-numbers.ts";
-import { shortInteger, writtenNumber } from "./cell-numbers.ts";
+import { isUnsignedOnly, shortInteger, writtenNumber } from "./cell-numbers.ts";
 import type { WrittenNumber } from "./cell-numbers.ts";
 import { ambiguousNumber, readLiteral } from "./cell-values.ts";
 import { isExactJson } from "./json-losses.ts";
@@ -45,13 +45,17 @@ const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d
 export class ColumnProfile {
   readonly traits: Examples<Trait> = {};
   readonly numbers: Readonly<Record<"." | ",", Examples<NumberTrait>>> = { ".": {}, ",": {} };
+  /** The signs between the parts of its dates with the year at the end. */
+  readonly dateSigns = new Set<string>();
   texts = 0;
+  /** The texts that are integers which only an unsigned field holds. */
+  unsigned = 0;
   values = 0;
   readonly #places = { ".": 0, ",": 0 };
 
   /** `cell` is not empty. */
   add(cell: string, line: number, isQuoted = false): void {
-    if (this.texts - this.values > TEXTS_DECISIVE) return;
+    if (this.texts - this.unsigned - this.values > TEXTS_DECISIVE) return;
     const example = { cell, line };
     const kind = this.#kindOf(example, isQuoted);
     this.traits[kind] ??= example;
@@ -73,6 +77,7 @@ export class ColumnProfile {
     if (this.#addNumber(example, isQuoted)) return "number";
     if (this.#addDate(example)) return "date";
     if (/^0\d+$/.test(cell)) this.traits.code ??= example;
+    else if (isUnsignedOnly(cell)) this.unsigned++;
     return "text";
   }
 
@@ -116,7 +121,8 @@ export class ColumnProfile {
     const { cell } = example;
     const found = readDate(cell);
     if (found === undefined) return false;
-    const order = dayOrderIn(cell);
+    const [order, sign] = [dayOrderIn(cell), dateSignIn(cell)];
+    if (sign !== undefined) this.dateSigns.add(sign);
     if (order !== undefined) this.traits[order] ??= example;
     if (found === "order") this.traits.ambiguousDate ??= example;
     const date = found === "order" ? readDate(cell, { dates: "dmy" }) : found;

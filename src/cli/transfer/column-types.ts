@@ -46,14 +46,21 @@ export function csvColumns(
     return mark !== undefined && each.numbers[mark].fraction !== undefined;
   });
   const usualMark = agreed(withFractions.map(markOf));
-  const usualOrder = agreed(converted.map(orderOf));
   return profiles.map((profile, at) => {
     const name = names[at] ?? "";
     // Where commas separate cells, 1.234 has a decimal point; 1,234 in quotes may be either.
     const isPoint = options.delimiter === "," && profile.numbers["."].grouped === undefined;
     const decimal = options.decimal ?? markOf(profile) ?? usualMark ?? (isPoint ? "." : undefined);
-    const dates = options.dates ?? orderOf(profile) ?? usualOrder;
-    return columnOf({ name, profile, form: { decimal, dates, zone: options.zone }, options });
+    const signsOf = ({ dateSigns }: ColumnProfile): string => [...dateSigns].sort().join("");
+    const alike = converted.filter((other) => signsOf(other) === signsOf(profile));
+    const dates = options.dates ?? orderOf(profile) ?? agreed(alike.map(orderOf));
+    const showsOrder = orderOf(profile) !== undefined && profile.dateSigns.size === 1;
+    const assumed = {
+      isOrderAssumed: options.dates === undefined && !showsOrder,
+      isMarkAssumed: options.decimal === undefined,
+    };
+    const form = { decimal, dates, zone: options.zone, ...assumed };
+    return columnOf({ name, profile, form, options });
   });
 }
 
@@ -83,6 +90,7 @@ function columnOf(candidate: Candidate): CsvColumn {
   const type = options.types?.get(name);
   const column = { name, form, isSeries: options.isSeries === true };
   if (type !== undefined) return { ...column, type, label: type };
+  if (isUnsigned(candidate)) return { ...column, type: "unsigned", label: "unsigned" };
   const text = { ...column, type: "text", label: "text" } as const;
   const kinds = kindsOf(candidate);
   const hasOnlyNull = texts + values === 0 && traits.null !== undefined && !traits.marker;
@@ -101,6 +109,16 @@ function columnOf(candidate: Candidate): CsvColumn {
   const isMeasured = traits.number !== undefined && identifier === undefined;
   const isAmbiguous = isMeasured && form.decimal === undefined && !!traits.ambiguousNumber;
   return { ...text, reason, isMeasured, isAmbiguous };
+}
+
+/** Whether the column is a field of points with integers from 0 to beyond 2^63. */
+function isUnsigned(candidate: Candidate): boolean {
+  const { name, profile, options } = candidate;
+  const { texts, unsigned, traits } = profile;
+  if (options.isSeries !== true || unsigned === 0 || unsigned < texts) return false;
+  if (identifierNames.test(name) || (traits.negative ?? traits.ambiguousNumber)) return false;
+  const areIntegers = kindsOf(candidate).every((kind) => kind === "integer");
+  return areIntegers && identifierObstacle(candidate) === undefined;
 }
 
 /** JSON strings and `inf` are values only among other values. */

@@ -17,7 +17,10 @@ const conversionTexts = {
   amountZeros: "trailing zeros are dropped; --types 'COLUMN=decimal' keeps them",
   rounded: "rounded to a float",
   truncated: "truncated to milliseconds",
+  belowNanoseconds: "truncated to nanoseconds",
   century: "the year is assumed to be from 1970 to 2069",
+  decimalComma: "the comma is assumed to be a decimal mark; --types 'COLUMN=text' keeps it",
+  monthFirst: "the month is assumed to come first; --dates sets the order",
   dayFirst: "the day is assumed to come first; --dates sets the order",
   noZone: "assumed to be in UTC; --tz sets the zone",
   offset: "converted to UTC",
@@ -30,6 +33,8 @@ const conversionTexts = {
   nanoseconds: "read as Unix time in nanoseconds",
   asText: "stored as text",
   asDecimal: "stored as a decimal, because a float would lose digits",
+  timeField: "left out, because a field cannot be named time",
+  repeatedField: "left out, because the line has the field again",
   replacedId: "left out, because --id names another column",
 } as const;
 

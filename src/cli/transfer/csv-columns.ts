@@ -6,7 +6,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { dateInDigits, ExactDate, inZone, readDate } from "./cell-dates.ts";
 import type { CellDate } from "./cell-dates.ts";
 import { fitsDecimal, fitsFloat, hasTrailingZeros, numberValue } from "./cell-numbers.ts";
-import { shortInteger, writtenNumber } from "./cell-numbers.ts";
+import { isUnsignedOnly, shortInteger, writtenNumber } from "./cell-numbers.ts";
 import type { WrittenNumber } from "./cell-numbers.ts";
 import { ambiguousNumber, readCell, readLiteral } from "./cell-values.ts";
 import type { CellForm } from "./cell-values.ts";
@@ -17,6 +17,7 @@ import type { CountConversion } from "./conversions.ts";
 export const columnTypes = [
   "text",
   "integer",
+  "unsigned",
   "float",
   "decimal",
   "boolean",
@@ -87,7 +88,9 @@ interface Counting {
 }
 
 function countNotation(cell: string, number: WrittenNumber, { column, count }: Counting): void {
-  const { name, type, isSeries } = column;
+  const { name, type, isSeries, form } = column;
+  const hasComma = form.decimal === "," && number.fraction !== "";
+  if (hasComma && form.isMarkAssumed === true) count(name, "decimalComma", cell);
   if (number.separator !== "") count(name, "grouped", cell);
   if (number.hasExponent) count(name, "exponent", cell);
   if (!hasTrailingZeros(number) || type === "decimal" || type === "decimals") return;
@@ -136,6 +139,12 @@ function typedValue(
   if (number !== undefined) countNotation(cell, number, { column, count });
   if (type === "decimal") return fitsDecimal(digits) ? parseDecimal(digits) : undefined;
   if (type === "integer") return number === undefined ? undefined : integerOf(number);
+  if (type === "unsigned") {
+    if (digits.startsWith("-")) return undefined;
+    if (!isUnsignedOnly(digits)) return number === undefined ? undefined : integerOf(number);
+    if (!column.isSeries) count(name, "asDecimal", cell);
+    return column.isSeries ? BigInt(digits) : parseDecimal(digits);
+  }
   if (!Number.isFinite(Number(digits))) return undefined;
   if (!fitsFloat(digits)) count(name, "rounded", cell);
   return doubleOf(Number(digits));

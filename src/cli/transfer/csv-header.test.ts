@@ -12,6 +12,14 @@ const found = [
   [",a,index\nx,y,z\n", ",", 1, "_index a index"],
   [",Sales\nid,name\n1,Ann\n", ",", 2, "id name"],
   ["name\nAnn\n", ",", 1, "name"],
+  ["Item;Price, EUR\nTea;12,50\nMilk;3,99\n", ";", 1, "Item Price, EUR"],
+  ["Item\tPrice, EUR\nTea\t12,50\nMilk\t3,99\n", "\t", 1, "Item Price, EUR"],
+  ["Item;Price, EUR\nTea;12,50\nMilk;3,99;x\n", ";", 1, "Item Price, EUR"],
+  ["id|Last, First\n1|Doe, Ann\n", "|", 1, "id Last, First"],
+  ["id\ta;b\n1\tx;y\n", "\t", 1, "id a;b"],
+  ['c,"a;b"\n3,"1;2"\n', ",", 1, "c a;b"],
+  ['c;"a,b"\nx;"y,z"\n', ";", 1, "c a,b"],
+  ["id,tags\n1,a;b\n2,c;d\n3,e;f\n", ",", 1, "id tags"],
 ] as const;
 
 test("csvHeader() finds the separator and the names of the columns", () => {
@@ -39,4 +47,10 @@ test("csvHeader() needs the names of the columns, each once", () => {
   assert.equal(csvHeader(",n\n0,5\n1,6\n", { columns }).line, 1);
   assert.equal(csvHeader("a,Ann\nb,Bob\n", { columns }).line, 0);
   assert.equal(csvHeader("a,n/a\nb,5\n", { columns }).line, 0);
+});
+
+test("csvHeader() asks for the delimiter if two fit equally well", () => {
+  const text = "name,a;b\nAnn,x;y\n";
+  assert.throws(() => csvHeader(text, {}), /a comma or a semicolon: pass --delimiter ',' or ';'/);
+  assert.deepEqual(csvHeader(text, { delimiter: ";" }).names, ["name,a", "b"]);
 });

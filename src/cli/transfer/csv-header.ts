@@ -1,6 +1,6 @@
 /**
- * Finds out how a table is written from its first rows: the separator, and the row with the names
- * of the columns, which may have titles and empty rows above it.
+ * Detects the delimiter and the header row of a table from its first rows. Titles and empty rows
+ * may precede the header.
  */
 import { CronosError } from "../../base/errors.ts";
 import { unmarkedText } from "./cell-marks.ts";
@@ -8,15 +8,20 @@ import { readCell } from "./cell-values.ts";
 import { CsvRows } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
 
-/** In the order in which they are preferred. */
-const delimiters = [",", ";", "\t", "|"] as const;
+/** The delimiters that are detected, with their names in messages. */
+export const delimiterNames: ReadonlyMap<string, string> = new Map([
+  [",", "comma"],
+  [";", "semicolon"],
+  ["\t", "tab"],
+  ["|", "vertical bar"],
+]);
 const ROWS_MAX = 200;
 
 export interface CsvHeader {
   readonly delimiter: string;
-  /** Its line; 0: the names were given, and the table has none. */
+  /** The line of the header; 0: the table has none, and --columns gives the names. */
   readonly line: number;
-  /** By place; undefined: a column without a name. */
+  /** By position; undefined: a column without a name. */
   readonly names: readonly (string | undefined)[];
   /** How many rows above the names have content, such as a title. */
   readonly titles: number;
@@ -29,17 +34,21 @@ export interface HeaderOptions {
   readonly isPlain?: boolean | undefined;
 }
 
+/** The delimiter of a first line such as `sep=;`, which Excel reads. */
+export function statedDelimiter(sample: string): string | undefined {
+  return /^sep=(.)\r?\n/i.exec(sample)?.[1];
+}
+
 export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
-  // Excel reads this line itself.
-  const told = /^sep=(.)\r?\n/i.exec(sample)?.[1];
-  const delimiter = options.delimiter ?? told ?? delimiterOf(sample);
+  const stated = statedDelimiter(sample);
+  const delimiter = options.delimiter ?? stated ?? delimiterOf(sample);
   const all = rowsOf(sample, delimiter);
   if (options.columns !== undefined) {
     const names = options.columns.map((name) => (name === "" ? undefined : name));
     return { delimiter, line: beginsWithNames(all) ? 1 : 0, names, titles: 0 };
   }
   const { width } = usualWidth(all);
-  // A row with too many cells is told when it is read.
+  // A row with too many cells is reported when it is read.
   const rows = withNamedIndex(all.filter(({ cells }) => cells.length <= width));
   const mostNames = Math.max(0, ...rows.map(filledCells));
   const at = rows.findIndex((row) => filledCells(row) === mostNames);
@@ -54,9 +63,9 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
   });
   const twice = names.find((name, place) => name !== undefined && names.indexOf(name) !== place);
   const above = all.filter((row) => row.line < header.line && filledCells(row) > 0);
-  const titles = above.length - (told === undefined ? 0 : 1);
+  const titles = above.length - (stated === undefined ? 0 : 1);
   if (twice === undefined) return { delimiter, line: header.line, names, titles };
-  const text = `Line ${header.line} has two columns ${twice}: give each a name of its own`;
+  const text = `Line ${header.line} has two columns ${twice}: give each a unique name`;
   throw new CronosError("INVALID_ARGUMENT", text);
 }
 
@@ -74,7 +83,7 @@ function withNamedIndex(rows: readonly CsvRow[]): readonly CsvRow[] {
   const hasLabels = corner === "" && second.cells[0] !== "";
   if (!hasLabels || names.length === 0 || names.includes("")) return rows;
   if (second.cells.length !== first.cells.length) return rows;
-  // One word above two names is rather a title.
+  // One word above two names is more likely a title.
   if (names.length === 1 && second.cells.every(isName)) return rows;
   const cells = [names.includes("index") ? "_index" : "index", ...names];
   return [{ ...first, cells }, ...rows.slice(1)];
@@ -89,17 +98,56 @@ function beginsWithNames([first, ...others]: readonly CsvRow[]): boolean {
   });
 }
 
-/** The separator that gives most rows the same number of cells. */
-function delimiterOf(sample: string): string {
-  let best: { readonly delimiter: string; readonly share: number } | undefined;
-  for (const delimiter of delimiters) {
-    const { width, share } = usualWidth(rowsOf(sample, delimiter));
-    if (width > 1 && share > (best?.share ?? 0)) best = { delimiter, share };
-  }
-  return best?.delimiter ?? ",";
+interface Split {
+  readonly delimiter: string;
+  readonly rows: readonly CsvRow[];
+  readonly width: number;
+  readonly share: number;
 }
 
-/** How many cells most rows have, and the part of the rows that have them. */
+/**
+ * The delimiter that gives most rows the same number of cells. If another one also splits the
+ * header and most rows, the content decides; throws if it does not.
+ */
+function delimiterOf(sample: string): string {
+  const splits = Array.from(delimiterNames.keys(), (delimiter) => {
+    const rows = rowsOf(sample, delimiter);
+    return { delimiter, rows, ...usualWidth(rows) };
+  }).filter(({ width }) => width > 1);
+  const [best] = splits.toSorted((a, b) => b.share - a.share);
+  if (best === undefined) return ",";
+  const header = best.rows.find(({ cells }) => cells.length === best.width)?.line;
+  const rivals = splits.filter((split) => {
+    const own = split.rows.find(({ line }) => line === header);
+    return split === best || (split.share >= 0.5 && own?.cells.length === split.width);
+  });
+  const left = rivals.filter((one) => {
+    return !rivals.some((other) => other !== one && isContent(one.delimiter, other, header ?? 0));
+  });
+  const [only] = left;
+  if (only !== undefined && left.length === 1) return only.delimiter;
+  const names = rivals.map(({ delimiter }) => delimiterNames.get(delimiter)).join(" or a ");
+  const flags = rivals.map(({ delimiter }) => (delimiter === "\t" ? "tab" : `'${delimiter}'`));
+  const text = `The delimiter may be a ${names}: pass --delimiter ${flags.join(" or ")}`;
+  throw new CronosError("INVALID_ARGUMENT", text);
+}
+
+/** Whether the sign is plausible as part of the cells of this split, and so is no delimiter. */
+function isContent(sign: string, { delimiter, rows }: Split, header: number): boolean {
+  const bare = rows.flatMap(({ line, cells, written }) => {
+    const found = cells.filter((cell, at) => written[at] !== true && cell.includes(sign));
+    return line < header ? [] : found.map((cell) => ({ cell, line }));
+  });
+  if (bare.length === 0) return true;
+  // The split has cut through quotes, or has ignored a delimiter next to them.
+  if (bare.some(({ cell }) => cell.includes(`"${sign}`) || cell.includes(`${sign}"`))) return false;
+  if (delimiter === "\t") return true;
+  if (sign !== ",") return false;
+  // Commas of numbers and of prose.
+  return bare.every(({ cell, line }) => line === header || !/(?<!\d),\S|,[^\d\s]|,$/.test(cell));
+}
+
+/** How many cells most rows have, and the share of those rows. */
 function usualWidth(rows: readonly CsvRow[]): { readonly width: number; readonly share: number } {
   const counts = new Map<number, number>();
   const filled = rows.filter((row) => filledCells(row) > 0);
@@ -117,7 +165,7 @@ function rowsOf(sample: string, delimiter: string): CsvRow[] {
       if (rows.length === ROWS_MAX) break;
     }
   } catch {
-    // With this separator a quote is never closed: it is another one, or reading tells the line.
+    // An unclosed quote: the delimiter is wrong, or the line is reported when it is read.
   }
   return rows;
 }
@@ -126,7 +174,7 @@ function filledCells({ cells }: CsvRow): number {
   return cells.reduce((count, cell) => count + (cell === "" ? 0 : 1), 0);
 }
 
-/** Refuses data in the place of names. */
+/** Refuses a header that contains values. */
 function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
   const value = cells.find((cell) => !isName(cell));
   if (value === undefined) return;
@@ -136,7 +184,7 @@ function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
     near !== undefined && missing >= 0
       ? `Line ${near.line} has no name for column ${missing + 1}`
       : `Line ${line} has the value ${value} where names of columns are expected`;
-  throw new CronosError("INVALID_ARGUMENT", `${reason}: add it, or say --columns id,name,…`);
+  throw new CronosError("INVALID_ARGUMENT", `${reason}: add it, or pass --columns id,name,…`);
 }
 
 /** Numbers may be names if they are years. */

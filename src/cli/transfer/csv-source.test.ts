@@ -54,7 +54,7 @@ test("csvSource() refuses what is no row of the table, with its line", async () 
   const found = await read(rows);
   assert.match(found, /^EUR in line 2 is not of type integer; see --types 'id=integer'/);
   assert.match(found, /\n6: 8 is in column 3.*\n.*"Total"/);
-  assert.match(found, /\n8: it has 1 cells, and the header 2\n/);
+  assert.match(found, /\n8: it has 1 cell, and the header 2\n/);
   assert.match(found, /\n\{"id":"3","n":"n\/a"\}\n/);
 });
 
@@ -121,4 +121,27 @@ test("csvSource() converts a column only if no cell loses anything", async () =>
   assert.match(await read("c\n01.02.2024\n", { dates: "mdy" }), /2024-01-02T/);
   const exact = await read(`a,b,c\n 1 ,'5,""\n`, { isAllText: true });
   assert.equal(exact, `{"a":" 1 ","b":"'5","c":""}`);
+});
+
+test("csvSource() counts the orders of dates and the decimal marks that it assumes", async () => {
+  const cases: readonly (readonly [string, Partial<CsvOptions>, string])[] = [
+    ["us,eu\n01/31/2024,01.02.2024\n", {}, "eu dayFirst"],
+    ["a,b\n01/31/2024,01/02/2024\n", {}, "b monthFirst"],
+    ["a\n01/31/2024\n01/02/2024\n", {}, ""],
+    ["a\n01/31/2024\n01.02.2024\n", {}, "a monthFirst"],
+    ["a,b\n01/31/2024,01/02/2024\n", { dates: "mdy" }, ""],
+    ['ids,n\n"1,2",1\n5,2\n', {}, "ids decimalComma"],
+    ['ids,n\n"1,2",1\n', { decimal: "," }, ""],
+  ];
+  for (const [text, options, expected] of cases) {
+    const parts = async function* () {
+      yield text;
+    };
+    const source = await csvSource(parts, { note: () => {}, ...options });
+    const found: string[] = [];
+    for await (const _ of source.read((name, what) => found.push(`${name} ${what}`)));
+    assert.equal(found.join(), expected, text);
+  }
+  assert.match(await read("us,eu\n01/31/2024,01.02.2024\n"), /"eu":\{"\$date":"2024-02-01T/);
+  assert.match(await read("us,eu\n01/31/2024,01-02-2024\n"), /^01-02-2024 .* in two ways/);
 });

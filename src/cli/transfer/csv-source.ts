@@ -11,9 +11,10 @@ import { csvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
 import { shownCell } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
+import { counted } from "./counted.ts";
 import { cellValue, isDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
-import { csvHeader } from "./csv-header.ts";
+import { csvHeader, delimiterNames, statedDelimiter } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRows } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
@@ -42,7 +43,10 @@ export async function csvSource(
   given: CsvOptions,
 ): Promise<RowSource> {
   const options = { ...given, isPlain: given.isPlain === true || given.isAllText === true };
-  const header = csvHeader(await sampleOf(text()), options);
+  const sample = await sampleOf(text());
+  const header = csvHeader(sample, options);
+  const isStated = (options.delimiter ?? statedDelimiter(sample)) !== undefined;
+  const isGuessed = !isStated && header.names.length > 1;
   noteHeader(header, options);
   const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
@@ -54,6 +58,7 @@ export async function csvSource(
   return {
     columns: new Map(named.flatMap((each) => (each === undefined ? [] : [[each.name, each]]))),
     hints: columns.flatMap((each, at) => (types.has(each.name) ? [] : hintsOf(each, cellsOf(at)))),
+    guessedDelimiter: isGuessed ? delimiterNames.get(header.delimiter) : undefined,
     async *read(count) {
       for await (const rows of rowsOf(text(), header)) {
         yield rows.map((row) => sourceRow(row, { header, columns: named, options, count }));
@@ -125,7 +130,7 @@ async function profiled(
 
 function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined {
   if (cells.length <= names.findLastIndex((name) => name !== undefined)) {
-    return `it has ${cells.length} cells, and the header ${names.length}`;
+    return `it has ${counted(cells.length, "cells")}, and the header ${names.length}`;
   }
   const at = cells.findIndex((cell, place) => cell !== "" && names[place] === undefined);
   if (at < 0) return undefined;

@@ -22,7 +22,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
   const rows = ['{"n":2}', '{"n":1}', '{"n":1}'];
   assert.equal(await write({ isDryRun: true }, ...rows), "3 documents would be written");
   assert.equal(await write({}, ...rows), "3 documents written");
-  assert.match(await write({}, ...rows, '{"n":5}'), /^1 documents written, 3 skipped/);
+  assert.match(await write({}, ...rows, '{"n":5}'), /^1 document written, 3 skipped/);
   const found = await ask("buckets/b/distinct?field=n");
   assert.match(found, /\[2,1,5\]/);
   // Other documents are not taken for these.
@@ -32,7 +32,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
   const mixed = ['{"_id":1}', '{"_id":2}', '{"_id":2}', '{"_id":2,"n":1}', '{"_id":3,"n":1}'];
   await write({}, '{"_id":1}', '{"_id":3}');
   const predicted = await write({ isDryRun: true }, ...mixed);
-  assert.match(predicted, /^1 documents would be written, 2 skipped .* 2 refused/);
+  assert.match(predicted, /^1 document would be written, 2 skipped .* 2 refused/);
   assert.equal(await write({}, ...mixed), predicted.replace("would be ", ""));
   await close();
 });
@@ -49,9 +49,14 @@ test("DocumentSink tells what is refused: no id, a taken id, a unique index", as
     await sink.add(parseExtendedDocument(row), `Line ${at + 1}`);
   await sink.end();
   const summary = tally.summary();
-  assert.match(summary, /^1 documents written, 1 skipped \(already there\), 3 refused\n/);
+  assert.match(summary, /^1 document written, 1 skipped \(already there\), 3 refused\n/);
   assert.match(summary, /\nLine 4: another document has the _id "a"\n/);
   assert.match(summary, /Line 3: it has no mail, which is to be the _id\nLine 2: E11000.* u_1 /);
   assert.equal(await ask("buckets/b/documents"), '200 {"documents":[{"_id":"a","u":1}]}');
+  await ask("buckets/b", { method: "PUT", body: { validator: { u: { $gt: 0 } } } });
+  const dry = new DocumentSink(link, { bucket: "b", isDryRun: true }, tally);
+  await dry.add(parseExtendedDocument('{"u":1}'), "Line 1");
+  await dry.end();
+  assert.match(tally.summary(), /^Not checked by a dry run.*: the unique index u_1, the validator/);
   await close();
 });

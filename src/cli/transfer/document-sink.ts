@@ -19,7 +19,7 @@ import { OneAhead } from "./one-ahead.ts";
 import { sortable, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** The server tells the reasons of so many documents. */
+/** The server reports the reasons of so many documents. */
 export const DOCUMENTS_MAX = 1000;
 const CHARACTERS_MAX = 2 * 1024 * 1024;
 /** A third of an ObjectId. */
@@ -74,7 +74,31 @@ export class DocumentSink {
   async end(): Promise<void> {
     await this.#flush();
     await this.#ahead.end();
-    if (this.#target.isDryRun) this.#predict();
+    if (!this.#target.isDryRun) return;
+    this.#predict();
+    const rules = this.#plannedCount === 0 ? [] : await this.#uncheckedRules();
+    if (rules.length === 0) return;
+    this.#tally.note(`Not checked by a dry run, and may refuse documents: ${rules.join(", ")}`);
+  }
+
+  /** The rules of the bucket that only the server can apply. */
+  async #uncheckedRules(): Promise<string[]> {
+    const { bucket, namespace } = this.#target;
+    const [path, query] = [bucketPath(bucket), { namespace }];
+    const answer = await this.#link.ask(path, { query });
+    const text = await answer.text();
+    if (answer.status === 403) return ["existing _ids, unique indexes and validators (no access)"];
+    if (answer.status === 404) return [];
+    if (!answer.ok) throw this.#link.refusal(answer.status, text);
+    const { validator, validationLevel, validationAction, collation } = JSON.parse(text) as Bucket;
+    const { indexes } = JSON.parse(await this.#link.text(`${path}/indexes`, { query })) as Indexes;
+    const isValidated = validationLevel !== "off" && validationAction !== "warn";
+    const unique = indexes.filter((index) => index.unique && index.name !== "_id_");
+    return [
+      ...unique.map(({ name }) => `the unique index ${name}`),
+      ...(validator !== undefined && isValidated ? ["the validator of the bucket"] : []),
+      ...(collation === undefined ? [] : ["_ids that are equal in the collation of the bucket"]),
+    ];
   }
 
   async #flush(): Promise<void> {
@@ -219,6 +243,17 @@ function bucketPath(bucket: string): string {
 
 function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, PART_DIGITS);
+}
+
+interface Bucket {
+  readonly validator?: unknown;
+  readonly validationLevel?: string;
+  readonly validationAction?: string;
+  readonly collation?: unknown;
+}
+
+interface Indexes {
+  readonly indexes: readonly { readonly name: string; readonly unique: boolean }[];
 }
 
 interface InsertAnswer {

@@ -37,7 +37,7 @@ test("exportPoints() writes what an import makes the same database of", async ()
   async function* parts(): AsyncGenerator<Buffer> {
     yield Buffer.from(text);
   }
-  await new LineFile(to, { isDryRun: false }, tally).write(parts());
+  await new LineFile(to, { isDryRun: false }, tally).write(parts);
   assert.match(
     tally.summary(),
     /^Continuous query q of home\nhome.a b,c has texts with line ends.*\n6 points written\n$/,
@@ -84,7 +84,7 @@ test("a copy and an export add no policy to those of the source", async () => {
     yield Buffer.from(text);
   }
   const importFile = () => {
-    return summaryOf((tally) => new LineFile(to, { isDryRun: false }, tally).write(parts()));
+    return summaryOf((tally) => new LineFile(to, { isDryRun: false }, tally).write(parts));
   };
   await target.post(ask("DROP DATABASE home"), "");
   await importFile();
@@ -94,4 +94,27 @@ test("a copy and an export add no policy to those of the source", async () => {
   await importFile();
   assert.match(await target.post(show, ""), /"autogen".*false\],\["a month","720h0m0s".*true/);
   await Promise.all([source.server.close(), target.server.close()]);
+});
+
+test("exportQuery() names the measurement if there can be several, and hidden types", async (t) => {
+  const { server, post } = await influxServer();
+  t.after(() => server.close());
+  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  await post("/write?db=db&precision=s", "cpu v=1 1\nmem v=2 1\nnet n=7u 1");
+  const read = async (query: string, format: QueryPlace["format"] = "csv"): Promise<string> => {
+    let text = "";
+    const write = async (part: string): Promise<void> => void (text += part);
+    const place = { link, database: "db", query, format };
+    const summary = await summaryOf((tally) => exportQuery(place, write, tally));
+    return (text + summary).replaceAll("1970-01-01T00:00:01Z", "T");
+  };
+  const table = "time,_measurement,v\nT,cpu,1.0\nT,mem,2.0\n2 items written\n";
+  for (const from of ["cpu,mem", "/cpu|mem/", "cpu; SELECT * FROM mem", "(SELECT v FROM /./)"]) {
+    assert.equal(await read(`SELECT * FROM ${from}`), table, from);
+  }
+  assert.match(await read("SELECT * FROM cpu,mem", "ndjson"), /^\{"time":"T","_measurement":"cpu"/);
+  assert.match(await read("SHOW FIELD KEYS"), /^fieldKey,_measurement,fieldType\nv,cpu,float\n/);
+  assert.match(await read("SELECT * FROM net"), /^time,n\nT,7\nTo import .* --types 'n=unsigned'/);
+  await post("/write?db=db&precision=s", 'cpu v="off" 2000000');
+  assert.match(await read("SELECT * FROM cpu"), /\ncpu.v has the types float and string: /);
 });

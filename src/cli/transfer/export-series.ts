@@ -4,18 +4,21 @@ import { textCell } from "./export-documents.ts";
 import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
-import { chosenDatabases, fieldTypes, policyStatement } from "./series-schema.ts";
+import { allFieldTypes, chosenDatabases, firstKind, policyStatement } from "./series-schema.ts";
 import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
+import { reportSetTypes } from "./set-type-losses.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { Statement } from "../../influxql/ast.ts";
+import type { Source, Statement } from "../../influxql/ast.ts";
 import { changesSomething } from "../../influxql/changes-something.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 
+/** The column with the name of the measurement, as InfluxDB 2 calls it. */
+const MEASUREMENT = "_measurement";
 const LINE_ENDS =
   "has texts with line ends, which influx -import changes: export to http://host:8086 instead";
 
@@ -62,6 +65,7 @@ export async function exportPoints(
       }
     }
   }
+  await reportSetTypes(link, wanted, tally);
 }
 
 export interface QueryPlace {
@@ -72,49 +76,94 @@ export interface QueryPlace {
   readonly isPlain?: boolean;
 }
 
-/** The rows of one statement, with the tags of GROUP BY as columns. */
+/**
+ * The rows of a query. The tags of GROUP BY are columns, and so is the measurement if the query can
+ * return several.
+ */
 export async function exportQuery(
-  { link, database, query: q, format, isPlain = false }: QueryPlace,
+  { link, database: db, query: q, format, isPlain = false }: QueryPlace,
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
-  checkReads(q);
-  const types = new Map<string, ReadonlyMap<string, FieldKind>>();
+  const sources = readingStatements(q).flatMap(sourcesOf);
+  const hasNames = sources.length > 1 || sources.some(({ name }) => name === undefined);
+  const database = sources.find((source) => source.database !== "")?.database ?? db;
+  const types = new Map<string, ReadonlyMap<string, readonly FieldKind[]>>();
+  const flags = new Set<string>();
   let header: string | undefined;
-  for await (const text of link.lines("/query", { query: { db: database, q } })) {
+  for await (const text of link.lines("/query", { query: { db, q } })) {
     for (const table of tablesIn(text, link)) {
       const { name: measurement = "", tags = {}, columns, values = [] } = table;
       if (!types.has(measurement) && database !== undefined && measurement !== "") {
-        types.set(measurement, await fieldTypes(link, { database, measurement }));
+        types.set(measurement, await allFieldTypes(link, { database, measurement }));
       }
-      const names = [columns[0] ?? "", ...Object.keys(tags), ...columns.slice(1)];
-      const isFloat = names.map((name) => types.get(measurement)?.get(name) === "float");
+      const labels = Object.entries(hasNames ? { [MEASUREMENT]: measurement, ...tags } : tags);
+      const names = [columns[0] ?? "", ...labels.map(([name]) => name), ...columns.slice(1)];
+      const kinds = names.map((name) => types.get(measurement)?.get(name) ?? []);
+      const isFloat = kinds.map((all) => all.includes("float"));
+      const style = { isFloat, isPlain, hasTime: names[0] === "time" };
+      if (style.hasTime) noteKinds({ measurement, names, kinds }, flags, tally);
       const own = names.map((name) => textCell(name, isPlain)).join(",");
       if (format === "csv" && header !== own) {
         if (header !== undefined) throw severalTables(header, own);
         await write(`${(header = own)}\n`);
       }
+      // Without the tag it is an empty text.
+      const ofLabels = labels.map(([, value]) => (value === "" ? null : value));
       for (const [first, ...others] of values) {
-        // Without the tag it is an empty text.
-        const ofTags = Object.values(tags).map((value) => (value === "" ? null : value));
-        const row = [first, ...ofTags, ...others];
-        const style = { isFloat, isPlain, hasTime: names[0] === "time" };
+        const row = [first, ...ofLabels, ...others];
         await write(format === "csv" ? csvRow(row, style) : jsonRow(row, names, isFloat));
         tally.wrote(1);
       }
     }
   }
+  if (flags.size === 0) return;
+  tally.note(`To import the rows with the same types, use --types '${[...flags].join(",")}'`);
 }
 
-function checkReads(query: string): void {
-  let change: Statement | undefined;
+interface TableKinds {
+  readonly measurement: string;
+  readonly names: readonly string[];
+  /** By column: the types of the field with its name. */
+  readonly kinds: readonly (readonly FieldKind[])[];
+}
+
+/** Adds the types that cells do not show to `flags`: they look like tags or integers. */
+function noteKinds(table: TableKinds, flags: Set<string>, tally: TransferTally): void {
+  for (const [at, kinds] of table.kinds.entries()) {
+    const [name = "", kind] = [table.names[at], firstKind(kinds)];
+    if (kind === "unsigned") flags.add(`${name}=unsigned`);
+    if (kind === "string") flags.add(`${name}=text`);
+    if (kinds.length < 2) continue;
+    const what = `${table.measurement}.${name} has the types ${kinds.join(" and ")}`;
+    tally.note(`${what}: a query returns one and may leave out the others; export influx has all`);
+  }
+}
+
+/** The measurements that a statement reads; `name` undefined: any number of them. */
+function sourcesOf(statement: Statement): { database: string; name: string | undefined }[] {
+  const isByMeasurement = ["select", "show field keys", "show tag keys", "show tag values"];
+  if (!isByMeasurement.includes(statement.kind) || !("sources" in statement)) return [];
+  const sources: readonly Source[] = statement.sources;
+  if (sources.length === 0) return [{ database: "", name: undefined }];
+  return sources.flatMap((source) => {
+    if (source.kind === "subquery") return sourcesOf(source.statement);
+    // A join or a merge is one table.
+    if (source.kind !== "measurement") return [{ database: "", name: "" }];
+    return [{ database: source.database, name: source.regex ? undefined : source.name }];
+  });
+}
+
+function readingStatements(query: string): readonly Statement[] {
+  let statements: readonly Statement[];
   try {
-    change = parseQuery(query).find(changesSomething);
+    statements = parseQuery(query);
   } catch (cause) {
     if (!(cause instanceof ParseError)) throw cause;
     throw new CronosError("INVALID_ARGUMENT", `--query: ${cause.message}`, { cause });
   }
-  if (change === undefined) return;
+  const change = statements.find(changesSomething);
+  if (change === undefined) return statements;
   const state = "an export only reads, with SELECT or SHOW";
   throw new CronosError("INVALID_ARGUMENT", `--query has ${printStatement(change)}: ${state}`);
 }

@@ -2,8 +2,9 @@
 import { copyInflux } from "./copy-influx.ts";
 import { copyUsers } from "./copy-users.ts";
 import { LineFile } from "./line-file.ts";
+import { repeatableInput } from "./repeatable-input.ts";
 import { ServerLink } from "./server-link.ts";
-import { sourceBytes } from "./source-bytes.ts";
+import { reportSetTypes } from "./set-type-losses.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -23,6 +24,7 @@ export async function importInflux(
   if (/^https?:\/\//.test(source)) {
     const from = new ServerLink({ server: source });
     const databases = await copyInflux({ from, to, database, isDryRun }, tally);
+    await reportSetTypes(from, database, tally);
     const isWholeServer = database === undefined;
     return copyUsers({ from, to, databases, isWholeServer, isDryRun }, tally);
   }
@@ -32,5 +34,10 @@ export async function importInflux(
     ...(policy === undefined ? {} : { policy }),
     ...(precision === undefined ? {} : { precision }),
   };
-  await new LineFile(to, target, tally).write(sourceBytes(source, tally.read));
+  const input = await repeatableInput(source, tally.read);
+  try {
+    await new LineFile(to, target, tally).write(() => input.read());
+  } finally {
+    input.close();
+  }
 }

@@ -23,7 +23,8 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     return tally.summary();
   };
   const csv = { bucket: "a", id: "id", types: "zip=text" };
-  const summary = "Columns: id text, zip text\nEncoding: utf-8\n1 documents written\n";
+  const summary =
+    "Columns: id text, zip text\nDelimiter: semicolon\nEncoding: utf-8\n1 document written\n";
   assert.equal(await run("csv", "id;zip\nx;12345\n", csv), summary);
   assert.equal(await ask("buckets/a/documents"), '200 {"documents":[{"_id":"x","zip":"12345"}]}');
   assert.equal(await run("csv", "ID;Zip\ny;12345\n", csv), summary.replace("zip", "Zip"));
@@ -35,6 +36,10 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     found,
     /^2 documents written, 2 refused\nLine 3: .*line 3, column 10.*\nLine 4: It must/,
   );
+  const precise = '{"_id":1,"c":[{"$date":"2024-01-31T10:00:00.123456Z"}]}';
+  assert.match(await run("ndjson", precise, { bucket: "c" }), /^1 value, .*456Z: truncated to mil/);
+  const exact = precise.replace("456", "000");
+  assert.equal(await run("ndjson", exact, { bucket: "d" }), "1 document written\n");
   const wrong: readonly (readonly [RowsGiven, RegExp])[] = [
     [{}, /Say --bucket name, or --series/],
     [{ series: "db" }, /Invalid --series db: expected database.measurement/],
@@ -58,6 +63,6 @@ test("importRows() creates a namespace that is missing", async (t) => {
   const source = { file: join(folder, "a.csv"), given: { server, bucket: "a", namespace: "new" } };
   writeFileSync(source.file, "id,n\n1,2\n");
   const run = () => summaryOf((tally) => importRows("csv", source, tally));
-  assert.match(await run(), /\n1 items written\n$/);
+  assert.match(await run(), /\n1 item written\n$/);
   assert.match(await run(), /\n0 items written, 1 skipped \(already there\)\n$/);
 });

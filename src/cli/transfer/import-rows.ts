@@ -5,6 +5,7 @@ import { Zone } from "../shell/zone.ts";
 import { offsetMs } from "./cell-dates.ts";
 import type { DayOrder, WallClock } from "./cell-dates.ts";
 import { Conversions } from "./conversions.ts";
+import { counted } from "./counted.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { csvSource } from "./csv-source.ts";
@@ -21,6 +22,7 @@ import type { RowSource, SourceRow } from "./source-rows.ts";
 import { sourceText } from "./source-text.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+import { incompleteNote, WriteRules } from "./write-rules.ts";
 
 export interface RowsGiven extends TransferGiven {
   readonly bucket?: string;
@@ -110,8 +112,12 @@ async function importPoints(job: RowsImport, place: MeasurementPlace): Promise<v
   tally.note(`Time: ${clock === undefined ? day : `${day} and ${clock}`}; columns: ${shown}`);
   if (doubt !== undefined) tally.note(doubt);
   noteColumns(source, [day], tally);
-  const merged = await checkOverwrites(series, layout);
-  const sink = new SeriesSink(series, layout, conversions.count);
+  const planned = new WriteRules(link);
+  await planned.create(place.database);
+  const rules = await planned.of({ database: place.database }, place.measurement);
+  if (!planned.isComplete) tally.note(incompleteNote);
+  const merged = await checkOverwrites(series, layout, rules);
+  const sink = new SeriesSink({ ...series, layout, rules }, conversions.count);
   await sink.begin();
   await readRows(job, source, (row) => sink.add(row));
   await sink.end();
@@ -123,9 +129,9 @@ async function sourceOf(
   { format, given, types, zone, tally, text }: RowsImport,
   stored?: ReadonlyMap<string, FieldType>,
 ): Promise<RowSource> {
-  if (format === "ndjson") return ndjsonSource(text);
+  if (format === "ndjson") return ndjsonSource(text, { isSeries: stored !== undefined });
   const known = Array.from(stored ?? [], ([name, type]) => {
-    return [name, type === "string" ? "text" : type === "unsigned" ? "integer" : type] as const;
+    return [name, type === "string" ? "text" : type] as const;
   });
   return csvSource(text, {
     types,
@@ -151,6 +157,7 @@ function noteColumns(source: RowSource, times: readonly string[], tally: Transfe
     if (reason !== undefined && !times.includes(name)) tally.note(`${name} stays text: ${reason}`);
   }
   for (const hint of source.hints) tally.note(hint);
+  if (source.guessedDelimiter !== undefined) tally.note(`Delimiter: ${source.guessedDelimiter}`);
 }
 
 async function readRows(
@@ -166,10 +173,10 @@ async function readRows(
       else await add(row);
     }
   }
-  if (empty > 0) tally.note(`${empty} rows without a value are left out`);
+  if (empty > 0) tally.note(`Left out: ${counted(empty, "rows")} without a value`);
 }
 
-/** If it exists, that is an error. The first documents tell all others. */
+/** If it exists, that is an error. The first documents report any other. */
 async function createNamespace(given: RowsGiven): Promise<void> {
   if (given.namespace === undefined) return;
   const body = JSON.stringify({ command: ["NAMESPACE", "CREATE", given.namespace] });

@@ -19,5 +19,5 @@ test("insertBatch() copies valid documents without the right to bypass a validat
   const summary = await summaryOf(async (tally) => {
     assert.deepEqual(await send(db as Db, tally), [batch[0]]);
   });
-  assert.match(summary, /^1 items written, 1 refused\nDocument "x" of d.c: Document failed valid/);
+  assert.match(summary, /^1 item written, 1 refused\nDocument "x" of d.c: Document failed valid/);
 });

@@ -1,10 +1,13 @@
-/** Finds what parsing a JSON text would lose: digits of numbers, and members with the same name. */
+/** Finds what parsing JSON would lose: digits of numbers and dates, and repeated members. */
 import { CronosError } from "../../base/errors.ts";
-import { fitsDecimal, fitsFloat, isInt64 } from "./cell-numbers.ts";
+import { fitsDecimal, fitsFloat, isInt64, isUnsignedOnly } from "./cell-numbers.ts";
 import { shownCell } from "./conversions.ts";
 
 /** Only such numbers can exceed a float. The pattern also matches within strings. */
 const longNumber = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
+/** A date with digits beyond milliseconds. Within a string its quotes would be escaped. */
+const preciseDate =
+  /\{\s*"?\$date"?\s*:\s*"([\d:T-]{19}\.\d{3}0{0,5}[1-9]\d{0,5}[Z\d:+-]{1,6})"\s*\}/g;
 const NUMBER_CHARACTERS_MAX = 400;
 
 interface Token {
@@ -34,13 +37,18 @@ function isInexact(token: string): boolean {
 
 /**
  * Valid JSON with decimals in the place of numbers that a float would round. `onDecimal` receives
- * each of them. Throws if a decimal cannot hold one either.
+ * each of them. Throws if a decimal cannot hold one either. With `hasUnsigned`, all integers that
+ * need an unsigned field become decimals.
  */
-export function withExactNumbers(json: string, onDecimal: (digits: string) => void): string {
+export function withExactNumbers(
+  json: string,
+  onDecimal: (digits: string) => void,
+  hasUnsigned = false,
+): string {
   if (!longNumber.test(json)) return json;
   let [result, copied] = ["", 0];
   for (const { text, at } of tokensOf(json)) {
-    if (!isInexact(text)) continue;
+    if (!isInexact(text) && !(hasUnsigned && isUnsignedOnly(text))) continue;
     if (text.length > NUMBER_CHARACTERS_MAX || !fitsDecimal(text)) {
       const reason = `the number ${shownCell(text)} exceeds a decimal of 34 digits: quote it`;
       throw new CronosError("INVALID_ARGUMENT", reason);
@@ -50,6 +58,16 @@ export function withExactNumbers(json: string, onDecimal: (digits: string) => vo
     copied = at + text.length;
   }
   return result + json.slice(copied);
+}
+
+/** The dates of valid JSON that are more precise than a millisecond. */
+export function preciseDates(json: string): string[] {
+  return Array.from(json.matchAll(preciseDate), ([, date = ""]) => date);
+}
+
+/** Valid JSON with strings in the place of those dates. */
+export function withPreciseDatesAsText(json: string): string {
+  return json.replaceAll(preciseDate, '"$1"');
 }
 
 /** A name that occurs twice in one object of valid JSON. Only its last value would be kept. */
@@ -74,5 +92,5 @@ export function isExactJson(json: string): boolean {
   for (const { text } of tokensOf(json)) {
     if (isInexact(text) || /^-?\d+\.\d+0$/.test(text)) return false;
   }
-  return repeatedName(json) === undefined;
+  return repeatedName(json) === undefined && preciseDates(json).length === 0;
 }

@@ -24,18 +24,19 @@ m,h=1 f=3 3
 m,h=1
 `;
 
-test("LineFile writes exports of InfluxDB to where their lines belong", async () => {
+test("LineFile writes exports of InfluxDB to where their lines belong", async (t) => {
   const { server, post } = await influxServer();
+  t.after(() => server.close());
   const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
   const write = async (text: string, target: LineFileTarget): Promise<string> => {
     const tally = new TransferTally("points", { write: undefined, now: () => 0 });
     async function* parts(): AsyncGenerator<Buffer> {
       for (const part of text.split(/(?<=,)/)) yield Buffer.from(part);
     }
-    await new LineFile(link, target, tally).write(parts());
+    await new LineFile(link, target, tally).write(parts);
     return tally.summary({ isDryRun: target.isDryRun });
   };
-  assert.match(await write(exported, { isDryRun: true }), /^4 points would be written\n$/);
+  assert.match(await write(exported, { isDryRun: true }), /^3 points would be written, 1 refused/);
   for (const _ of [1, 2]) {
     const found = await write(exported, { isDryRun: false });
     assert.match(
@@ -53,6 +54,7 @@ test("LineFile writes exports of InfluxDB to where their lines belong", async ()
   assert.equal(await write("\nm f=1 1\r\nm f=2 2", plain), "2 points written\n");
   await assert.rejects(write("m f=1 1", { isDryRun: false }), /names no database: say --db/);
   const wrong = write("# DDL\nCREATE NOTHING\n", { isDryRun: false });
-  await assert.rejects(wrong, /Line 2: .* answers error parsing query/);
-  await server.close();
+  await assert.rejects(wrong, /Line 2: error parsing query/);
+  const refused = write('# DDL\nCREATE RETENTION POLICY p ON no DURATION 1d REPLICATION 1', plain);
+  await assert.rejects(refused, /Line 2: .* answers database not found/);
 });

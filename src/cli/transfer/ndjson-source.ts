@@ -1,23 +1,30 @@
 /** A document for each line of JSON. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
+import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
+import { Decimal128 } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { isUnsignedOnly } from "./cell-numbers.ts";
 import { shownCell } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
-import { repeatedName, withExactNumbers } from "./json-losses.ts";
+import { preciseDates, repeatedName, withExactNumbers, withPreciseDatesAsText } from "./json-losses.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
 /** A document has at most 16 MB in BSON; as text it may take twice as much. */
 const LINE_CHARACTERS_MAX = 32 * 1024 * 1024;
 
 /** Each call of `text` reads the input from its beginning. */
-export function ndjsonSource(text: () => AsyncIterable<string>): RowSource {
+export function ndjsonSource(
+  text: () => AsyncIterable<string>,
+  { isSeries = false }: { readonly isSeries?: boolean } = {},
+): RowSource {
   return {
     columns: new Map(),
     hints: [],
     async *read(count) {
       let line = 0;
       for await (const lines of linesOf(text())) {
-        yield lines.flatMap((json) => rowOf(json.trim(), ++line, count) ?? []);
+        yield lines.flatMap((json) => rowOf(json.trim(), ++line, { count, isSeries }) ?? []);
       }
     },
   };
@@ -26,7 +33,7 @@ export function ndjsonSource(text: () => AsyncIterable<string>): RowSource {
 function rowOf(
   json: string,
   line: number,
-  count: CountConversion,
+  { count, isSeries }: { readonly count: CountConversion; readonly isSeries: boolean },
 ): SourceRow | RefusedRow | undefined {
   if (json === "") return undefined;
   if (line === 1 && json.startsWith("[")) {
@@ -37,11 +44,24 @@ function rowOf(
     const document = parseExtendedDocument(json, { what: "It", line });
     const twice = repeatedName(json);
     if (twice !== undefined) return { line, reason: `it has two fields ${shownCell(twice)}` };
+    if (isSeries) return { line, document: pointValues(json, document) };
+    for (const date of preciseDates(json)) count("", "truncated", date);
     const exact = withExactNumbers(json, (digits) => count("", "asDecimal", digits));
     return { line, document: exact === json ? document : parseExtendedDocument(exact) };
   } catch (error) {
     return { line, reason: toCronosError(error).message };
   }
+}
+
+/** Points hold more than documents: nanoseconds, and unsigned integers. */
+function pointValues(json: string, parsed: BsonDocument): BsonDocument {
+  const exact = withExactNumbers(withPreciseDatesAsText(json), () => {}, true);
+  if (exact === json) return parsed;
+  const members = Array.from(parseExtendedDocument(exact), ([name, value]) => {
+    const digits = value instanceof Decimal128 ? printDecimal(value) : "";
+    return [name, isUnsignedOnly(digits) ? BigInt(digits) : value] as const;
+  });
+  return new Map(members);
 }
 
 async function* linesOf(text: AsyncIterable<string>): AsyncGenerator<string[], void, undefined> {

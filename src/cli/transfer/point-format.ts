@@ -10,8 +10,12 @@ import type { CountConversion } from "./conversions.ts";
 import { escapedKey, quotedField } from "./line-protocol.ts";
 import { isWhole, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
+import type { FieldKind } from "./series-schema.ts";
 
-export type FieldType = "tag" | "float" | "integer" | "unsigned" | "string" | "boolean";
+export type FieldType = "tag" | FieldKind;
+
+const INT64_MAX = 2n ** 63n - 1n;
+const numberTypes: readonly string[] = ["float", "integer", "unsigned"];
 
 export interface PointLayout {
   readonly times: TimeColumns;
@@ -19,20 +23,27 @@ export interface PointLayout {
 }
 
 export interface Point {
-  /** As in line protocol, sorted. */
-  readonly tags: string;
-  /** Names, and values as in line protocol. */
-  readonly fields: readonly (readonly [string, string])[];
+  readonly tags: readonly (readonly [string, string])[];
+  readonly fields: readonly RowField[];
   readonly time: bigint;
+  /** As in line protocol, without the measurement. */
+  readonly text: string;
+}
+
+export interface RowField {
+  readonly name: string;
+  readonly kind: FieldKind;
+  readonly value: number | bigint | string | boolean;
 }
 
 /** The type of a column with this value besides those that gave `known`. Text becomes a tag. */
 export function widenedType(known: FieldType | undefined, value: BsonValue): FieldType {
-  const number = isWhole(value) ? "integer" : "float";
+  const whole = typeof value === "bigint" && value > INT64_MAX ? "unsigned" : "integer";
+  const number = isWhole(value) ? whole : "float";
   const own = typeof value === "boolean" ? "boolean" : isNumeric(value) ? number : "tag";
   if (known === undefined || known === own) return own;
-  const areNumbers = [known, own].every((type) => type === "integer" || type === "float");
-  return areNumbers ? "float" : "string";
+  if (![known, own].every((type) => numberTypes.includes(type))) return "string";
+  return known === "float" || own === "float" ? "float" : "unsigned";
 }
 
 /** Throws why the row cannot be a point. */
@@ -40,20 +51,32 @@ export function pointOf(row: BsonDocument, layout: PointLayout, count: CountConv
   const { times, types } = layout;
   const time = timeOfRow(row, times, count);
   const tags: [string, string][] = [];
-  const fields: [string, string][] = [];
+  const fields: RowField[] = [];
+  const pairs: string[] = [];
   for (const [name, value] of row) {
     if (name === times.time || name === times.clock || value === null) continue;
     if (name === "time" || name === "") throw refusal(`a tag or field cannot be named "${name}"`);
     const type = types.get(name) ?? "tag";
     if (type === "tag") tags.push([name, plainText(value)]);
-    else fields.push([escapedKey(name), fieldText(name, value, type)]);
+    else {
+      const text = fieldText(name, value, type);
+      pairs.push(`${escapedKey(name)}=${text}`);
+      const stored = type === "string" ? plainText(value) : valueIn(text);
+      fields.push({ name, kind: type, value: stored });
+    }
     if (type === "float" && typeof value !== "number" && !fitsFloat(plainText(value))) {
       count(name, "rounded", plainText(value));
     }
     if (type === "string" && typeof value !== "string") count(name, "asText", plainText(value));
   }
   if (fields.length === 0) throw refusal("it has no field besides time and tags");
-  return { tags: tagsText(tags), fields, time };
+  return { tags, fields, time, text: `${tagsText(tags)} ${pairs.join(",")} ${time}` };
+}
+
+/** Of a number or boolean in line protocol. */
+function valueIn(text: string): number | bigint | boolean {
+  if (text === "true" || text === "false") return text === "true";
+  return /[iu]$/.test(text) ? BigInt(text.slice(0, -1)) : Number(text);
 }
 
 export function tagsText(tags: readonly (readonly [string, string])[]): string {
@@ -64,7 +87,7 @@ export function tagsText(tags: readonly (readonly [string, string])[]): string {
 export function fieldText(name: string, value: BsonValue, type: FieldType): string {
   if (type === "string") return quotedField(plainText(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
-  if (type === "integer" && isWhole(value)) return `${String(value)}i`;
+  if (type === "integer" && widenedType(undefined, value) === type) return `${String(value)}i`;
   if (type === "unsigned" && isWhole(value) && Number(value) >= 0) return `${String(value)}u`;
   if (type === "float" && isNumeric(value)) {
     const number = value instanceof Decimal128 ? decimalToDouble(value) : Number(plainText(value));

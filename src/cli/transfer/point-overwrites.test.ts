@@ -14,5 +14,6 @@ test("PointOverwrites finds a row that is replaced much later", () => {
   const lost: number[] = [];
   const found = overwrites.find((line, by) => lost.push(line, by));
   overwrites.close();
-  assert.deepEqual([found, lost], [{ lost: 1, merged: 2, replaced: 1, tags: [] }, [1, 25_001]]);
+  assert.deepEqual(found, { lost: 1, merged: 2, repeated: 1, replaced: 1, tags: [] });
+  assert.deepEqual(lost, [1, 25_001]);
 });

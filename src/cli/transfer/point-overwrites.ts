@@ -2,22 +2,40 @@
  * Finds the rows of an import that share their time and tags, and so become one point. The points
  * are sorted on disk, so the input may have any size and order.
  */
-import type { Point } from "./point-format.ts";
+import { counted } from "./counted.ts";
 import { sortable, SortedLines } from "./sorted-lines.ts";
+import type { TransferTally } from "./transfer-tally.ts";
 
 /** The line number of a point that the server has already. */
 export const STORED = 0;
 const SAMPLE_ROWS_MAX = 2000;
 const SAMPLE_CHARACTERS_MAX = 1024 * 1024;
 const DISTINCT_MAX = 10_000;
+const LOST_SHOWN_MAX = 10;
 
-type Fields = Point["fields"];
+type Fields = readonly (readonly [name: string, value: string])[];
+
+export interface ComparedPoint {
+  /** Identifies its series. */
+  readonly tags: string;
+  readonly time: bigint;
+  readonly fields: Fields;
+}
+
+interface Row {
+  readonly line: number;
+  /** Its fields that no later row has. */
+  own: number;
+  isLost: boolean;
+}
 
 export interface Overwrites {
   /** Rows that lose a value to a later row. */
   readonly lost: number;
   /** Rows that are part of an earlier row's point. */
   readonly merged: number;
+  /** Rows whose values are all repeated by later rows. */
+  readonly repeated: number;
   /** Points of the server in which a value changes. */
   readonly replaced: number;
   /** Fields that would keep such rows apart as tags, if they look like identifiers. */
@@ -33,7 +51,7 @@ export class PointOverwrites {
     this.#distinct = new Map(candidates.map((name) => [name, new Set()]));
   }
 
-  add({ tags, time, fields }: Point, line: number): void {
+  add({ tags, time, fields }: ComparedPoint, line: number): void {
     const key = JSON.stringify(`${tags} ${time}`);
     this.#lines.add([key, sortable(line), JSON.stringify(fields)].join("\t"));
     for (const [name, value] of line === STORED ? [] : fields) {
@@ -44,29 +62,60 @@ export class PointOverwrites {
 
   /** `onLost` receives the line of each row that loses a value, and the line that replaces it. */
   find(onLost: (line: number, by: number) => void): Overwrites {
-    const found = { lost: 0, merged: 0, replaced: 0 };
+    const found = { lost: 0, merged: 0, repeated: 0, replaced: 0 };
     const sample = new Map<string, Fields[]>();
     let [rows, characters] = [0, 0];
-    let latest = new Map<string, { value: string; row: { line: number; isLost: boolean } }>();
+    let latest = new Map<string, { readonly value: string; readonly row: Row }>();
+    let stored: Fields = [];
+    const endPoint = (): void => {
+      const isKept = stored.every(([name, value]) => (latest.get(name)?.value ?? value) === value);
+      if (!isKept) found.replaced++;
+      [latest, stored] = [new Map(), []];
+    };
     for (const { key, place, line, json, previous } of this.#shared()) {
-      if (place === 0) latest = new Map();
+      if (place === 0) endPoint();
       const fields = JSON.parse(json) as Fields;
-      const row = { line, isLost: false };
-      if (place > 0 && previous !== STORED) found.merged++;
+      if (line === STORED) {
+        stored = fields;
+        continue;
+      }
+      const row = { line, own: fields.length, isLost: false };
+      if (previous !== STORED) found.merged++;
       for (const [name, value] of fields) {
         const before = latest.get(name);
         latest.set(name, { value, row });
-        if (before === undefined || before.value === value || before.row.isLost) continue;
-        before.row.isLost = true;
-        found[before.row.line === STORED ? "replaced" : "lost"]++;
-        if (before.row.line !== STORED) onLost(before.row.line, line);
+        if (before === undefined || before.row.isLost) continue;
+        if (before.value !== value) {
+          before.row.isLost = true;
+          found.lost++;
+          onLost(before.row.line, line);
+        } else if (--before.row.own === 0) found.repeated++;
       }
       const hasRoom = rows < SAMPLE_ROWS_MAX && characters < SAMPLE_CHARACTERS_MAX;
-      if (line === STORED || !hasRoom) continue;
+      if (!hasRoom) continue;
       sample.set(key, [...(sample.get(key) ?? []), fields]);
       [rows, characters] = [rows + 1, characters + json.length];
     }
+    endPoint();
     return { ...found, tags: found.lost === 0 ? [] : this.#separating([...sample.values()]) };
+  }
+
+  /** Like find(); `report` counts the rows that lose a value as refused, with this advice. */
+  examine(advice: string): Overwrites & { report(tally: TransferTally): void } {
+    const shown: (readonly [number, number])[] = [];
+    const found = this.find((line, by) => {
+      if (shown.length < LOST_SHOWN_MAX) shown.push([line, by]);
+    });
+    const report = (tally: TransferTally): void => {
+      for (const [line, by] of shown) {
+        tally.refuse(`Line ${line}`, `line ${by} replaces it: same time and tags; ${advice}`);
+      }
+      tally.refuseMany(found.lost - shown.length);
+      if (found.replaced === 0) return;
+      const verb = found.replaced === 1 ? "gets" : "get";
+      tally.note(`${counted(found.replaced, "existing points")} ${verb} different values`);
+    };
+    return { ...found, report };
   }
 
   close(): void {

@@ -1,8 +1,8 @@
-/** Finds the columns with the times of points, and reads them. The first rows tell how. */
+/** Finds the columns with the times of points, and reads them. The first rows decide how. */
 import { CronosError } from "../../base/errors.ts";
+import { printDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
-import { numberIn } from "../../bson/json-parser.ts";
-import { BsonDate } from "../../bson/types.ts";
+import { BsonDate, Decimal128, Double } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { dateInDigits, ExactDate, inZone, readDate, timeOfDayIn } from "./cell-dates.ts";
 import type { CellDate, DateForm, Instant } from "./cell-dates.ts";
@@ -59,7 +59,8 @@ export function timeColumns(
 
 /** Days of spreadsheets are refused one by one. */
 function isSmall(value: BsonValue): boolean {
-  return isWhole(value) && Math.abs(Number(value)) < SECONDS_USUAL_MIN && !isDayNumber(value);
+  const number = Number(numberText(value));
+  return Math.abs(number) < SECONDS_USUAL_MIN && !isDayNumber(number);
 }
 
 function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]): string {
@@ -130,17 +131,31 @@ function clockOf(value: BsonValue): CellDate | undefined {
 
 /** In the unit that gives a date near ours. */
 function unixTime(name: string, given: BsonValue, count: CountConversion): bigint {
-  const value = typeof given === "string" && /^-?\d{1,19}$/.test(given) ? numberIn(given) : given;
-  if (isDayNumber(value)) {
+  const text = numberText(given);
+  if (isDayNumber(Number(text))) {
     const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;
-    throw refusal(`${name} is ${shown(value)}, which is no time: ${how}`);
+    throw refusal(`${name} is ${shown(given)}, which is no time: ${how}`);
   }
-  if (!isWhole(value)) throw refusal(`${name} is ${shown(value)}: expected a date or Unix time`);
-  const whole = BigInt(value as number | bigint);
+  if (text === undefined) throw refusal(`${name} is ${shown(given)}: expected a date or Unix time`);
+  const [whole = "", fraction = ""] = text.split(".");
   const size = Math.abs(Number(whole));
   const [, factor = 1n, unit = "nanoseconds"] = units.find(([max]) => size < max) ?? [];
-  count(name, unit, String(value));
-  return whole * factor;
+  count(name, unit, text);
+  const [scaled, divisor] = [BigInt(whole + fraction) * factor, 10n ** BigInt(fraction.length)];
+  if (scaled % divisor !== 0n) count(name, "belowNanoseconds", text);
+  return scaled / divisor;
+}
+
+/** The digits of a number, with a point if it has a fraction; undefined: it is no number. */
+function numberText(value: BsonValue): string | undefined {
+  const plain = value instanceof Double ? value.value : value;
+  // Such a float has lost digits of the time.
+  if (typeof plain === "number" && Math.abs(plain) > Number.MAX_SAFE_INTEGER) return undefined;
+  if (typeof plain === "object" && !(plain instanceof Decimal128)) return undefined;
+  const text = plain instanceof Decimal128 ? printDecimal(plain) : String(plain);
+  // 1,234 may be a thousand.
+  const pointed = text.replace(/^(-?\d{4,}),/, "$1.");
+  return /^-?\d{1,19}(?:\.\d{1,30})?$/.test(pointed) ? pointed : undefined;
 }
 
 export function isWhole(value: BsonValue): boolean {
@@ -152,7 +167,8 @@ function nanoseconds({ ms, ns }: Instant): bigint {
 }
 
 function shown(value: BsonValue): string {
-  return typeof value === "string" ? value : printExtendedValue(value);
+  const isPlain = typeof value === "string" || typeof value === "bigint";
+  return isPlain ? String(value) : printExtendedValue(value);
 }
 
 function refusal(text: string): CronosError {

@@ -6,6 +6,7 @@ import { exportPoints, exportQuery } from "./export-series.ts";
 import { withOutput } from "./output.ts";
 import { ServerLink } from "./server-link.ts";
 import type { ServerPlace } from "./server-link.ts";
+import { reportSetTypes } from "./set-type-losses.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface ExportGiven extends ServerPlace {
@@ -28,7 +29,8 @@ export async function runExport(
   const link = new ServerLink(given);
   if (format === "influx" && /^https?:\/\//.test(file)) {
     const to = new ServerLink({ server: file });
-    return void (await copyInflux({ from: link, to, database, isDryRun: false }, tally));
+    await copyInflux({ from: link, to, database, isDryRun: false }, tally);
+    return reportSetTypes(link, database, tally);
   }
   await withOutput(file, async (write) => {
     if (format === "influx") return exportPoints({ link, database }, write, tally);

@@ -3,27 +3,27 @@
  * of every other column, and which rows overwrite each other or points of the server.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
 import type { WallClock } from "./cell-dates.ts";
+import { CountedPart } from "./checkpoint.ts";
 import { uncounted } from "./conversions.ts";
+import { counted } from "./counted.ts";
 import type { ColumnType } from "./csv-columns.ts";
-import { escapedKey } from "./line-protocol.ts";
-import { fieldText, pointOf, tagsText, widenedType } from "./point-format.ts";
+import { pointOf, widenedType } from "./point-format.ts";
 import type { FieldType, Point, PointLayout } from "./point-format.ts";
-import { PointOverwrites, STORED } from "./point-overwrites.ts";
-import type { Overwrites } from "./point-overwrites.ts";
-import { tablesIn } from "./query-chunk.ts";
-import { timeColumns } from "./row-times.ts";
-import { ask, quotedName } from "./series-schema.ts";
+import { PointOverwrites } from "./point-overwrites.ts";
+import { isWhole, timeColumns } from "./row-times.ts";
 import type { MeasurementPlace } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
+import { addStored, comparedFields, seriesText, TimeSpan } from "./stored-points.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+import type { MeasurementRules } from "./write-rules.ts";
 
+/** The part of the checkpoint that counts the rows with any value. */
+export const ROWS_PART = "rows";
 const SAMPLE_ROWS = 1000;
-/** Stored points are compared if there are at most so many, plus so many for each row. */
-const comparedMax = { points: 100_000, perRow: 4 } as const;
-const LOST_SHOWN_MAX = 10;
+const SECOND_NS = 1_000_000_000n;
 
 export interface SeriesTarget extends MeasurementPlace {
   readonly time?: string | undefined;
@@ -57,11 +57,13 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
   }
   const sample: BsonDocument[] = [];
   const guessed = new Map<string, FieldType>();
+  const negative = new Set<string>();
   for await (const rows of readable(source)) {
     for (const { document } of rows) {
       if (sample.length < SAMPLE_ROWS) sample.push(document);
       for (const [name, value] of document) {
         if (value !== null) guessed.set(name, widenedType(guessed.get(name), value));
+        if (isWhole(value) && Number(value) < 0) negative.add(name);
       }
     }
   }
@@ -75,40 +77,47 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
     const column = source.columns.get(name);
     if (column?.isAmbiguous === true) throw mistake(`Column ${name}: ${column.reason}`);
     const isField = column?.isMeasured === true || target.isAllText === true;
-    types.set(name, fixed.get(name) ?? (isField ? "string" : type));
+    const own = type === "unsigned" && negative.has(name) ? "float" : type;
+    types.set(name, fixed.get(name) ?? (isField ? "string" : own));
   }
   return { times: { ...found, form }, types };
 }
 
 /**
  * Reports the rows that lose values, and returns how many rows add no point of their own. Throws if
- * a field was evidently meant as a tag: its type could not be changed after the import.
+ * a field was evidently meant as a tag: its type could not be changed after the import. The rows
+ * that an interrupted run has stored are not counted.
  */
-export async function checkOverwrites(job: SeriesImport, layout: PointLayout): Promise<number> {
-  const { source, target, tally } = job;
+export async function checkOverwrites(
+  job: SeriesImport,
+  layout: PointLayout,
+  rules: MeasurementRules,
+): Promise<number> {
+  const { link, source, target, tally } = job;
+  const isResumed = tally.checkpoint.markOf(ROWS_PART) !== undefined;
   const candidates = [...layout.types]
     .filter(([name, type]) => type !== "tag" && type !== "float" && !target.types.has(name))
     .map(([name]) => name);
-  const overwrites = new PointOverwrites(candidates.map(escapedKey));
+  const overwrites = new PointOverwrites(isResumed ? [] : candidates);
+  const place = { ...target, policy: rules.policy };
   try {
-    const span = { rows: 0, first: 0n, last: 0n };
+    const [span, part] = [new TimeSpan(), new CountedPart(tally.checkpoint, ROWS_PART)];
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
-        const point = pointIfValid(document, layout);
+        const point = part.skips() ? undefined : pointIfValid(document, layout, rules);
         if (point === undefined) continue;
-        overwrites.add(point, line);
-        if (span.rows === 0 || point.time < span.first) span.first = point.time;
-        if (span.rows++ === 0 || point.time > span.last) span.last = point.time;
+        const { tags, time, fields } = point;
+        overwrites.add({ tags: seriesText(tags), time, fields: comparedFields(fields) }, line);
+        span.add(time);
       }
     }
-    if (target.stored.size > 0 && span.rows > 0) await addStored(job, span, overwrites);
-    const shown: [number, number][] = [];
-    const found = overwrites.find((line, by) => {
-      if (shown.length < LOST_SHOWN_MAX) shown.push([line, by]);
-    });
-    const tags = candidates.filter((name) => found.tags.includes(escapedKey(name)));
-    if (tags.length > 0) throw missingTags(found.lost, tags, layout);
-    report(found, shown, tally);
+    if (rules.isStored && span.rows > 0) await addStored({ link, tally, place, span }, overwrites);
+    const found = overwrites.examine("--types column=tag keeps such points apart");
+    if (found.tags.length > 0) throw missingTags(found.lost, found.tags, layout);
+    const joined = found.merged - found.lost;
+    const what = `${counted(joined, "rows")} ${joined === 1 ? "is" : "are"}`;
+    if (joined > 0) tally.note(`${what} merged with rows of the same time and tags`);
+    found.report(tally);
     return found.merged;
   } finally {
     overwrites.close();
@@ -116,51 +125,21 @@ export async function checkOverwrites(job: SeriesImport, layout: PointLayout): P
 }
 
 /** Invalid rows are reported when the points are written. */
-function pointIfValid(document: BsonDocument, layout: PointLayout): Point | undefined {
+function pointIfValid(
+  document: BsonDocument,
+  layout: PointLayout,
+  rules: MeasurementRules,
+): Point | undefined {
   try {
-    return pointOf(document, layout, uncounted);
+    const point = pointOf(document, layout, uncounted);
+    return rules.refusal(secondOf(point.time), point.fields) === undefined ? point : undefined;
   } catch {
     return undefined;
   }
 }
 
-async function addStored(
-  { link, target, tally }: SeriesImport,
-  { rows, first, last }: { readonly rows: number; readonly first: bigint; readonly last: bigint },
-  overwrites: PointOverwrites,
-): Promise<void> {
-  const { database: db, measurement, stored } = target;
-  const from = `FROM ${quotedName(measurement)} WHERE time >= ${first} AND time <= ${last}`;
-  const [counts] = await ask(link, `SELECT count(*) ${from}`, db);
-  const count = Math.max(0, ...(counts?.values?.[0]?.slice(1) ?? []).map(Number));
-  if (count > comparedMax.points + comparedMax.perRow * rows) {
-    const what = `The measurement has ${count} or more points in this time range`;
-    return tally.note(`${what}; those with the time and tags of a row are replaced`);
-  }
-  const query = { db, q: `SELECT * ${from} GROUP BY *`, chunked: "true", epoch: "ns" };
-  for await (const text of count === 0 ? [] : link.lines("/query", { query })) {
-    for (const { tags = {}, columns, values = [] } of tablesIn(text, link)) {
-      // Rows with such tags are refused, so they replace nothing.
-      if (Object.entries(tags).flat().some((each) => /[\n\r]|\\$/.test(each))) continue;
-      const series = tagsText(Object.entries(tags));
-      for (const [time, ...cells] of values) {
-        const fields = columns.slice(1).flatMap((name, at) => {
-          const [value, type] = [cells[at] as BsonValue, stored.get(name) ?? "float"];
-          return value === null ? [] : [[escapedKey(name), fieldText(name, value, type)] as const];
-        });
-        overwrites.add({ tags: series, fields, time: BigInt(time as number | bigint) }, STORED);
-      }
-    }
-  }
-}
-
-function report(found: Overwrites, shown: readonly [number, number][], tally: TransferTally): void {
-  const how = "same time and tags; --types column=tag keeps such points apart";
-  for (const [line, by] of shown) tally.refuse(`Line ${line}`, `line ${by} replaces it: ${how}`);
-  tally.refuseMany(found.lost - shown.length);
-  const joined = found.merged - found.lost;
-  if (joined > 0) tally.note(`${joined} rows are merged with rows of the same time and tags`);
-  if (found.replaced > 0) tally.note(`${found.replaced} existing points get different values`);
+export function secondOf(time: bigint): number {
+  return Number(time / SECOND_NS) - (time % SECOND_NS < 0n ? 1 : 0);
 }
 
 function missingTags(lost: number, tags: readonly string[], { types }: PointLayout): CronosError {
@@ -168,8 +147,8 @@ function missingTags(lost: number, tags: readonly string[], { types }: PointLayo
   const asFields = tags.map((name) => `${name}=${types.get(name)?.replace("string", "text")}`);
   const quoted = (flag: string): string => (/^[\w=,]+$/.test(flag) ? flag : `'${flag}'`);
   return mistake(
-    `${lost} rows would be overwritten by rows with the same time and tags, so nothing is ` +
-      `written. Use --types ${quoted(asTags)} to keep them apart, or ` +
+    `${counted(lost, "rows")} would be overwritten by rows with the same time and tags, so ` +
+      `nothing is written. Use --types ${quoted(asTags)} to keep them apart, or ` +
       `--types ${quoted(asFields.join(","))} to keep only the last row of each time`,
   );
 }

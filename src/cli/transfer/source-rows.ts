@@ -20,6 +20,8 @@ export interface RowSource {
   readonly columns: ReadonlyMap<string, CsvColumn>;
   /** Lines for the summary about columns that may have been meant as another type. */
   readonly hints: readonly string[];
+  /** The name of the delimiter, if neither a flag nor the file states it. */
+  readonly guessedDelimiter?: string | undefined;
   /** Reads all rows from the beginning, in batches. */
   read(count: CountConversion): AsyncIterable<readonly (SourceRow | RefusedRow)[]>;
 }

@@ -4,6 +4,7 @@
  */
 import { noCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
+import { counted } from "./counted.ts";
 
 const SHOWN_MAX = 10;
 const PROGRESS_MS = 250;
@@ -74,7 +75,8 @@ export class TransferTally {
     const verb = isDryRun ? "would be written" : "written";
     const skipped = this.skipped === 0 ? "" : `, ${this.skipped} skipped (already there)`;
     const refused = this.refused === 0 ? "" : `, ${this.refused} refused`;
-    const lines = [`${this.written} ${this.#what} ${verb}${skipped}${refused}`, ...this.#refusals];
+    const written = counted(this.written, this.#what);
+    const lines = [`${written} ${verb}${skipped}${refused}`, ...this.#refusals];
     const more = this.refused - this.#refusals.length;
     if (more > 0) lines.push(`… and ${more} more`);
     return [...this.#notes, ...lines, ""].join("\n");

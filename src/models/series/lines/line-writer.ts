@@ -339,7 +339,7 @@ export class LineWriter implements NewKeys {
 }
 
 /** A field as it stands in a line: its name raw, its value. */
-interface LineField {
+export interface LineField {
   readonly raw: string;
   readonly type: FieldType;
   readonly value: number | bigint | string | boolean;
@@ -399,7 +399,7 @@ function typeOf(value: LineField["value"]): FieldType {
 }
 
 /** Binary keys and values. */
-function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
+export function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
   const nameAt = ({ start, end }: Span): string => {
     const name = unescapeTag(textAt(bytes, start, end));
     return isEncoded ? decodedName(name) : name;
@@ -408,7 +408,7 @@ function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
 }
 
 /** The fields that a point can have: "time" is left out. */
-function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
+export function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
   const fields: LineField[] = [];
   for (let at = start; at < end; ) {
     const keyEnd = endOfFieldKey(bytes, at, end);
@@ -437,7 +437,11 @@ function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] 
 }
 
 /** The time of a line, or what is wrong with it. */
-function timeOf(source: LineSource, { time }: LineParts, end: number): PointTime | string {
+export function timeOf(
+  source: Pick<LineSource, "bytes" | "now" | "precision">,
+  { time }: LineParts,
+  end: number,
+): PointTime | string {
   if (time.start === time.end) return source.now;
   const { bytes } = source;
   try {

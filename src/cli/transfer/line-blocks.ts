@@ -1,0 +1,127 @@
+/**
+ * Cuts a file of line protocol into blocks of whole lines. Files of `influx_inspect export` also
+ * say where their lines belong:
+ *
+ *   # DDL
+ *   CREATE DATABASE "home" WITH NAME "autogen"
+ *   # DML
+ *   # CONTEXT-DATABASE:home
+ *   # CONTEXT-RETENTION-POLICY:autogen
+ *   climate,room=kitchen temp=21.5 1706695200000000000
+ *
+ * Lines end where the server's parser ends them, so a string may contain line feeds.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { byte, endOfContent, endOfLine, skipWhite } from "../../models/series/lines/line-scan.ts";
+import { plainLines } from "./plain-lines.ts";
+import type { PointTarget } from "./point-sink.ts";
+
+const BLOCK_BYTES = 4 * 1024 * 1024;
+const LINE_BYTES_MAX = 16 * 1024 * 1024;
+const directive = /^# (DDL|DML|CONTEXT-DATABASE:|CONTEXT-RETENTION-POLICY:)\s*(.*)$/;
+
+/** A line that is neither empty nor a comment: its number in the file, and its place in `bytes`. */
+export interface PointLine {
+  readonly line: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface LineBlock {
+  readonly target: PointTarget;
+  readonly bytes: Buffer;
+  /** Not empty. */
+  readonly points: readonly PointLine[];
+}
+
+export interface Definition {
+  readonly statement: string;
+  readonly line: number;
+}
+
+/** Points up to line `skipped` are left out. */
+export async function* lineBlocks(
+  parts: AsyncIterable<Buffer>,
+  target: Partial<PointTarget>,
+  skipped = 0,
+): AsyncGenerator<LineBlock | Definition, void, undefined> {
+  const cutter = new Cutter(target, skipped);
+  let held: Buffer[] = [];
+  let [size, wanted] = [0, BLOCK_BYTES];
+  for await (const part of plainLines(parts)) {
+    held.push(part);
+    size += part.length;
+    if (size < wanted) continue;
+    const rest = yield* cutter.cut(Buffer.concat(held), false);
+    [held, size, wanted] = [[rest], rest.length, rest.length + BLOCK_BYTES];
+  }
+  yield* cutter.cut(Buffer.concat(held), true);
+}
+
+class Cutter {
+  readonly #skipped: number;
+  #target: Partial<PointTarget>;
+  #isDefinitions = false;
+  #line = 1;
+
+  constructor(target: Partial<PointTarget>, skipped: number) {
+    this.#target = target;
+    this.#skipped = skipped;
+  }
+
+  /** Returns the incomplete line at the end. */
+  *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | Definition, Buffer, undefined> {
+    let points: PointLine[] = [];
+    const [quotes, backslashes] = [finder(bytes, byte.quote), finder(bytes, byte.backslash)];
+    const lineFeeds = finder(bytes, byte.newline);
+    let at = 0;
+    while (at < bytes.length) {
+      const feed = lineFeeds(at);
+      const start = skipWhite(bytes, at, feed);
+      const isPoint = !this.#isDefinitions && bytes[start] !== byte.hash;
+      const mayContinue = isPoint && Math.min(quotes(at), backslashes(at)) < feed;
+      const next = mayContinue ? endOfLine(bytes, at, bytes.length) : feed;
+      // The parser looks two bytes ahead of a backslash.
+      if (next + 2 >= bytes.length && !isLast) break;
+      const [line, end] = [this.#line++, endOfContent(bytes, at, next)];
+      for (let inner = feed; inner < next; inner = lineFeeds(inner + 1)) this.#line++;
+      at = next + 1;
+      if (isPoint && start < end && line > this.#skipped) points.push({ line, start, end });
+      if (isPoint || start >= end) continue;
+      const text = bytes.toString("utf8", start, end).trim();
+      if (text.startsWith("#") && !directive.test(text)) continue;
+      if (points.length > 0) yield this.#block(bytes, points);
+      points = [];
+      if (text.startsWith("#")) this.#obey(text);
+      else if (text !== "") yield { statement: text, line };
+    }
+    if (points.length > 0) yield this.#block(bytes, points);
+    if (bytes.length - at <= LINE_BYTES_MAX) return bytes.subarray(at);
+    const text = `Line ${this.#line} has more than ${LINE_BYTES_MAX} bytes, or an unclosed quote`;
+    throw new CronosError("TOO_LARGE", text);
+  }
+
+  #block(bytes: Buffer, points: readonly PointLine[]): LineBlock {
+    const { database } = this.#target;
+    if (database !== undefined) return { target: { ...this.#target, database }, bytes, points };
+    const text = "The file names no database: say --db, as in --db home";
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+
+  #obey(text: string): void {
+    const [, word, name = ""] = directive.exec(text) ?? [];
+    if (word === "CONTEXT-DATABASE:") this.#target = { ...this.#target, database: name };
+    else if (word === "CONTEXT-RETENTION-POLICY:") this.#target = { ...this.#target, policy: name };
+    else this.#isDefinitions = word === "DDL";
+  }
+}
+
+/** For ascending positions: the next place of a byte, or the end. No byte is searched twice. */
+function finder(bytes: Buffer, code: number): (from: number) => number {
+  let found = -1;
+  return (from) => {
+    if (found < from) found = bytes.indexOf(code, from);
+    if (found < 0) found = bytes.length;
+    return found;
+  };
+}

@@ -1,0 +1,106 @@
+/** Reads lines of line protocol with the server's parser, so both reject the same lines. */
+import { isUtf8 } from "node:buffer";
+import { precisionOf, timeOfMs } from "../../models/series/catalog/precision.ts";
+import type { PointTime } from "../../models/series/catalog/precision.ts";
+import { fieldTypeName } from "../../models/series/columns/field-type.ts";
+import { textOf } from "../../models/series/index/series-tags.ts";
+import { foreignByte, withCause } from "../../models/series/lines/line-cause.ts";
+import { byte, endOfFieldKey, endOfFieldValue } from "../../models/series/lines/line-scan.ts";
+import { measurementOf, scanLine, textAt } from "../../models/series/lines/line-scan.ts";
+import type { LineParts, Span } from "../../models/series/lines/line-scan.ts";
+import { timeName, unescapeName } from "../../models/series/lines/line-text.ts";
+import { fieldsOf, tagsOf, timeOf } from "../../models/series/lines/line-writer.ts";
+import type { LineBlock, PointLine } from "./line-blocks.ts";
+import type { FieldKind } from "./series-schema.ts";
+
+/** Lines and reasons in a refusal are cut here. */
+const SHOWN_MAX = 1000;
+const SERIES_CACHED_MAX = 100_000;
+
+export interface LineSeries {
+  readonly measurement: string;
+  readonly tags: readonly (readonly [string, string])[];
+}
+
+export interface PointField {
+  readonly name: string;
+  readonly kind: FieldKind;
+  readonly value: number | bigint | string | boolean;
+}
+
+export interface LinePoint {
+  readonly series: LineSeries;
+  readonly fields: readonly PointField[];
+  readonly time: PointTime;
+  readonly parts: LineParts;
+}
+
+export class LinePoints {
+  readonly #bytes: Buffer;
+  readonly #source: Parameters<typeof timeOf>[0];
+  readonly #isForeign: boolean;
+  readonly #series = new Map<string, LineSeries>();
+
+  /** `nowMs` is the time of lines without a timestamp. */
+  constructor({ bytes, points, target }: LineBlock, nowMs: number) {
+    const precision = precisionOf(target.precision ?? "");
+    this.#bytes = bytes;
+    this.#source = { bytes, precision, now: timeOfMs(nowMs, precision) };
+    this.#isForeign = !isUtf8(bytes.subarray(points[0]?.start, points.at(-1)?.end));
+  }
+
+  /** The point, or why the server cannot parse the line. */
+  read({ line, start, end }: PointLine): LinePoint | string {
+    const bytes = this.#bytes;
+    const foreign = this.#isForeign ? foreignByte(bytes.subarray(start, end), line) : undefined;
+    const parts = foreign ?? scanLine(bytes, start, end);
+    const time = typeof parts === "string" ? parts : timeOf(this.#source, parts, end);
+    if (typeof parts === "string" || typeof time === "string") {
+      const text = bytes.toString("utf8", start, Math.min(end, start + SHOWN_MAX));
+      const reason = foreign ?? withCause(text, String(time).slice(0, SHOWN_MAX));
+      const hasMore = bytes.subarray(start, end).includes(byte.newline);
+      const more = hasMore ? "; the lines that its quotes enclose are refused with it" : "";
+      return `unable to parse '${text}${end > start + SHOWN_MAX ? "…" : ""}': ${reason}${more}`;
+    }
+    const fields = fieldsOf(bytes, parts.fields).map(({ raw, type, value }) => {
+      return { name: textOf(unescapeName(raw)), kind: fieldTypeName(type), value };
+    });
+    return { series: this.#seriesOf(parts), fields, time, parts };
+  }
+
+  /** The line with its timestamp, so that sending it twice stores one point. */
+  stamped({ parts, time }: LinePoint): string {
+    const count = nanosecondsAt(time) / this.#source.precision.ns;
+    return `${this.#bytes.toString("utf8", parts.key.start, parts.fields.end)} ${count}`;
+  }
+
+  /** The values of fields named `time`, which the server leaves out. */
+  timeFields({ start, end }: Span): string[] {
+    const found: string[] = [];
+    for (let at = start; at < end; ) {
+      const keyEnd = endOfFieldKey(this.#bytes, at, end);
+      const valueEnd = endOfFieldValue(this.#bytes, keyEnd + 1, end);
+      if (keyEnd - at === timeName.length && textAt(this.#bytes, at, keyEnd) === timeName) {
+        found.push(this.#bytes.toString("utf8", keyEnd + 1, valueEnd));
+      }
+      at = valueEnd + 1;
+    }
+    return found;
+  }
+
+  #seriesOf(parts: LineParts): LineSeries {
+    const key = textAt(this.#bytes, parts.key.start, parts.key.end);
+    let series = this.#series.get(key);
+    if (series !== undefined) return series;
+    const tags = tagsOf(this.#bytes, parts).map(([name, value]) => {
+      return [textOf(name), textOf(value)] as const;
+    });
+    series = { measurement: textOf(measurementOf(this.#bytes, parts)), tags };
+    if (this.#series.size < SERIES_CACHED_MAX) this.#series.set(key, series);
+    return series;
+  }
+}
+
+export function nanosecondsAt({ seconds, nanos }: PointTime): bigint {
+  return BigInt(seconds) * 1_000_000_000n + BigInt(nanos);
+}

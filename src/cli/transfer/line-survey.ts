@@ -1,0 +1,269 @@
+/**
+ * Examines a file of line protocol before any of it is written: the lines that the server will
+ * refuse, the values that it will change, and the points that overwrite others.
+ *
+ * Finding overwrites needs a sort on disk, and so a second pass. It is made only for measurements
+ * that have stored points in the file's time range, or in which a value falls between two earlier
+ * ones of its series and field.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { ParseError } from "../../influxql/parse-error.ts";
+import { parseQuery } from "../../influxql/parse.ts";
+import { Conversions } from "./conversions.ts";
+import { counted } from "./counted.ts";
+import type { Definition, LineBlock } from "./line-blocks.ts";
+import { LinePoints, nanosecondsAt } from "./line-points.ts";
+import type { LinePoint, LineSeries } from "./line-points.ts";
+import { PointOverwrites } from "./point-overwrites.ts";
+import type { PointTarget } from "./point-sink.ts";
+import type { MeasurementPlace } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import { addStored, comparedFields, seriesText, TimeSpan } from "./stored-points.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+import { incompleteNote, WriteRules } from "./write-rules.ts";
+import type { MeasurementRules } from "./write-rules.ts";
+
+/** Fields of series whose times are remembered. Measurements with more are sorted. */
+const SPANS_MAX = 500_000;
+
+/** The digits that timestamps since 1973 have in each unit. As nanoseconds they are in 1970. */
+const units = [
+  { name: "seconds", flag: "s", digits: [9, 10, 11] },
+  { name: "milliseconds", flag: "ms", digits: [12, 13, 14] },
+  { name: "microseconds", flag: "u", digits: [15, 16] },
+];
+type Unit = (typeof units)[number];
+const unitByDigits = new Map(units.flatMap((unit) => unit.digits.map((count) => [count, unit])));
+
+export interface SurveyJob {
+  readonly link: ServerLink;
+  readonly tally: TransferTally;
+  /** Reads the file from its beginning. */
+  readonly blocks: () => AsyncIterable<LineBlock | Definition>;
+  /** The time of lines without a timestamp. */
+  readonly nowMs: number;
+  readonly isDryRun: boolean;
+}
+
+interface Measured {
+  readonly place: MeasurementPlace;
+  /** Distinguishes its series from those of other measurements. */
+  readonly prefix: string;
+  readonly rules: MeasurementRules;
+  readonly span: TimeSpan;
+  /** By series and field; undefined: the measurement must be sorted. */
+  spans: Map<string, Map<string, TimeSpan>> | undefined;
+}
+
+interface Surveyed {
+  readonly measured: Measured;
+  readonly key: string;
+}
+
+export class LineSurvey {
+  /** Lines that the server will accept, and those of them that later lines replace. */
+  readonly lines = { accepted: 0, replaced: 0 };
+  /** Lines without a timestamp. */
+  untimed = 0;
+  /** Whether the file can be sent as it is: all lines are valid, new enough and timestamped. */
+  isPlain = true;
+  readonly #job: SurveyJob;
+  readonly #rules: WriteRules;
+  readonly #conversions = new Conversions();
+  readonly #measurements = new Map<string, Measured>();
+  readonly #early = new Map<Unit, number>();
+  #spanCount = 0;
+
+  constructor(job: SurveyJob) {
+    this.#job = job;
+    this.#rules = new WriteRules(job.link);
+  }
+
+  /** `created` is the database of --db. A dry run also reports the refusals that it predicts. */
+  async run(created: string | undefined): Promise<void> {
+    const { tally, blocks } = this.#job;
+    if (created !== undefined) await this.#rules.create(created);
+    for await (const block of blocks()) {
+      await ("statement" in block ? this.#define(block) : this.#examine(block));
+    }
+    if (!this.#rules.isComplete) tally.note(incompleteNote);
+    for (const note of [...this.#timeNotes(), ...this.#conversions.notes()]) tally.note(note);
+    await this.#findOverwrites();
+  }
+
+  /** Whether the point is older than its retention policy keeps. */
+  isExpired(target: PointTarget, { series, time }: LinePoint): boolean {
+    const measured = this.#measurements.get(keyOf(target, series));
+    return measured !== undefined && time.seconds < measured.rules.oldest;
+  }
+
+  async #define({ statement, line }: Definition): Promise<void> {
+    try {
+      for (const each of parseQuery(statement)) await this.#rules.define(each);
+    } catch (cause) {
+      if (!(cause instanceof ParseError)) throw cause;
+      throw new CronosError("INVALID_ARGUMENT", `Line ${line}: ${cause.message}`, { cause });
+    }
+  }
+
+  async #examine(block: LineBlock): Promise<void> {
+    const { tally, nowMs, isDryRun } = this.#job;
+    const reader = new LinePoints(block, nowMs);
+    const known = new Map<LineSeries, Surveyed>();
+    for (const place of block.points) {
+      const point = reader.read(place);
+      if (typeof point === "string") {
+        this.isPlain = false;
+        if (isDryRun) tally.refuse(`Line ${place.line}`, point);
+        continue;
+      }
+      let series = known.get(point.series);
+      if (series === undefined) {
+        series = await this.#seriesOf(block.target, point.series);
+        known.set(point.series, series);
+      }
+      const { time } = point.parts;
+      const unit = unitByDigits.get(time.end - time.start);
+      if (unit !== undefined && block.target.precision === undefined) {
+        this.#early.set(unit, (this.#early.get(unit) ?? 0) + 1);
+      }
+      const reason = refusalOf(point, series.measured.rules);
+      if (reason !== undefined || time.start === time.end) this.isPlain = false;
+      if (reason === undefined) this.#accept(point, series, reader);
+      else if (isDryRun) tally.refuse(`Line ${place.line}`, reason);
+    }
+  }
+
+  async #seriesOf(target: PointTarget, series: LineSeries): Promise<Surveyed> {
+    const { measurement, tags } = series;
+    let measured = this.#measurements.get(keyOf(target, series));
+    if (measured === undefined) {
+      const rules = await this.#rules.of(target, measurement);
+      const place = { database: target.database, policy: rules.policy, measurement };
+      // The default policy may also be named.
+      measured = this.#measurements.get(keyOf(place, series));
+      const prefix = String(this.#measurements.size);
+      measured ??= { place, prefix, rules, span: new TimeSpan(), spans: new Map() };
+      for (const each of [target, place]) this.#measurements.set(keyOf(each, series), measured);
+    }
+    return { measured, key: seriesText(tags, measured.prefix) };
+  }
+
+  #accept(point: LinePoint, { measured, key }: Surveyed, reader: LinePoints): void {
+    const { fields, parts } = point;
+    const time = nanosecondsAt(point.time);
+    const count = (name: string, ...what: ["rounded" | "timeField" | "repeatedField", string]) => {
+      this.#conversions.count(`${point.series.measurement}.${name}`, ...what);
+    };
+    this.lines.accepted++;
+    if (parts.time.start === parts.time.end) this.untimed++;
+    measured.span.add(time);
+    for (const value of reader.timeFields(parts.fields)) count("time", "timeField", value);
+    let isOrdered = measured.spans !== undefined && this.#spanCount < SPANS_MAX;
+    let spans = measured.spans?.get(key);
+    if (spans === undefined) measured.spans?.set(key, (spans = new Map()));
+    for (const { name, value } of fields) {
+      if (storedValue(point, { name, value }, measured.rules) !== value) {
+        if (BigInt(Number(value)) !== value) count(name, "rounded", String(value));
+      }
+      let span = spans?.get(name);
+      if (span === undefined && isOrdered) {
+        spans?.set(name, (span = new TimeSpan()));
+        this.#spanCount++;
+      } else if (span !== undefined && time >= span.first && time <= span.last) isOrdered = false;
+      span?.add(time);
+    }
+    if (isOrdered) return;
+    measured.spans = undefined;
+    // A line that repeats a field is never in order.
+    const last = new Map(fields.map((field) => [field.name, field]));
+    for (const field of last.size < fields.length ? fields : []) {
+      if (last.get(field.name) !== field) count(field.name, "repeatedField", String(field.value));
+    }
+  }
+
+  #timeNotes(): string[] {
+    const notes = Array.from(this.#early, ([{ name, flag }, count]) => {
+      const [looks, is] = count === 1 ? ["looks", "is"] : ["look", "are"];
+      const found = `${counted(count, "timestamps")} ${looks} like ${name}`;
+      const how = `pass --precision ${flag}, or --precision n if that is intended`;
+      return `${found}, but ${is} read as nanoseconds (in 1970): ${how}`;
+    });
+    if (this.untimed === 0) return notes;
+    const what = `${counted(this.untimed, "lines")} without a timestamp`;
+    return [...notes, `${what} ${this.untimed === 1 ? "gets" : "get"} the current time`];
+  }
+
+  async #findOverwrites(): Promise<void> {
+    const { link, tally, blocks } = this.#job;
+    const overwrites = new PointOverwrites([]);
+    try {
+      const compared = new Set<Measured>();
+      for (const measured of new Set(this.#measurements.values())) {
+        const { span, rules, spans } = measured;
+        const range = { link, tally, ...measured };
+        const hasStored = rules.isStored && span.rows > 0 && (await addStored(range, overwrites));
+        if (hasStored || spans === undefined) compared.add(measured);
+        spans?.clear();
+      }
+      if (compared.size === 0) return;
+      for await (const block of blocks()) {
+        if (!("statement" in block)) await this.#collect(block, compared, overwrites);
+      }
+      const found = overwrites.examine("another timestamp or tag keeps such points apart");
+      found.report(tally);
+      this.lines.replaced = found.lost + found.repeated;
+      if (found.repeated === 0) return;
+      tally.note(`${counted(found.repeated, "lines")} repeated with the same time, tags and values`);
+    } finally {
+      overwrites.close();
+    }
+  }
+
+  async #collect(
+    block: LineBlock,
+    compared: ReadonlySet<Measured>,
+    overwrites: PointOverwrites,
+  ): Promise<void> {
+    const reader = new LinePoints(block, this.#job.nowMs);
+    const known = new Map<LineSeries, Surveyed>();
+    for (const place of block.points) {
+      const point = reader.read(place);
+      if (typeof point === "string") continue;
+      const series = known.get(point.series) ?? (await this.#seriesOf(block.target, point.series));
+      known.set(point.series, series);
+      const { rules } = series.measured;
+      if (!compared.has(series.measured) || refusalOf(point, rules) !== undefined) continue;
+      const values = point.fields.map((field) => {
+        return { name: field.name, value: storedValue(point, field, rules) };
+      });
+      const time = nanosecondsAt(point.time);
+      overwrites.add({ tags: series.key, time, fields: comparedFields(values) }, place.line);
+    }
+  }
+}
+
+function keyOf({ database, policy = "" }: PointTarget, { measurement }: LineSeries): string {
+  return JSON.stringify([database, policy, measurement]);
+}
+
+/** In the order and the words of the server. */
+function refusalOf(point: LinePoint, rules: MeasurementRules): string | undefined {
+  const { series, fields, time } = point;
+  const isTimeTag = series.tags.some(([name]) => name === "time");
+  if (time.seconds < rules.oldest || (!isTimeTag && fields.length > 0)) {
+    return rules.refusal(time.seconds, fields);
+  }
+  const what = isTimeTag ? "tag key: input tag" : "field name: input field";
+  return `invalid ${what} "time" on measurement "${series.measurement}" is invalid`;
+}
+
+/** An integer in a field of floats becomes a float. */
+function storedValue(
+  { time }: LinePoint,
+  { name, value }: { readonly name: string; readonly value: unknown },
+  rules: MeasurementRules,
+): unknown {
+  const isFloat = typeof value === "bigint" && rules.kindAt(name, time.seconds) === "float";
+  return isFloat ? Number(value) : value;
+}

@@ -1,0 +1,103 @@
+/**
+ * Counts what an export changes after SET TYPE. It reads fields in their set type, as queries do,
+ * because a shard group of the target accepts only one type. A cast to the type in which a value
+ * was written returns the original, which is compared with the exported value.
+ */
+import { shownCell } from "./conversions.ts";
+import { counted } from "./counted.ts";
+import { tablesIn } from "./query-chunk.ts";
+import { chosenDatabases, quotedName, valuesOf } from "./series-schema.ts";
+import type { FieldKind, MeasurementPlace } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+import { writtenTypes } from "./written-types.ts";
+import type { TypeSpan } from "./written-types.ts";
+
+type Value = number | bigint | string | boolean;
+
+interface SetField extends MeasurementPlace {
+  readonly name: string;
+  readonly setKind: FieldKind;
+}
+
+/** Values that are left out or changed are counted as refused. `wanted` undefined: all. */
+export async function reportSetTypes(
+  link: ServerLink,
+  wanted: string | undefined,
+  tally: TransferTally,
+): Promise<void> {
+  for (const database of await chosenDatabases(link, wanted)) {
+    const measurements = await valuesOf(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    for (const [measurement = ""] of measurements) {
+      const fields = await writtenTypes(link, { database, measurement });
+      if (fields === undefined) return;
+      for (const [name, { setKind, spans }] of fields) {
+        if (setKind === undefined) continue;
+        const others = spans.filter(({ kind }) => kind !== setKind);
+        await compare({ link, tally }, { database, measurement, name, setKind }, others);
+      }
+    }
+  }
+}
+
+async function compare(
+  { link, tally }: { readonly link: ServerLink; readonly tally: TransferTally },
+  field: SetField,
+  spans: readonly TypeSpan[],
+): Promise<void> {
+  const { database: db, measurement, name, setKind } = field;
+  const place = `${db}.${measurement}.${name}`;
+  let converted = 0;
+  for (const span of spans) {
+    const cast = `${quotedName(name)}::${span.kind}`;
+    const from = `${quotedName(span.policy)}.${quotedName(measurement)}${whereOf(span)}`;
+    const q = `SELECT ${quotedName(name)}::field, ${cast} FROM ${from} GROUP BY *`;
+    for await (const text of link.lines("/query", { query: { db, q } })) {
+      for (const row of tablesIn(text, link).flatMap(({ values = [] }) => values)) {
+        const [time, shown, written] = row as [string, Value | null, Value | null];
+        if (written === null || isOnlyCast(shown, written, { setKind, kind: span.kind })) continue;
+        if (shown !== null && isSame(shown, written)) {
+          converted++;
+          continue;
+        }
+        const result = shown === null ? "is left out" : `becomes ${shownCell(String(shown))}`;
+        const cause = `the field is set to ${setKind}; SELECT ${cast} returns the original`;
+        tally.refuse(`${place} at ${time}`, `${shownCell(String(written))} ${result}: ${cause}`);
+      }
+    }
+  }
+  if (converted === 0) return;
+  tally.note(`${place}: ${counted(converted, "values")} converted to ${setKind} by SET TYPE`);
+}
+
+/** The first and the last shard group extend beyond the times that a query accepts. */
+function whereOf({ from, to }: TypeSpan): string {
+  const limit = 9_223_372_036;
+  const bounds = [from > -limit && `time >= ${from}s`, to < limit && `time < ${to}s`];
+  return bounds.some(Boolean) ? ` WHERE ${bounds.filter(Boolean).join(" AND ")}` : "";
+}
+
+/** A cast between numbers also returns the values that were written in the set type. */
+function isOnlyCast(
+  shown: Value | null,
+  written: Value,
+  { setKind, kind }: { readonly setKind: FieldKind; readonly kind: FieldKind },
+): boolean {
+  if (!isNumber(shown) || !isNumber(written) || isSame(shown, written)) return false;
+  if (kind === "float") return Number(shown) === Number(written);
+  if (setKind !== "float") return false;
+  return !Number.isInteger(Number(shown)) || Math.abs(Number(shown)) > 2 ** 64;
+}
+
+function isNumber(value: Value | null): value is number | bigint {
+  return typeof value === "number" || typeof value === "bigint";
+}
+
+/** Whether the original can be restored from the converted value. */
+function isSame(shown: Value, written: Value): boolean {
+  const hasBoolean = typeof shown === "boolean" || typeof written === "boolean";
+  if (hasBoolean && (isNumber(shown) || isNumber(written))) {
+    return Number(shown) === Number(written);
+  }
+  return String(shown) === String(written);
+}

@@ -1,0 +1,82 @@
+/** Reads the points that an import may replace, so that point-overwrites.ts can compare them. */
+import { counted } from "./counted.ts";
+import { STORED } from "./point-overwrites.ts";
+import type { ComparedPoint, PointOverwrites } from "./point-overwrites.ts";
+import { tablesIn } from "./query-chunk.ts";
+import { ask, quotedName } from "./series-schema.ts";
+import type { MeasurementPlace } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+/** Stored points are compared if there are at most so many, plus so many for each row. */
+const comparedMax = { points: 100_000, perRow: 4 } as const;
+
+/** The number of points of an import, and their first and last time. */
+export class TimeSpan {
+  rows = 0;
+  first = 0n;
+  last = 0n;
+
+  add(time: bigint): void {
+    if (this.rows === 0 || time < this.first) this.first = time;
+    if (this.rows++ === 0 || time > this.last) this.last = time;
+  }
+}
+
+export interface StoredRange {
+  readonly link: ServerLink;
+  readonly tally: TransferTally;
+  readonly place: MeasurementPlace;
+  readonly span: TimeSpan;
+  /** See seriesText(). */
+  readonly prefix?: string;
+}
+
+type Tags = readonly (readonly [string, string])[];
+type Fields = readonly { readonly name: string; readonly value: unknown }[];
+
+/** Identifies a series. `prefix` distinguishes measurements, if an import has several. */
+export function seriesText(tags: Tags, prefix = ""): string {
+  const filled = tags.filter(([, value]) => value !== "").map(([name, value]) => {
+    return `,${name.length},${value.length},${name}${value}`;
+  });
+  return prefix + filled.sort().join("");
+}
+
+/** Equal values have equal texts. Of a name that occurs twice, the last value counts. */
+export function comparedFields(fields: Fields): ComparedPoint["fields"] {
+  const texts = fields.map(({ name, value }) => {
+    return [name, typeof value === "string" ? `"${value}` : String(value)] as const;
+  });
+  return [...new Map(texts)];
+}
+
+/** Adds the stored points of the range. Returns whether there are any to compare. */
+export async function addStored(
+  { link, tally, place, span, prefix }: StoredRange,
+  overwrites: PointOverwrites,
+): Promise<boolean> {
+  const { database: db, policy, measurement } = place;
+  const source = `${policy ? `${quotedName(policy)}.` : ""}${quotedName(measurement)}`;
+  const from = `FROM ${source} WHERE time >= ${span.first} AND time <= ${span.last}`;
+  const [counts] = await ask(link, `SELECT count(*) ${from}`, db);
+  const count = Math.max(0, ...(counts?.values?.[0]?.slice(1) ?? []).map(Number));
+  if (count === 0) return false;
+  if (count > comparedMax.points + comparedMax.perRow * span.rows) {
+    const what = `${measurement} has at least ${counted(count, "points")} in this time range`;
+    tally.note(`${what}; those with the time and tags of a row are replaced`);
+    return false;
+  }
+  const query = { db, q: `SELECT *::field ${from} GROUP BY *`, epoch: "ns" };
+  for await (const text of link.lines("/query", { query })) {
+    for (const { tags = {}, columns, values = [] } of tablesIn(text, link)) {
+      const series = seriesText(Object.entries(tags), prefix);
+      for (const [time, ...cells] of values) {
+        const all = cells.map((value, at) => ({ name: columns[at + 1] ?? "", value }));
+        const fields = comparedFields(all.filter(({ value }) => value !== null));
+        overwrites.add({ tags: series, fields, time: BigInt(time as number | bigint) }, STORED);
+      }
+    }
+  }
+  return true;
+}

@@ -1,0 +1,215 @@
+/**
+ * Predicts which points the server refuses for their age or the types of their fields. A field has
+ * one type in each shard group: the stored one, or else that of the first value that is written.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Statement } from "../../influxql/ast.ts";
+import { normalShardDuration } from "../../models/series/catalog/retention-policy.ts";
+import { beyondRetention } from "../../models/series/lines/write-report.ts";
+import type { PointTarget } from "./point-sink.ts";
+import { databases, quotedName, valuesOf } from "./series-schema.ts";
+import type { FieldKind } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import { writtenTypes } from "./written-types.ts";
+import type { WrittenTypes } from "./written-types.ts";
+
+const SECOND_NS = 1_000_000_000n;
+/** Shard groups are counted from the year 1. */
+const ORIGIN_SECONDS = 62_135_596_800;
+
+interface Policy {
+  readonly name: string;
+  /** 0: unlimited. */
+  readonly durationNs: bigint;
+  readonly groupNs: bigint;
+}
+
+interface Database {
+  readonly policies: Map<string, Policy>;
+  defaultPolicy: string;
+  /** Those that the server has. */
+  readonly measurements: ReadonlySet<string>;
+}
+
+const autogen: Policy = {
+  name: "autogen",
+  durationNs: 0n,
+  groupNs: normalShardDuration(undefined, 0n),
+};
+
+/** The databases of a server as they will be after the statements of an import. */
+export class WriteRules {
+  /** False if the user may not read policies or types: the predictions are then incomplete. */
+  isComplete = true;
+  readonly #link: ServerLink;
+  readonly #databases = new Map<string, Database>();
+  #names: readonly string[] | undefined;
+
+  constructor(link: ServerLink) {
+    this.#link = link;
+  }
+
+  /** Assumes that the database is created if it is missing. */
+  async create(name: string, policy = autogen): Promise<void> {
+    if ((await this.#database(name)) !== undefined) return;
+    const policies = new Map([[policy.name, policy]]);
+    this.#databases.set(name, { policies, defaultPolicy: policy.name, measurements: new Set() });
+  }
+
+  /** Assumes that the statement is run, as line-file.ts runs it. */
+  async define(statement: Statement): Promise<void> {
+    if (statement.kind === "create database") {
+      const given = statement.policy;
+      if (given === undefined) return this.create(statement.name);
+      const policy = policyOf(given.name || autogen.name, given.durationNs, given.shardDurationNs);
+      await this.create(statement.name, policy);
+      const database = await this.#database(statement.name);
+      if (database === undefined || database.policies.has(policy.name)) return;
+      database.policies.set(policy.name, policy);
+      if (given.durationNs !== undefined) database.defaultPolicy = policy.name;
+    }
+    const { kind } = statement;
+    if (kind !== "create retention policy" && kind !== "alter retention policy") return;
+    const { name, durationNs, shardDurationNs, isDefault } = statement;
+    const database = await this.#database(statement.database);
+    if (database === undefined) return;
+    const known = database.policies.get(name);
+    const groupNs = shardDurationNs ?? known?.groupNs;
+    database.policies.set(name, policyOf(name, durationNs ?? known?.durationNs, groupNs));
+    if (isDefault) database.defaultPolicy = name;
+  }
+
+  /** Throws NOT_FOUND for a database or a policy that is missing. */
+  async of(target: PointTarget, measurement: string): Promise<MeasurementRules> {
+    const database = await this.#database(target.database);
+    const name = target.policy || (database?.defaultPolicy ?? "");
+    const policy = database?.policies.get(name);
+    if (policy === undefined && this.isComplete) {
+      const what = database === undefined ? "database" : `retention policy ${name} in database`;
+      throw new CronosError("NOT_FOUND", `No ${what} ${target.database}: create it first`);
+    }
+    const isStored = database?.measurements.has(measurement) === true;
+    const place = { database: target.database, measurement };
+    const stored = isStored ? await this.#ifAllowed(writtenTypes(this.#link, place)) : new Map();
+    if (stored === undefined) this.isComplete = false;
+    return new MeasurementRules(measurement, policy ?? { ...autogen, name }, stored ?? new Map());
+  }
+
+  async #database(name: string): Promise<Database | undefined> {
+    this.#names ??= (await this.#ifAllowed(databases(this.#link))) ?? [];
+    if (this.#databases.has(name) || !this.#names.includes(name)) return this.#databases.get(name);
+    const show = async (what: string): Promise<string[][]> => {
+      const rows = valuesOf(this.#link, `SHOW ${what} ON ${quotedName(name)}`);
+      return (await this.#ifAllowed(rows)) ?? [];
+    };
+    const rows = await show("RETENTION POLICIES");
+    const policies = rows.map(([policy = "", duration = "", group = ""]) => {
+      return [policy, policyOf(policy, nanosecondsIn(duration), nanosecondsIn(group))] as const;
+    });
+    this.#databases.set(name, {
+      policies: new Map(policies),
+      defaultPolicy: rows.find((row) => row[4] === "true")?.[0] ?? "",
+      measurements: new Set((await show("MEASUREMENTS")).map(([each = ""]) => each)),
+    });
+    return this.#databases.get(name);
+  }
+
+  async #ifAllowed<T>(answer: Promise<T>): Promise<T | undefined> {
+    try {
+      return await answer;
+    } catch (error) {
+      if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
+      this.isComplete = false;
+      return undefined;
+    }
+  }
+}
+
+export const incompleteNote =
+  "The stored policies, types or points cannot be read, so the input is not compared with them";
+
+function policyOf(name: string, durationNs = 0n, groupNs?: bigint): Policy {
+  return { name, durationNs, groupNs: normalShardDuration(groupNs, durationNs) };
+}
+
+/** Of a duration such as 168h0m0s. */
+function nanosecondsIn(duration: string): bigint {
+  const [, hours = 0, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)/.exec(duration) ?? [];
+  return BigInt((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * SECOND_NS;
+}
+
+export interface TypedField {
+  readonly name: string;
+  readonly kind: FieldKind;
+}
+
+/** The rules for one measurement in one retention policy. */
+export class MeasurementRules {
+  readonly policy: string;
+  /** Whether the server has points of it. */
+  readonly isStored: boolean;
+  /** Points before this second are too old. */
+  readonly oldest: number;
+  readonly #name: string;
+  readonly #groupSeconds: number;
+  readonly #stored: WrittenTypes;
+  /** The types of fields, by shard group. */
+  readonly #groups = new Map<number, Map<string, FieldKind>>();
+
+  constructor(name: string, policy: Policy, stored: WrittenTypes) {
+    const kept = Number(policy.durationNs / SECOND_NS);
+    this.policy = policy.name;
+    this.isStored = [...stored.values()].some(({ spans }) => {
+      return spans.some((span) => span.policy === policy.name);
+    });
+    this.oldest = kept === 0 ? -Infinity : Math.ceil(Date.now() / 1000) - kept;
+    this.#name = name;
+    this.#groupSeconds = Number(policy.groupNs / SECOND_NS);
+    this.#stored = stored;
+  }
+
+  /** Why the server refuses a point, in its words. If it does not, the point's types apply. */
+  refusal(second: number, fields: readonly TypedField[]): string | undefined {
+    if (second < this.oldest) return beyondRetention;
+    const group = this.#group(second);
+    // The first round finds conflicts with other points, the second those within this one.
+    for (const isEntering of [false, true]) {
+      let isKnown = true;
+      for (const { name, kind } of fields) {
+        const known = this.#storedKind(name, second) ?? group.get(name);
+        if (known === undefined) isKnown = false;
+        if (known === undefined && isEntering) group.set(name, kind);
+        if (known === undefined || accepts(known, kind)) continue;
+        const place = `input field "${name}" on measurement "${this.#name}"`;
+        return `field type conflict: ${place} is type ${kind}, already exists as type ${known}`;
+      }
+      if (isKnown) break;
+    }
+    return undefined;
+  }
+
+  /** The type in which a value of the field is stored; undefined: it has none yet. */
+  kindAt(name: string, second: number): FieldKind | undefined {
+    return this.#storedKind(name, second) ?? this.#group(second).get(name);
+  }
+
+  #storedKind(name: string, second: number): FieldKind | undefined {
+    const field = this.#stored.get(name);
+    if (field === undefined || field.setKind !== undefined) return field?.setKind;
+    return field.spans.find(({ policy, from, to }) => {
+      return second >= from && second < to && policy === this.policy;
+    })?.kind;
+  }
+
+  #group(second: number): Map<string, FieldKind> {
+    const number = Math.floor((second + ORIGIN_SECONDS) / this.#groupSeconds);
+    let group = this.#groups.get(number);
+    if (group === undefined) this.#groups.set(number, (group = new Map()));
+    return group;
+  }
+}
+
+/** A field of floats also accepts integers. */
+function accepts(known: FieldKind, kind: FieldKind): boolean {
+  return known === kind || (known === "float" && (kind === "integer" || kind === "unsigned"));
+}
