@@ -36,6 +36,8 @@ test("importRows() reads tables and lines of JSON, and names wrong flags", async
     found,
     /^2 documents written, 2 refused\nLine 3: .*line 3, column 10.*\nLine 4: It must/,
   );
+  const comma = await run("csv", "a;b, c\n1;2,50\n", { bucket: "e", types: "b, c=text,a=float" });
+  assert.match(comma, /^Columns: a float, b, c text\n/);
   const precise = '{"_id":1,"c":[{"$date":"2024-01-31T10:00:00.123456Z"}]}';
   assert.match(await run("ndjson", precise, { bucket: "c" }), /^1 value, .*456Z: truncated to mil/);
   const exact = precise.replace("456", "000");

@@ -208,7 +208,8 @@ function zoneOf(name: string | undefined): WallClock | undefined {
 }
 
 function typesOf(text = ""): Types {
-  const pairs = text.split(",").filter((part) => part.trim() !== "");
+  // The name of a column may have commas.
+  const pairs = text.split(/(?<==\w*\s*),/).filter((part) => part.trim() !== "");
   return new Map(
     pairs.map((pair) => {
       const [, name = "", given = ""] = /^(.*)=(.*)$/.exec(pair.trim()) ?? [];

@@ -14,6 +14,7 @@ import { counted } from "./counted.ts";
 import type { Definition, LineBlock } from "./line-blocks.ts";
 import { LinePoints, nanosecondsAt } from "./line-points.ts";
 import type { LinePoint, LineSeries } from "./line-points.ts";
+import { LineShapes } from "./line-shapes.ts";
 import { PointOverwrites } from "./point-overwrites.ts";
 import type { PointTarget } from "./point-sink.ts";
 import type { MeasurementPlace } from "./series-schema.ts";
@@ -72,6 +73,7 @@ export class LineSurvey {
   readonly #conversions = new Conversions();
   readonly #measurements = new Map<string, Measured>();
   readonly #early = new Map<Unit, number>();
+  readonly #shapes = new LineShapes();
   #spanCount = 0;
 
   constructor(job: SurveyJob) {
@@ -110,7 +112,12 @@ export class LineSurvey {
     const { tally, nowMs, isDryRun } = this.#job;
     const reader = new LinePoints(block, nowMs);
     const known = new Map<LineSeries, Surveyed>();
+    this.#shapes.begin(block);
     for (const place of block.points) {
+      if (this.#shapes.accepts(place)) {
+        this.lines.accepted++;
+        continue;
+      }
       const point = reader.read(place);
       if (typeof point === "string") {
         this.isPlain = false;
@@ -170,14 +177,17 @@ export class LineSurvey {
       if (span === undefined && isOrdered) {
         spans?.set(name, (span = new TimeSpan()));
         this.#spanCount++;
-      } else if (span !== undefined && time >= span.first && time <= span.last) isOrdered = false;
+      } else if (span?.contains(time) === true) isOrdered = false;
       span?.add(time);
     }
-    if (isOrdered) return;
-    measured.spans = undefined;
-    // A line that repeats a field is never in order.
+    if (!isOrdered) measured.spans = undefined;
     const last = new Map(fields.map((field) => [field.name, field]));
-    for (const field of last.size < fields.length ? fields : []) {
+    if (last.size === fields.length) {
+      const own = isOrdered ? fields.flatMap(({ name }) => spans?.get(name) ?? []) : [];
+      const seconds = measured.rules.rangeAt(point.time.seconds);
+      return this.#shapes.remember(point, { seconds, all: measured.span, fields: own });
+    }
+    for (const field of fields) {
       if (last.get(field.name) !== field) count(field.name, "repeatedField", String(field.value));
     }
   }
@@ -214,7 +224,8 @@ export class LineSurvey {
       found.report(tally);
       this.lines.replaced = found.lost + found.repeated;
       if (found.repeated === 0) return;
-      tally.note(`${counted(found.repeated, "lines")} repeated with the same time, tags and values`);
+      const lines = counted(found.repeated, "lines");
+      tally.note(`${lines} repeated with the same time, tags and values`);
     } finally {
       overwrites.close();
     }

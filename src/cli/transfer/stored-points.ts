@@ -17,6 +17,10 @@ export class TimeSpan {
   first = 0n;
   last = 0n;
 
+  contains(time: bigint): boolean {
+    return this.rows > 0 && time <= this.last && time >= this.first;
+  }
+
   add(time: bigint): void {
     if (this.rows === 0 || time < this.first) this.first = time;
     if (this.rows++ === 0 || time > this.last) this.last = time;

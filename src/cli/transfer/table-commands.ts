@@ -6,8 +6,6 @@ import { runImport, runTask } from "./run-lazily.ts";
 import { choice, formatCommand, noFile, resumeHelp } from "./transfer-options.ts";
 import { serverHelp, withServer } from "./transfer-options.ts";
 
-const typesHelp = "text, integer, unsigned, float, decimal, boolean, date, or tag";
-
 export function importTableCommand(format: "csv" | "ndjson"): Command {
   const input = format === "csv" ? "Rows of a table" : "Lines of JSON";
   const command = withServer(new Command(format))
@@ -20,7 +18,7 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
     .option("--id <column>", "Column that is the _id of the documents")
     .option("--series <database.measurement>", "Write points of this measurement")
     .option("--time <column>", "Column with the time of the points")
-    .option("--types <column=type,…>", typesHelp)
+    .option("--types <name=type,…>", "text, integer, unsigned, float, decimal, boolean, date, tag")
     .option("--tz <zone>", "Time zone of times without one, such as Europe/Berlin; default: UTC")
     .option("--encoding <name>", "Encoding of the text; detected for UTF, guessed for Windows-1252")
     .addHelpText("after", serverHelp);

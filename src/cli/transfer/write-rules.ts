@@ -153,15 +153,18 @@ export class MeasurementRules {
   readonly #name: string;
   readonly #groupSeconds: number;
   readonly #stored: WrittenTypes;
+  /** The seconds at which stored types begin or end, ascending. */
+  readonly #bounds: readonly number[];
   /** The types of fields, by shard group. */
   readonly #groups = new Map<number, Map<string, FieldKind>>();
 
   constructor(name: string, policy: Policy, stored: WrittenTypes) {
     const kept = Number(policy.durationNs / SECOND_NS);
     this.policy = policy.name;
-    this.isStored = [...stored.values()].some(({ spans }) => {
-      return spans.some((span) => span.policy === policy.name);
-    });
+    const all = [...stored.values()].flatMap(({ spans }) => spans);
+    const own = all.filter((span) => span.policy === policy.name);
+    this.isStored = own.length > 0;
+    this.#bounds = [...new Set(own.flatMap(({ from, to }) => [from, to]))].sort((a, b) => a - b);
     this.oldest = kept === 0 ? -Infinity : Math.ceil(Date.now() / 1000) - kept;
     this.#name = name;
     this.#groupSeconds = Number(policy.groupNs / SECOND_NS);
@@ -191,6 +194,15 @@ export class MeasurementRules {
   /** The type in which a value of the field is stored; undefined: it has none yet. */
   kindAt(name: string, second: number): FieldKind | undefined {
     return this.#storedKind(name, second) ?? this.#group(second).get(name);
+  }
+
+  /** The seconds around this one in which fields have the same types, and no point is too old. */
+  rangeAt(second: number): { readonly from: number; readonly to: number } {
+    const length = this.#groupSeconds;
+    const start = Math.floor((second + ORIGIN_SECONDS) / length) * length - ORIGIN_SECONDS;
+    const from = Math.max(start, this.oldest, this.#bounds.findLast((at) => at <= second) ?? start);
+    const to = Math.min(start + length, this.#bounds.find((at) => at > second) ?? Infinity);
+    return { from, to };
   }
 
   #storedKind(name: string, second: number): FieldKind | undefined {

@@ -1,0 +1,95 @@
+/**
+ * The fast path of line-survey.ts. Most lines repeat the series, fields and types of an earlier
+ * line in the same shard group, and so get the same verdict: one regular expression recognizes
+ * them. Any other line is parsed exactly.
+ */
+import { precisionOf } from "../../models/series/catalog/precision.ts";
+import { textAt } from "../../models/series/lines/line-scan.ts";
+import type { LineBlock, PointLine } from "./line-blocks.ts";
+import type { LinePoint } from "./line-points.ts";
+import type { PointTarget } from "./point-sink.ts";
+import type { FieldKind } from "./series-schema.ts";
+import type { TimeSpan } from "./stored-points.ts";
+
+const SHAPES_MAX = 100_000;
+const PATTERNS_MAX = 1000;
+const FIELDS_MAX = 200;
+const SECOND_NS = 1_000_000_000n;
+/** Later shard groups contain times that are out of range. */
+const SECONDS_MAX = 9_000_000_000;
+
+/** Values that are certainly valid, and that no field rounds. */
+const values: Readonly<Record<FieldKind, string>> = {
+  float: String.raw`-?\d{1,30}(?:\.\d{1,30})?`,
+  integer: String.raw`-?\d{1,15}i`,
+  unsigned: String.raw`\d{1,15}u`,
+  boolean: "(?:true|false|t|f)",
+  string: String.raw`"[ !#-[\]-~]*"`,
+};
+
+/** What was found about an accepted line. */
+export interface Verdict {
+  /** The seconds in which the same rules apply: `from` is included, `to` is not. */
+  readonly seconds: { readonly from: number; readonly to: number };
+  /** The times of the measurement. */
+  readonly all: TimeSpan;
+  /** The times of each field of the series. */
+  readonly fields: readonly TimeSpan[];
+}
+
+interface Shape extends Omit<Verdict, "seconds"> {
+  readonly pattern: RegExp;
+  readonly from: bigint;
+  readonly to: bigint;
+}
+
+export class LineShapes {
+  /** By the measurement and tags as they are written. */
+  readonly #shapes = new Map<string, Shape>();
+  readonly #patterns = new Map<string, RegExp>();
+  #target: PointTarget | undefined;
+  #unitNs = 1n;
+  #bytes: Buffer = Buffer.alloc(0);
+  #text = "";
+
+  begin({ target, bytes }: LineBlock): void {
+    const isSame = target.database === this.#target?.database;
+    if (!isSame || target.policy !== this.#target?.policy) this.#shapes.clear();
+    if (bytes !== this.#bytes) this.#text = bytes.toString("latin1");
+    [this.#target, this.#bytes] = [target, bytes];
+    this.#unitNs = precisionOf(target.precision ?? "").ns;
+  }
+
+  /** Whether the line is like an accepted one and overwrites nothing. If so, its time is added. */
+  accepts({ start, end }: PointLine): boolean {
+    const keyEnd = this.#text.slice(start, end).indexOf(" ") + start;
+    const shape = this.#shapes.get(this.#text.slice(start, keyEnd));
+    if (shape === undefined) return false;
+    shape.pattern.lastIndex = keyEnd;
+    const digits = shape.pattern.exec(this.#text)?.[1];
+    if (digits === undefined || shape.pattern.lastIndex !== end) return false;
+    const time = BigInt(digits) * this.#unitNs;
+    if (time < shape.from || time >= shape.to) return false;
+    if (shape.fields.some((span) => span.contains(time))) return false;
+    for (const span of shape.fields) span.add(time);
+    shape.all.add(time);
+    return true;
+  }
+
+  remember({ parts, fields }: LinePoint, { seconds, ...spans }: Verdict): void {
+    const key = textAt(this.#bytes, parts.key.start, parts.key.end);
+    const hasRoom = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
+    if (!hasRoom || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;
+    if (key.includes("\\") || !fields.every(({ name }) => /^\w+$/.test(name))) return;
+    // Shorter timestamps may be in another unit, which the survey counts.
+    const digits = this.#target?.precision === undefined ? 17 : 1;
+    const pairs = fields.map(({ name, kind }) => `${name}=${values[kind]}`);
+    const source = ` ${pairs.join(",")} (\\d{${digits},19})`;
+    if (!this.#patterns.has(source) && this.#patterns.size < PATTERNS_MAX) {
+      this.#patterns.set(source, new RegExp(source, "y"));
+    }
+    const pattern = this.#patterns.get(source);
+    const [from, to] = [BigInt(seconds.from) * SECOND_NS, BigInt(seconds.to) * SECOND_NS];
+    if (pattern !== undefined) this.#shapes.set(key, { ...spans, pattern, from, to });
+  }
+}
