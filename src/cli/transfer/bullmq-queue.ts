@@ -31,6 +31,17 @@ if KEYS[5] then
 end
 return 1`;
 
+/**
+ * BullMQ 5 keeps the waiting jobs of a paused queue in a list of their own, and BullMQ 6 takes them
+ * back from there when the queue is resumed.
+ *
+ *   KEYS  meta, wait, paused
+ */
+const pauseScript = `
+if redis.call("HSET", KEYS[1], "paused", 1) == 1 and redis.call("EXISTS", KEYS[2]) == 1 then
+  redis.call("RENAMENX", KEYS[2], KEYS[3])
+end`;
+
 export interface BullJob {
   readonly id: string;
   readonly name: string;
@@ -71,6 +82,11 @@ export class BullmqQueue {
   static async open(link: RespLink, prefix: string, name: string): Promise<BullmqQueue> {
     const script = String(await link.ask(["SCRIPT", "LOAD", addScript]));
     return new BullmqQueue(link, `${prefix}:${name}:`, script);
+  }
+
+  async pause(): Promise<void> {
+    const keys = ["meta", "wait", "paused"].map((name) => `${this.#keys}${name}`);
+    await this.#link.ask(["EVAL", pauseScript, keys.length, ...keys]);
   }
 
   /** Of the jobs with these ids; undefined where there is none. */

@@ -4,8 +4,10 @@
  */
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
+import { keyU48Max } from "../../base/key.ts";
 import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
+import { paceOf } from "../../models/events/schedules/every-line.ts";
 import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
 
@@ -17,8 +19,8 @@ export type Fields = ReadonlyMap<string, string>;
 export interface JobOptions {
   readonly attempts?: number;
   readonly priority?: number;
-  readonly backoff?: { readonly type?: string; readonly delay?: number };
-  readonly repeat?: Readonly<Record<string, string | number | null>>;
+  readonly backoff?: { readonly delay?: number } | number | null;
+  readonly repeat?: Readonly<Record<string, string | number | boolean | null>>;
 }
 
 export interface Repeater {
@@ -31,6 +33,8 @@ export interface Repeater {
   readonly isNextTaken: boolean;
   readonly isBefore6: boolean;
   readonly timeZone: string | undefined;
+  /** The schedule of the same name, from an earlier import. */
+  readonly imported?: CronRule | undefined;
 }
 
 export function optionsOf(fields: Fields | undefined): JobOptions {
@@ -68,7 +72,9 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   }
   const cron =
     pattern === undefined ? `@every ${every / 1000}s` : cronOfPattern(pattern, repeater.isBefore6);
-  const zone = pattern === undefined ? "UTC" : (get("tz") ?? repeater.timeZone);
+  // cron-parser 4 has the option `utc`, and BullMQ passes it on.
+  const tz = pattern === undefined || (repeater.isBefore6 && repeat["utc"]) ? "UTC" : get("tz");
+  const zone = tz ?? repeater.timeZone;
   const timeZone = zone ?? likelyZone(cron, next, isNextTaken);
   if (timeZone === undefined) {
     return "it has no tz, and its next run fits neither local time nor UTC: pass --time-zone";
@@ -82,19 +88,43 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   if (left > LIMIT_MAX && left < Infinity && pattern !== undefined) {
     return `it has ${left} runs left: expected at most ${LIMIT_MAX}, or no limit`;
   }
-  let last = left === Infinity ? Infinity : Math.max(after - 1, Date.now());
-  if (pattern === undefined) last += (left - (last >= after ? 0 : 1)) * every + 1;
-  else for (let run = 0; last < Infinity && run < left; run++) {
-    last = nextInstant(open, last) ?? Infinity;
-  }
   // BullMQ has a run at its end date, a schedule has none at endAt.
-  const endAt = Math.min(last, timeOf(get("endDate"))) + 1;
+  const end = Math.min(lastRun(open, { after, left }, repeater), timeOf(get("endDate"))) + 1;
+  // A job that BullMQ has added runs even after that date.
+  const endAt = isNextTaken || job === undefined ? end : Math.max(end, next + offset + 1);
   if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
-  const assumed = get("tz") === undefined && pattern !== undefined;
+  const isOff = pattern !== undefined && next % 1000 === 0 && !hasRunAt({ cron, timeZone }, next);
   const note =
-    (assumed ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
+    (tz === undefined ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
+    (isOff ? `, its next run in BullMQ (${new Date(next).toISOString()}) does not fit` : "") +
     (left === Infinity ? "" : `, its limit of ${get("limit")} runs is an end time now`);
-  return { rule: { ...open, endAt: endAt === Infinity ? undefined : endAt }, note };
+  return { rule: { ...open, endAt: endAt > keyU48Max ? undefined : endAt }, note };
+}
+
+/** The time of the last of `left` runs from `after` on. Runs that BullMQ missed do not count. */
+function lastRun(
+  rule: CronRule,
+  { after, left }: { readonly after: number; readonly left: number },
+  { imported, next }: Repeater,
+): number {
+  if (left === Infinity) return Infinity;
+  const now = Date.now();
+  // The runs are counted from the first import on: the schedule has made some of them since.
+  if (now >= after && imported?.cron === rule.cron && imported.endAt !== undefined) {
+    return imported.endAt - 1;
+  }
+  if (left <= 0) return next;
+  let last = nextInstant(rule, Math.max(after - 1, now)) ?? Infinity;
+  const paceMs = paceOf(rule.cron);
+  if (paceMs !== undefined) return last + (left - 1) * paceMs;
+  for (let run = 1; last < Infinity && run < left; run++) {
+    last = nextInstant(rule, last) ?? Infinity;
+  }
+  return last;
+}
+
+function hasRunAt(rule: CronRule, time: number): boolean {
+  return nextInstant(rule, time - 1) === time;
 }
 
 /** BullMQ uses the local time of its workers, which often run in UTC. */
@@ -102,7 +132,7 @@ function likelyZone(cron: string, next: number, isNextTaken: boolean): string | 
   const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const fitting = [local, "UTC"].find((timeZone) => {
     checkCronRule({ cron, timeZone });
-    return nextInstant({ cron, timeZone }, next - 1) === next;
+    return hasRunAt({ cron, timeZone }, next);
   });
   // With `immediately` the first run is at no time of the pattern.
   return fitting ?? (isNextTaken && next % 1000 !== 0 ? local : undefined);

@@ -6,9 +6,11 @@ import { MongoServerError } from "mongodb";
 import type { Db, Document } from "mongodb";
 import { END_MARK } from "./checkpoint.ts";
 import { DOCUMENTS_MAX } from "./document-sink.ts";
+import { documentPlace } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
-import { asOrdinary, withOwnIds } from "./mongo-timeseries.ts";
+import { asOrdinary, withOwnId } from "./mongo-timeseries.ts";
 import { OneAhead } from "./one-ahead.ts";
+import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const BATCH_BYTES = 2 * 1024 * 1024;
@@ -16,8 +18,10 @@ const BATCH_BYTES = 2 * 1024 * 1024;
 const existsCode = 48;
 
 export interface CollectionTarget {
-  /** Undefined: nothing is created. */
-  readonly db: Db | undefined;
+  /** Gets the options and indexes. */
+  readonly db: Db;
+  /** Has the documents that are there already, if that is not `db`. */
+  readonly stored?: Db | undefined;
   /**
    * Prepares documents while those before them are on their way, and returns what sends them. That
    * resolves with those whose _id is taken.
@@ -38,20 +42,23 @@ export async function copyCollection(
     const reason = "a dump has time series in a form of their own: import from the running server";
     return tally.refuse(place, reason);
   }
-  const attempt = async (what: string, command: Document): Promise<void> => {
+  const attempt = async (what: string, command: Document): Promise<boolean> => {
     try {
-      await db?.command(command);
+      await db.command(command);
     } catch (error) {
       if (!(error instanceof MongoServerError)) throw error;
       // It was made by an earlier run.
-      if (error.code !== existsCode) tally.refuse(what, error.message);
+      if (error.code === existsCode) return true;
+      tally.refuse(what, error.message);
+      return false;
     }
+    return true;
   };
   const { uuid: _, ...kept } = options;
   if (isTimeseries(collection)) tally.note(`${place} is an ordinary collection now`);
-  const isThere = (await db?.listCollections({ name }).toArray())?.length === 1;
-  if (!isThere) await attempt(`Collection ${place}`, { create: name, ...kept });
-  if (type === "view") return tally.note(`${place} is a view`);
+  const isThere = (await db.listCollections({ name }).toArray()).length === 1;
+  const isMade = isThere || (await attempt(`Collection ${place}`, { create: name, ...kept }));
+  if (type === "view") return isMade ? tally.note(`${place} is a view`) : undefined;
   await copyDocuments(collection, target, tally);
   for (const index of indexes.map(withoutCollection)) {
     if (String(index["name"]) === "_id_") continue;
@@ -64,7 +71,7 @@ export async function copyCollection(
 
 async function copyDocuments(
   collection: MongoCollection,
-  { db, sender }: CollectionTarget,
+  target: CollectionTarget,
   tally: TransferTally,
 ): Promise<void> {
   const { database, name, documents } = collection;
@@ -76,18 +83,10 @@ async function copyDocuments(
   let [batch, bytes]: [Buffer[], number] = [[], 0];
   let markOfLast: (() => string) | undefined;
   const flush = async (): Promise<void> => {
-    const [send, mark] = [sender(batch), markOfLast?.()];
+    const [send, mark] = [target.sender(batch), markOfLast?.()];
     [batch, bytes] = [[], 0];
     await ahead.send(async () => {
-      const taken = await send();
-      const mayDiffer = db !== undefined && taken.length > 0 && isTimeseries(collection);
-      const others = mayDiffer ? await withOwnIds(db, name, taken) : [];
-      tally.skipped += taken.length - others.length;
-      if (others.length > 0) {
-        tally.note(`Measurements of ${part} that share an _id get {id, digest} as their _id`);
-        const there = await sender(others)();
-        tally.skipped += there.length;
-      }
+      await settleTaken(await send(), { collection, target }, tally);
       if (mark !== undefined) checkpoint.reach(part, mark);
     });
   };
@@ -102,6 +101,30 @@ async function copyDocuments(
   if (batch.length > 0) await flush();
   await ahead.end();
   checkpoint.reach(part, END_MARK);
+}
+
+/** A document whose _id is taken is skipped only if the stored one is the same. */
+async function settleTaken(
+  taken: readonly Buffer[],
+  { collection, target }: Readonly<{ collection: MongoCollection; target: CollectionTarget }>,
+  tally: TransferTally,
+): Promise<void> {
+  if (taken.length === 0) return;
+  const { database, name } = collection;
+  const found = await compareWithStored((target.stored ?? target.db).collection(name), taken);
+  // A taken _id that is not found equals another one in the collation of the collection.
+  const others = found === undefined ? [] : [...found.different, ...found.missing];
+  tally.skipped += taken.length - others.length;
+  if (others.length > 0 && isTimeseries(collection)) {
+    const place = `${database}.${name}`;
+    tally.note(`Measurements of ${place} that share an _id get {id, digest} as their _id`);
+    const there = await target.sender(others.map(withOwnId))();
+    tally.skipped += there.length;
+    return;
+  }
+  for (const each of others) {
+    tally.refuse(documentPlace(collection, each), "another document has its _id");
+  }
 }
 
 function isTimeseries({ options }: MongoCollection): boolean {

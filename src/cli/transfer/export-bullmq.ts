@@ -56,6 +56,7 @@ interface StoredTopic {
   readonly topic: string;
   readonly maxAttempts: number;
   readonly retryBackoffMs: number;
+  readonly paused: boolean;
 }
 
 interface Parts {
@@ -86,8 +87,13 @@ export async function exportBullmq(
         throw new CronosError("INVALID_ARGUMENT", text);
       }
       const queue = await BullmqQueue.open(nodes.linkOf(`${prefix}:${topic}:meta`), prefix, topic);
-      const { maxAttempts = 1, retryBackoffMs: delay = 0 } = settings.get(topic) ?? {};
+      const { maxAttempts = 1, retryBackoffMs: delay = 0, paused } = settings.get(topic) ?? {};
       queue.retries = { attempts: maxAttempts, backoff: { type: "exponential", delay } };
+      if (paused === true) {
+        // Comes first, so that no worker gets a job meanwhile.
+        await queue.pause();
+        tally.note(`Queue ${topic} is paused, as its topic is`);
+      }
       const parts = { from, to: queue, tally };
       await copyEvents({ topic, group }, parts);
       for (const each of schedules) if (each.topic === topic) await copySchedule(each, parts);
@@ -133,8 +139,11 @@ async function copyEvents(
       const job = event.state === "running" ? undefined : jobOf(event, event.id, tally);
       return job === undefined ? [] : [{ ...job, id: jobId(event.id), at: event.at }];
     });
-    for (const [at, added] of (await to.addJobs(jobs)).entries()) {
-      count(added, `Event ${jobs[at]?.id} of ${topic}`, tally);
+    const results = await to.addJobs(jobs);
+    const stored = results.includes(false) ? await to.dataOf(jobs.map(({ id }) => id)) : [];
+    for (const [at, added] of results.entries()) {
+      const isOther = added === false && stored[at] !== jobs[at]?.data;
+      count(isOther ? "another job has its id" : added, `Event ${jobs[at]?.id} of ${topic}`, tally);
     }
     after = next;
   } while (after !== undefined);
@@ -164,7 +173,10 @@ function jobOf(
   }
   const { name = topic, ...others } = meta;
   if (Object.keys(others).length > 0) tally.note(`Jobs of ${topic} have no meta, except name`);
-  return { name, data: asJson(payload), priority: Math.max(0, -priority) };
+  const data = asJson(payload);
+  if (data !== payload) tally.note(`Payloads of ${topic} that are not JSON become JSON strings`);
+  if (priority > 0) tally.note(`Events of ${topic} with a priority above 0 get no priority`);
+  return { name, data, priority: Math.max(0, -priority) };
 }
 
 function asJson(text: string): string {

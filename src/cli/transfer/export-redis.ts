@@ -26,7 +26,7 @@ export async function exportRedis(
   try {
     if (isRedisUrl(target)) {
       to = await RedisNodes.open(target, given.db);
-      return await writeKeys(keysOf(from, tally), to, tally);
+      return await writeKeys(keysOf(from, tally), { to }, tally);
     }
     await withOutput(target, async (write) => {
       for await (const part of writeRdb(counted(keysOf(from, tally), tally), database)) {

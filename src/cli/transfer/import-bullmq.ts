@@ -10,23 +10,28 @@
  *   ID               hash of a job: name, data, priority, …
  */
 import { CronosError } from "../../base/errors.ts";
-import { ID_CHARACTERS_MAX, PAYLOAD_BYTES_MAX } from "../../models/events/messages/event-error.ts";
+import {
+  ID_CHARACTERS_MAX,
+  PAYLOAD_BYTES_MAX,
+  PRIORITY_MAX,
+} from "../../models/events/messages/event-error.ts";
+import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
 import { optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
 import type { Fields } from "./bullmq-schedule.ts";
+import { BullmqTarget } from "./bullmq-target.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "./resp-link.ts";
 import type { RespLink, RespReply } from "./resp-link.ts";
-import { errorIn, ServerLink } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;
 export const SCORES_PER_MS = 4096;
-const PRIORITY_MIN = -9;
+/** The largest settings of a topic. */
+const [ATTEMPTS_MAX, BACKOFF_MS_MAX] = [1_000_000, 2 ** 40];
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** A run that is due sooner could pass before its schedule exists. */
 const SOON_MS = 5_000;
-const json = { "content-type": "application/json" };
 
 export interface BullmqGiven extends TransferGiven {
   readonly queue?: string;
@@ -36,8 +41,7 @@ export interface BullmqGiven extends TransferGiven {
 
 interface Parts {
   readonly from: RespLink;
-  /** Undefined: nothing is written. */
-  readonly to: ServerLink | undefined;
+  readonly to: BullmqTarget;
   readonly tally: TransferTally;
 }
 
@@ -46,7 +50,8 @@ export async function importBullmq(
   given: BullmqGiven,
   tally: TransferTally,
 ): Promise<void> {
-  const { queue, prefix = "bull", dryRun } = given;
+  const { queue, prefix = "bull", timeZone } = given;
+  if (timeZone !== undefined) checkTimeZone(timeZone);
   const nodes = await RedisNodes.open(url);
   try {
     const all: string[] = [];
@@ -58,7 +63,7 @@ export async function importBullmq(
       const text = `No queue ${queue ?? ""} at ${prefix}: found ${found}${hint}`;
       throw new CronosError("NOT_FOUND", text);
     }
-    const to = dryRun === true ? undefined : new ServerLink(given);
+    const to = new BullmqTarget(given, tally);
     for (const name of queues) {
       const source = { topic: name, keys: `${prefix}:${name}:` };
       const parts = { from: nodes.linkOf(`${source.keys}meta`), to, tally };
@@ -66,7 +71,7 @@ export async function importBullmq(
       await copyPause(source, parts);
       const nextRuns = await copyJobs(source, parts);
       await refuseParents(source, parts);
-      await copySchedulers({ ...source, nextRuns, timeZone: given.timeZone }, parts);
+      await copySchedulers({ ...source, nextRuns, timeZone }, parts);
     }
     await nodes.checkStable();
   } finally {
@@ -95,7 +100,7 @@ interface Source {
 /** Comes first, so that no consumer gets a job meanwhile. */
 async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
   if ((await from.ask(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
-  await to?.text(`/api/v1/topics/${encodeURIComponent(topic)}/pause`, { body: Buffer.alloc(0) });
+  await to.pause(topic);
   tally.note(`Topic ${topic} is paused, as its queue is`);
 }
 
@@ -153,21 +158,20 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
   const counts = new Map<number, number>();
   const delays = new Map<number, number>();
   for await (const jobs of jobsOf(source, from)) {
-    for (const { attempts = 0, backoff } of jobs.map(({ fields }) => optionsOf(fields))) {
-      const own = Math.max(1, attempts);
+    for (const { attempts, backoff } of jobs.map(({ fields }) => optionsOf(fields))) {
+      const own = Math.max(1, Math.ceil(Number(attempts)) || 1);
       counts.set(own, (counts.get(own) ?? 0) + 1);
-      if (own > 1) delays.set(own, Math.round(backoff?.delay ?? 0));
+      // The options of a scheduler's job have a backoff as it was given, which may be a number.
+      const delay = Math.round(Number(typeof backoff === "object" ? backoff?.delay : backoff)) || 0;
+      if (own > 1) delays.set(own, Math.min(Math.max(0, delay), BACKOFF_MS_MAX));
     }
   }
-  const [common] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
-  if (common === undefined) return;
-  let settings = { maxAttempts: common[0], retryBackoffMs: delays.get(common[0]) };
-  const path = `/api/v1/topics/${encodeURIComponent(source.topic)}`;
-  const answer = await to?.ask(path);
-  const text = (await answer?.text()) ?? "";
-  if (answer?.ok === true) settings = JSON.parse(text) as typeof settings;
-  else await to?.text(path, { method: "PUT", headers: json, body: JSON.stringify(settings) });
-  const { maxAttempts, retryBackoffMs = 0 } = settings;
+  const [[common] = [1]] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
+  if (counts.size === 0 && (await from.ask(["ZCARD", `${source.keys}repeat`])) === 0) return;
+  const { maxAttempts, retryBackoffMs = 0 } = await to.openTopic(source.topic, {
+    maxAttempts: Math.min(common, ATTEMPTS_MAX),
+    retryBackoffMs: delays.get(common),
+  });
   const topic = `Topic ${source.topic} has maxAttempts ${maxAttempts}`;
   if (maxAttempts > 1) tally.note(`${topic} and an exponential backoff from ${retryBackoffMs} ms`);
   for (const [attempts, count] of counts) {
@@ -177,23 +181,28 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
 
 /** Returns the jobs that schedules will publish themselves, and those that were published. */
 async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
-  const [{ topic, keys }, { from, tally }] = [source, parts];
+  const [{ topic, keys }, { from, to, tally }] = [source, parts];
   const active = (await from.ask(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
-  const failed = Number(await from.ask(["ZCARD", `${keys}failed`]));
-  if (failed > 0) tally.note(`${failed} failed jobs of ${topic} are not copied`);
+  for (const state of ["completed", "failed"]) {
+    const count = Number(await from.ask(["ZCARD", `${keys}${state}`]));
+    if (count > 0) tally.note(`${count} ${state} jobs of ${topic} are not copied`);
+  }
   const nextRuns = new Map<string, NextRun>();
+  let [clamped, retried] = [0, 0];
   for await (const jobs of jobsOf(source, from)) {
     const events: ReturnType<typeof eventOf>[] = [];
     for (const job of jobs) {
       const { id, at, fields } = job;
+      const isRetry = Number(fields.get("atm") ?? fields.get("attemptsMade") ?? 0) > 0;
+      if (isRetry) retried++;
+      if (priorityOf(fields) > PRIORITY_MAX) clamped++;
       const key = fields.get("rjk");
       const next = key && Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
       if (key === undefined || !id.endsWith(`:${next}`)) {
         events.push(eventOf(job));
         continue;
       }
-      const isRetry = Number(fields.get("atm") ?? fields.get("attemptsMade") ?? 0) > 0;
       const isPlanned = at !== undefined && !isRetry;
       const isTaken = !isPlanned || at < Date.now() + SOON_MS;
       nextRuns.set(key, { fields, isTaken });
@@ -201,8 +210,15 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
       const own = isPlanned ? `${scheduleName(key)}@${next}` : id;
       if (isTaken) events.push(eventOf({ ...job, id: own }));
     }
-    await publish(topic, events.filter((event) => fits(event, tally)), parts);
+    await to.publish(topic, events.filter(({ id, payload }) => {
+      const fault = sizeFault(id, payload);
+      if (fault !== undefined) tally.refuse(`Job ${id} of ${topic}`, fault);
+      return fault === undefined;
+    }));
   }
+  const lowest = `had a priority above ${PRIORITY_MAX}, and share the lowest, -${PRIORITY_MAX}`;
+  if (clamped > 0) tally.note(`${clamped} jobs of ${topic} ${lowest}`);
+  if (retried > 0) tally.note(`${retried} jobs of ${topic} restart their count of attempts`);
   return nextRuns;
 }
 
@@ -216,19 +232,18 @@ function eventOf({ id, at, fields }: Job) {
 }
 
 /** Checked here, so that a dry run reports it. */
-function fits({ id, payload }: ReturnType<typeof eventOf>, tally: TransferTally): boolean {
-  const bytes = Buffer.byteLength(payload);
-  if (bytes <= PAYLOAD_BYTES_MAX && id.length <= ID_CHARACTERS_MAX) return true;
-  const expected = `expected at most ${ID_CHARACTERS_MAX} and ${PAYLOAD_BYTES_MAX}`;
-  tally.refuse(`Job ${id}`, `id of ${id.length} characters, data of ${bytes} bytes: ${expected}`);
-  return false;
+function sizeFault(id: string, payload: string): string | undefined {
+  const [bytes, characters] = [Buffer.byteLength(payload), [...id].length];
+  if (bytes > PAYLOAD_BYTES_MAX) {
+    return `its data has ${bytes} bytes: expected at most ${PAYLOAD_BYTES_MAX}`;
+  }
+  if (characters <= ID_CHARACTERS_MAX) return undefined;
+  return `its id has ${characters} characters: expected at most ${ID_CHARACTERS_MAX}`;
 }
 
-function contentOf(fields: ReadonlyMap<string, string>) {
+function contentOf(fields: Fields) {
   const name = fields.get("name");
-  // A scheduler has it only among the options of its jobs.
-  const given = fields.get("priority") ?? /"priority":(\d+)/.exec(fields.get("opts") ?? "")?.[1];
-  const priority = Math.max(PRIORITY_MIN, -Number(given ?? 0));
+  const priority = -Math.min(priorityOf(fields), PRIORITY_MAX);
   return {
     payload: fields.get("data") ?? "{}",
     ...(name === undefined ? {} : { meta: { name } }),
@@ -236,25 +251,9 @@ function contentOf(fields: ReadonlyMap<string, string>) {
   };
 }
 
-async function publish(
-  topic: string,
-  events: readonly ReturnType<typeof eventOf>[],
-  { to, tally }: Parts,
-): Promise<void> {
-  if (events.length === 0) return;
-  if (to === undefined) return tally.wrote(events.length);
-  const path = `/api/v1/topics/${encodeURIComponent(topic)}/events/batch`;
-  const answer = await to.text(path, { headers: json, body: JSON.stringify({ events }) });
-  const { published, duplicates, errors } = JSON.parse(answer) as BatchAnswer;
-  tally.skipped += duplicates;
-  for (const { index, message } of errors) tally.refuse(`Job ${events[index]?.id}`, message);
-  tally.wrote(published);
-}
-
-interface BatchAnswer {
-  readonly published: number;
-  readonly duplicates: number;
-  readonly errors: readonly { readonly index: number; readonly message: string }[];
+/** A scheduler has it only among the options of its jobs. */
+function priorityOf(fields: Fields): number {
+  return Math.ceil(Number(fields.get("priority") ?? optionsOf(fields).priority)) || 0;
 }
 
 interface Schedulers extends Source {
@@ -268,24 +267,25 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
   const texts = (found as readonly Buffer[]).map(String);
   const version = String(await from.ask(["HGET", `${keys}meta`, "version"]));
   const isBefore6 = !/:(?:[6-9]|\d\d)\./.test(version);
+  const rules = texts.length === 0 ? undefined : await to.rulesOf(topic);
   for (let at = 0; at < texts.length; at += 2) {
     const [key, next] = [texts[at] ?? "", Number(texts[at + 1])];
-    const place = `Scheduler ${key} of ${topic}`;
     const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
     const { fields: job, isTaken: isNextTaken = false } = nextRuns.get(key) ?? {};
-    const result = ruleOf({ own, job, next, isNextTaken, isBefore6, timeZone });
+    const [name, content] = [scheduleName(key), contentOf(new Map([...(job ?? []), ...own]))];
+    // BullMQ 5 names a repeatable job by a hash.
+    const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
+    const place = `Scheduler ${key}${jobName} of ${topic}`;
+    const imported = rules?.get(name);
+    const result = ruleOf({ own, job, next, isNextTaken, isBefore6, timeZone, imported });
     if (result === undefined) tally.note(`${place} has no further runs, and is not copied`);
     else if (typeof result === "string") tally.refuse(place, result);
     else {
-      const [inTopic, named] = [topic, scheduleName(key)].map(encodeURIComponent);
-      const path = `/api/v1/topics/${inTopic}/schedules/${named}`;
-      const content = contentOf(new Map([...(job ?? []), ...own]));
-      const body = JSON.stringify({ ...result.rule, ...content });
-      const answer = await to?.ask(path, { method: "PUT", headers: json, body });
-      const text = (await answer?.text()) ?? "";
-      if (answer?.status === 400) tally.refuse(place, errorIn(text));
-      else if (answer?.ok === false && to !== undefined) throw to.refusal(answer.status, text);
-      else tally.note(place + result.note);
+      const schedule = { ...result.rule, ...content };
+      const fault =
+        sizeFault(name, content.payload) ?? (await to.putSchedule(topic, name, schedule));
+      if (fault === undefined) tally.note(place + result.note);
+      else tally.refuse(place, fault);
     }
   }
 }

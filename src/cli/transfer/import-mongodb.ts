@@ -1,12 +1,14 @@
 /**
  * `cronosdb import mongodb`: collections with their options and indexes. Those are made over
  * MongoDB's protocol, which has all of them; documents go as in other imports, which is quicker,
- * unless they must pass a validator by, or JSON would take a field of theirs for a type.
+ * unless they must bypass a validator, are large, or JSON would take a field of theirs for a type.
  */
 import type { Db, MongoClient } from "mongodb";
 import { must } from "../../base/assert.ts";
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
+import { readField } from "../../bson/read.ts";
+import { DOCUMENT_BYTES_MAX, withId } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
 import { sendDocuments } from "./document-sink.ts";
@@ -15,9 +17,16 @@ import { folderCollections, serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
+import type { MongoRehearsal } from "./mongo-rehearsal.ts";
 import { refuseOplog } from "./oplog-file.ts";
 import { ServerLink } from "./server-link.ts";
+import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+
+/** As JSON, a document takes up to 16 times its size, and the server accepts lines of 32 MB. */
+const PLAIN_BYTES_MAX = 2 * 1024 * 1024;
+const LINE_BYTES_MAX = 32 * 1024 * 1024;
+const DRY_RUN_WAIT_MS = 2_000;
 
 export async function importMongodb(
   source: string,
@@ -30,8 +39,10 @@ export async function importMongodb(
   }
   const from = isMongoUrl(source) ? await openMongodb(source) : undefined;
   let to: MongoClient | undefined;
+  let rehearsal: MongoRehearsal | undefined;
   try {
-    if (!isDryRun) to = await openOwnMongo(given);
+    to = await (isDryRun ? openIfRunning(given, tally) : openOwnMongo(given));
+    if (isDryRun) rehearsal = await (await import("./mongo-rehearsal.ts")).openRehearsal();
     const link = new ServerLink(given);
     const collections =
       from === undefined ? folderCollections(source, database) : serverCollections(from, database);
@@ -40,19 +51,37 @@ export async function importMongodb(
       count++;
       const namespace = given.namespace ?? collection.database;
       const renamed = { ...collection, database: namespace };
-      const db = to?.db(namespace);
-      await copyCollection(renamed, { db, sender: senderTo({ db, link, tally }, renamed) }, tally);
+      if (collection.options["capped"] === true) {
+        tally.note(`${namespace}.${collection.name} is capped: its order is that of _id now`);
+      }
+      const [db, stored] = [must(rehearsal?.client ?? to).db(namespace), to?.db(namespace)];
+      const sender = isDryRun
+        ? predictorOf({ stored, tally }, renamed)
+        : senderTo({ db, link, tally }, renamed);
+      await copyCollection(renamed, { db, stored, sender }, tally);
     }
     if (count === 0) throw new CronosError("NOT_FOUND", `No collections in ${database ?? "it"}`);
     if (from === undefined) await refuseOplog(source, database, tally);
   } finally {
-    await Promise.all([from?.close(), to?.close()]);
+    await Promise.all([from?.close(), to?.close(), rehearsal?.close()]);
+  }
+}
+
+async function openIfRunning(
+  given: MongoGiven,
+  tally: TransferTally,
+): Promise<MongoClient | undefined> {
+  try {
+    return await openOwnMongo(given, DRY_RUN_WAIT_MS);
+  } catch (error) {
+    if (!isCronosError(error)) throw error;
+    tally.note(`${error.message}. The dry run assumes an empty server`);
+    return undefined;
   }
 }
 
 interface Parts {
-  /** Undefined: nothing is written. */
-  readonly db: Db | undefined;
+  readonly db: Db;
   readonly link: ServerLink;
   readonly tally: TransferTally;
 }
@@ -60,22 +89,56 @@ interface Parts {
 function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["sender"] {
   const { db, link, tally } = parts;
   const { name: bucket, database: namespace, options } = collection;
-  const target = { bucket, namespace, isDryRun: db === undefined };
+  const target = { bucket, namespace, isDryRun: false };
   const asJson: CollectionTarget["sender"] = (documents) => {
     const lines = documents.map((each) => printExtendedJson(each, { isCanonical: true }));
     const placeOf = (at: number) => documentPlace(collection, must(documents[at]));
     return async () => {
+      // A document of this size is alone in its batch.
+      if (lines.length === 1 && Buffer.byteLength(must(lines[0])) > LINE_BYTES_MAX) {
+        tally.refuse(placeOf(0), "the driver would change it, and it is too large as JSON");
+        return [];
+      }
       const taken = await sendDocuments({ link, target, tally }, lines, placeOf);
       return taken.map((at) => must(documents[at]));
     };
   };
-  return (documents) => {
-    const isPlain = options["validator"] === undefined && !documents.some(mayHaveDollarName);
-    if (db === undefined || isPlain) return asJson(documents);
+  return (batch) => {
+    const documents = batch.filter((each) => isStorable(each, collection, tally));
+    const isSpecial = (each: Buffer) => each.length > PLAIN_BYTES_MAX || mayHaveDollarName(each);
+    if (options["validator"] === undefined && !documents.some(isSpecial)) return asJson(documents);
     const { others, send } = insertBatch(collection, documents);
     const sendOthers = asJson(others);
     return async () => [...(await send(db, tally)), ...(await sendOthers())];
   };
+}
+
+/** The sender of a dry run. Without `stored`, no _id counts as taken. */
+function predictorOf(
+  { stored, tally }: { readonly stored: Db | undefined; readonly tally: TransferTally },
+  collection: MongoCollection,
+): CollectionTarget["sender"] {
+  return (batch) => async () => {
+    const documents = batch.filter((each) => isStorable(each, collection, tally));
+    const withIds = documents.filter((each) => readField(each, "_id") !== undefined);
+    const found = stored && (await compareWithStored(stored.collection(collection.name), withIds));
+    const taken = found === undefined ? [] : [...found.same, ...found.different];
+    tally.wrote(documents.length - taken.length);
+    return taken;
+  };
+}
+
+/** Refuses a document that no bucket accepts. Checked here, so that a dry run reports it. */
+function isStorable(document: Buffer, collection: MongoCollection, tally: TransferTally): boolean {
+  let fault = `it has ${document.length} bytes: expected at most ${DOCUMENT_BYTES_MAX}`;
+  try {
+    if (withId(document, () => null).length <= DOCUMENT_BYTES_MAX) return true;
+  } catch (error) {
+    if (!isCronosError(error)) throw error;
+    fault = error.message;
+  }
+  tally.refuse(documentPlace(collection, document), fault);
+  return false;
 }
 
 /** A name such as $date ends with a zero. So do some texts, which only take the slower way. */

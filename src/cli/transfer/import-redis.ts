@@ -11,7 +11,7 @@ import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { writeKeys } from "./write-keys.ts";
+import { ownLimits, writeKeys } from "./write-keys.ts";
 import type { KeysMark } from "./write-keys.ts";
 
 type MarkedKeys = AsyncGenerator<RedisKey | OtherKey | KeysMark, void, undefined>;
@@ -27,18 +27,20 @@ export async function importRedis(
   let to: RespLink | undefined;
   try {
     if (given.dryRun !== true) to = await openOwnResp(given, { createsNamespace: true });
-    const others = new Set<number>();
-    const onOther = (database: number): void => void others.add(database);
+    const others = new Map<number, number>();
+    const onOther = (database: number, count = 1): void => {
+      others.set(database, (others.get(database) ?? 0) + count);
+    };
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
         ? counted(readRdb(sourceBytes(file, read), { wanted, onOther }), checkpoint)
         : scanned(from, { wanted, onOther }, checkpoint);
-    await writeKeys(keys, to, tally);
+    await writeKeys(keys, { to, limits: ownLimits }, tally);
     await from?.checkStable();
-    if (others.size === 0) return;
-    const numbers = [...others].join(", ");
-    tally.note(`Database ${wanted} was read; others have keys, too: --db ${numbers}`);
+    for (const [other, count] of others) {
+      tally.note(`Database ${wanted} was read; ${count} keys are in another one: --db ${other}`);
+    }
   } finally {
     from?.close();
     to?.close();
@@ -64,8 +66,8 @@ async function* scanned(
 ): MarkedKeys {
   const infos = await Promise.all(primaries.map(async (link) => String(await link.ask(["INFO"]))));
   const about = infos.join("\n");
-  for (const [, number] of about.matchAll(/^db(\d+):/gm)) {
-    if (Number(number) !== wanted) onOther(Number(number));
+  for (const [, number, count] of about.matchAll(/^db(\d+):keys=(\d+)/gm)) {
+    if (Number(number) !== wanted) onOther(Number(number), Number(count));
   }
   const part = `scan of ${about.match(/^run_id:\w+/gm)?.join() ?? "a server"} ${layout}`;
   // Redis and Valkey count such hashes under these names.

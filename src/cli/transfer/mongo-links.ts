@@ -19,11 +19,21 @@ export function isMongoUrl(text: string): boolean {
 }
 
 export function openMongodb(url: string): Promise<MongoClient> {
-  return connected(url, "MongoDB");
+  return connected(url, "MongoDB", CONNECT_MS_MAX);
 }
 
-export function openOwnMongo(given: MongoGiven): Promise<MongoClient> {
-  return connected(ownUrl(given), "CronosDB; start it with --mongo-addr");
+export async function openOwnMongo(
+  given: MongoGiven,
+  waitMs = CONNECT_MS_MAX,
+): Promise<MongoClient> {
+  const url = ownUrl(given);
+  const client = await connected(url, "CronosDB; start it with --mongo-addr", waitMs);
+  // The default port is also that of a MongoDB on the same host, which is often the source.
+  const about = await client.db("admin").command({ buildInfo: 1 }).catch(() => undefined);
+  if (about === undefined || about["gitVersion"] === "cronosdb") return client;
+  await client.close();
+  const expected = "expected CronosDB; pass its --mongo-addr as --mongo host:port";
+  throw new CronosError("INVALID_ARGUMENT", `${shownUrl(url)} is MongoDB: ${expected}`);
 }
 
 function ownUrl(given: MongoGiven): string {
@@ -35,12 +45,15 @@ function ownUrl(given: MongoGiven): string {
   return `mongodb://${login}${mongo ?? `${http.hostname}:27017`}/?directConnection=true${tls}`;
 }
 
-async function connected(url: string, what: string): Promise<MongoClient> {
-  const shown = url.replace(/\/\/[^/]*@/, "//").replace(/\/?\?.*/, "");
+function shownUrl(url: string): string {
+  return url.replace(/\/\/[^/]*@/, "//").replace(/\/?\?.*/, "");
+}
+
+async function connected(url: string, what: string, waitMs: number): Promise<MongoClient> {
   try {
-    return await new MongoClient(url, { serverSelectionTimeoutMS: CONNECT_MS_MAX }).connect();
+    return await new MongoClient(url, { serverSelectionTimeoutMS: waitMs }).connect();
   } catch (error) {
-    const text = `No answer from ${shown} (${what}): ${messageOf(error)}`;
+    const text = `No answer from ${shownUrl(url)} (${what}): ${messageOf(error)}`;
     throw new CronosError("UNAVAILABLE", text, { cause: error });
   }
 }

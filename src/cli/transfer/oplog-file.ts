@@ -10,8 +10,8 @@ import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const REASON =
-  "it was made while the dump ran, and oplog.bson is not applied. Restore the dump with " +
-  "mongorestore --oplogReplay, and import from that server";
+  "they were made while the dump ran, and oplog.bson is not applied. Restore the dump " +
+  "with mongorestore --oplogReplay, and import from that server";
 
 /** `wanted` is the only database of interest. */
 export async function refuseOplog(
@@ -21,14 +21,18 @@ export async function refuseOplog(
 ): Promise<void> {
   const path = await oplogOf(folder);
   if (path === undefined) return;
-  const before = tally.refused;
+  const counts = new Map<string, number>();
   for await (const entry of documentsIn(sourceBytes(path), "oplog.bson")) {
     for (const place of writtenPlaces((name) => readField(entry, name))) {
       const [database = ""] = place.split(".");
-      if (isWanted(database, wanted)) tally.refuse(`A write to ${place}`, REASON);
+      if (isWanted(database, wanted)) counts.set(place, (counts.get(place) ?? 0) + 1);
     }
   }
-  if (tally.refused === before) tally.note("oplog.bson has no writes to the imported databases");
+  for (const [place, count] of counts) {
+    tally.refuse(`${count} writes to ${place}`, REASON);
+    tally.refuseMany(count - 1);
+  }
+  if (counts.size === 0) tally.note("oplog.bson has no writes to the imported databases");
 }
 
 /** "database.collection" for each write of an entry. A transaction is one entry with several. */

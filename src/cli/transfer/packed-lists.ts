@@ -4,6 +4,8 @@
  *   listpack (7.0 and newer)   6 bytes of head, entries, FF; an entry has its length behind it
  *   ziplist (before)           10 bytes of head, entries, FF; an entry has the length of the one
  *                              before it, 1 or 5 bytes, in front
+ *   zipmap (before 2.6)        a count, entries, FF; an entry begins with its length, 1 or 5 bytes.
+ *                              A value then has a count of unused bytes, which follow it
  */
 import { damaged } from "./rdb-bytes.ts";
 
@@ -28,15 +30,29 @@ export function ziplistEntries(bytes: Buffer): Buffer[] {
   return entriesOf(bytes, 10, (at) => ziplistEntry(bytes, at + (bytes[at] === 0xfe ? 5 : 1)));
 }
 
+export function zipmapEntries(bytes: Buffer): Buffer[] {
+  let count = 0;
+  return entriesOf(bytes, 1, (at) => {
+    const isLong = bytes[at] === 0xfe;
+    const length = isLong ? bytes.readUInt32LE(at + 1) : bytes.readUInt8(at);
+    const start = at + (isLong ? 5 : 1);
+    if (count++ % 2 === 0) return textEntry(bytes, start, length);
+    const { value, end } = textEntry(bytes, start + 1, length);
+    return { value, end: end + bytes.readUInt8(start) };
+  });
+}
+
 function entriesOf(bytes: Buffer, start: number, read: (at: number) => Entry): Buffer[] {
   const entries: Buffer[] = [];
   try {
-    for (let at = start; bytes[at] !== 0xff;) {
+    let at = start;
+    while (bytes[at] !== 0xff) {
       const { value, end } = read(at);
       if (end > bytes.length) throw new RangeError("An entry is cut");
       entries.push(value);
       at = end;
     }
+    if (at !== bytes.length - 1) throw new RangeError("Bytes follow the end");
   } catch {
     throw damaged("a small hash is wrong");
   }

@@ -4,6 +4,8 @@ import { Crc64 } from "./crc64.ts";
 
 /** The largest text that Redis has. */
 const TEXT_BYTES_MAX = 512 * 1024 * 1024;
+/** A copy of 264 bytes takes 3. */
+const LZF_RATIO_MAX = 88;
 
 export class RdbBytes {
   readonly #parts: AsyncIterator<Buffer>;
@@ -99,12 +101,13 @@ export function damaged(reason: string): CronosError {
 
 export function hasCommands(): CronosError {
   const what = "The source is an append-only file, whose commands are not replayed";
-  const how = "start redis-server with it and import from redis://host:6379, or import a dump.rdb";
+  const how = "load it with redis-server --appendonly yes, and import from redis://host:6379";
   return new CronosError("INVALID_ARGUMENT", `${what}: ${how}`);
 }
 
 /** LZF: runs of bytes as they are, and copies of what came before. */
 export function unpackedLzf(packed: Buffer, size: number): Buffer {
+  if (size > packed.length * LZF_RATIO_MAX) throw damaged("a packed text is wrong");
   const result = Buffer.alloc(size);
   let at = 0;
   let to = 0;

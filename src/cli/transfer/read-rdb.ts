@@ -1,16 +1,17 @@
 /**
- * Reads the strings and hashes of a dump of Redis (dump.rdb), of versions 2.6 to 8.8, or of
- * Valkey up to 9.1. Other types are passed over and told. Values do not say how long they are, so
+ * Reads the strings and hashes of a dump of Redis (dump.rdb), of versions up to 8.8, or of
+ * Valkey up to 9.1. Other types are skipped and named. Values do not say how long they are, so
  * nothing can be read behind one of an unknown type.
  */
 import { CronosError } from "../../base/errors.ts";
-import { listpackEntries, ziplistEntries } from "./packed-lists.ts";
+import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
 import { damaged, hasCommands, RdbBytes } from "./rdb-bytes.ts";
 import { EXPIRING_FIELDS, shownKey } from "./redis-keys.ts";
 import type { RedisKeys } from "./redis-keys.ts";
 
 /** Fields that are given at a time. */
 const FIELDS = 1000;
+const PART_BYTES = 4 * 1024 * 1024;
 
 /** Codes from here on are no types of values. */
 const OPCODE_MIN = 0xf0;
@@ -35,8 +36,8 @@ const opcodes = {
 export interface RdbDatabase {
   /** Its number. */
   readonly wanted: number;
-  /** Keys of others are told with their number. */
-  readonly onOther: (database: number) => void;
+  /** Called for the keys of other databases; by default `count` is 1. */
+  readonly onOther: (database: number, count?: number) => void;
 }
 
 export async function* readRdb(
@@ -74,7 +75,7 @@ export async function* readRdb(
       for await (const read of readValue(from, code, isValkey)) {
         if (read === undefined) throw unknown(`the key ${shownKey(key)} has the type ${code}`);
         if (!isWanted) continue;
-        if (typeof read === "string") yield { key, kind: read };
+        if (typeof read === "string") yield { key, expiresAt, kind: read };
         else yield { key, expiresAt, ...read };
       }
       expiresAt = undefined;
@@ -111,18 +112,28 @@ async function* readValue(
 ): AsyncGenerator<ValuePart | string | undefined, void, undefined> {
   if (type === 0) yield { value: await from.text() };
   else if (type === 4) yield* readHash(from);
-  else if (type === 13) yield { value: ziplistEntries(await from.text()) };
-  else if (type === 16) yield { value: listpackEntries(await from.text()) };
+  else if (type === 9) yield pairs(zipmapEntries(await from.text()));
+  else if (type === 13) yield pairs(ziplistEntries(await from.text()));
+  else if (type === 16) yield pairs(listpackEntries(await from.text()));
   else if (isValkey && type > SHARED_TYPE_MAX) yield await skipValkeyValue(from, type);
   else yield await skipValue(from, type);
+}
+
+function pairs(value: readonly Buffer[]): ValuePart {
+  if (value.length === 0 || value.length % 2 !== 0) {
+    throw damaged(`a small hash has ${value.length} entries: expected fields with values`);
+  }
+  return { value };
 }
 
 async function* readHash(from: RdbBytes): AsyncGenerator<ValuePart, void, undefined> {
   let missing = await from.length();
   for (let isMore = false; missing > 0; isMore = true) {
     const value: Buffer[] = [];
-    for (; missing > 0 && value.length < FIELDS * 2; missing--) {
-      value.push(await from.text(), await from.text());
+    for (let bytes = 0; missing > 0 && value.length < FIELDS * 2 && bytes < PART_BYTES; missing--) {
+      const [field, text] = [await from.text(), await from.text()];
+      value.push(field, text);
+      bytes += field.length + text.length;
     }
     yield { value, isMore };
   }

@@ -6,6 +6,8 @@ import type { RespCommand, RespLink, RespReply } from "./resp-link.ts";
 
 const KEYS = 500;
 const FIELDS = 1000;
+/** Of the strings that are read at a time. */
+const STRING_BYTES = 16 * 1024 * 1024;
 
 const kinds: Readonly<Record<string, string>> = {
   list: "a list",
@@ -37,9 +39,21 @@ export async function* readRedis(
   let cursor = scan.from ?? "0";
   do {
     const page = (await link.ask(["SCAN", cursor, "COUNT", KEYS])) as readonly RespReply[];
-    yield { cursor, keys: readKeys(link, page[1] as readonly Buffer[], scan) };
+    yield { cursor, keys: readPage(link, page[1] as readonly Buffer[], scan) };
     cursor = String(page[0]);
   } while (cursor !== "0");
+}
+
+async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
+  // Keys of other types answer with an error.
+  const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
+  let [first, bytes] = [0, 0];
+  for (const [at, size] of sizes.entries()) {
+    bytes += typeof size === "number" ? size : 0;
+    if (bytes < STRING_BYTES && at + 1 < keys.length) continue;
+    yield* readKeys(link, keys.slice(first, at + 1), scan);
+    [first, bytes] = [at + 1, 0];
+  }
 }
 
 async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {

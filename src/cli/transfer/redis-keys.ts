@@ -15,6 +15,7 @@ export interface OtherKey {
   readonly key: Buffer;
   /** What it is, such as "a list". */
   readonly kind: string;
+  readonly expiresAt?: number | undefined;
 }
 
 export const EXPIRING_FIELDS = "a hash with fields that expire";
@@ -24,6 +25,6 @@ export type RedisKeys = AsyncIterable<RedisKey | OtherKey>;
 const SHOWN_MAX = 100;
 
 export function shownKey(key: Buffer): string {
-  const text = key.toString("utf8");
+  const text = key.toString("utf8", 0, SHOWN_MAX * 4 + 1);
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }

@@ -30,6 +30,15 @@ export interface RespPlace {
 
 const CONNECT_MS_MAX = 10_000;
 
+class OpenList {
+  readonly items: RespReply[] = [];
+  readonly length: number;
+
+  constructor(length: number) {
+    this.length = length;
+  }
+}
+
 export class RespLink {
   readonly #socket: Socket;
   readonly #shown: string;
@@ -37,7 +46,8 @@ export class RespLink {
   #fail: (error: unknown) => void = () => {};
   #expected = 0;
   #replies: RespReply[] = [];
-  #rest: Buffer = Buffer.alloc(0);
+  /** The lists that are being read, the outermost first. */
+  readonly #open: OpenList[] = [];
   #needed = 0;
   #parts: Buffer[] = [];
   #bytes = 0;
@@ -124,23 +134,28 @@ export class RespLink {
     this.#bytes += part.length;
     // A long text is not looked at again with each part.
     if (this.#bytes < this.#needed) return;
-    this.#rest = Buffer.concat(this.#parts);
-    let at = 0;
-    for (;;) {
-      const reader = { bytes: this.#rest, at, needed: 0 };
-      const reply = readReply(reader);
-      this.#needed = reader.needed - at;
-      if (reply === undefined) break;
-      at = reader.at;
-      this.#replies.push(reply);
-    }
-    const left = this.#rest.subarray(at);
+    const reader = { bytes: Buffer.concat(this.#parts), at: 0, needed: 0 };
+    for (let item = readItem(reader); item !== undefined; item = readItem(reader)) this.#add(item);
+    this.#needed = reader.needed - reader.at;
+    const left = reader.bytes.subarray(reader.at);
     this.#parts = [left];
     this.#bytes = left.length;
     if (this.#replies.length < this.#expected) return;
     const replies = this.#replies;
     this.#replies = [];
     this.#waiting?.(replies);
+  }
+
+  /** Items are kept as they come, so that a long list is read only once. */
+  #add(item: RespReply | OpenList): void {
+    if (item instanceof OpenList) return void this.#open.push(item);
+    let reply = item;
+    for (let list = this.#open.at(-1); list !== undefined; list = this.#open.at(-1)) {
+      if (list.items.push(reply) < list.length) return;
+      reply = list.items;
+      this.#open.pop();
+    }
+    this.#replies.push(reply);
   }
 
   #lost(error: Error): CronosError {
@@ -151,52 +166,29 @@ export class RespLink {
 interface ReplyReader {
   readonly bytes: Buffer;
   at: number;
-  /** Where the reply ends at least, if it is not complete. */
+  /** Where the item ends at least, if it is not complete. */
   needed: number;
 }
 
-/** Undefined: it is not complete. */
-function readReply(reader: ReplyReader): RespReply | undefined {
+/** A reply that is no list, or the start of a list. Undefined: it is not complete. */
+function readItem(reader: ReplyReader): RespReply | OpenList | undefined {
   const { bytes, at } = reader;
   const end = bytes.indexOf("\r\n", at);
   if (end < 0) return undefined;
   const text = bytes.toString("utf8", at + 1, end);
-  reader.at = end + 2;
-  switch (bytes[at]) {
-    case 0x2b:
-      return text;
-    case 0x2d:
-      return new RespError(text);
-    case 0x3a:
-      return Number(text);
-    case 0x24:
-      return readText(reader, Number(text));
-    case 0x2a:
-      return readList(reader, Number(text));
-    default:
-      return new RespError(`${text}, which is no reply of the Redis protocol`);
-  }
-}
-
-function readText(reader: ReplyReader, length: number): Buffer | null | undefined {
-  if (length < 0) return null;
-  const end = reader.at + length;
-  reader.needed = end + 2;
-  if (reader.needed > reader.bytes.length) return undefined;
-  const text = reader.bytes.subarray(reader.at, end);
-  reader.at = end + 2;
-  return text;
-}
-
-function readList(reader: ReplyReader, length: number): RespReply[] | null | undefined {
-  if (length < 0) return null;
-  const list: RespReply[] = [];
-  while (list.length < length) {
-    const item = readReply(reader);
-    if (item === undefined) return undefined;
-    list.push(item);
-  }
-  return list;
+  const [kind, number] = [String.fromCharCode(bytes[at] ?? 0), Number(text)];
+  const isWhole = Number.isInteger(number);
+  const hasText = kind === "$" && isWhole && number >= 0;
+  reader.needed = end + 2 + (hasText ? number + 2 : 0);
+  if (reader.needed > bytes.length) return undefined;
+  reader.at = reader.needed;
+  if (hasText) return bytes.subarray(end + 2, end + 2 + number);
+  if (kind === "+") return text;
+  if (kind === "-") return new RespError(text);
+  if (kind === ":") return number;
+  if ((kind === "$" || kind === "*") && number < 0) return null;
+  if (kind === "*" && isWhole) return number === 0 ? [] : new OpenList(number);
+  return new RespError(`${text}, which is no reply of the Redis protocol`);
 }
 
 function encoded(command: RespCommand): Buffer[] {

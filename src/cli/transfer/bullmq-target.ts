@@ -1,0 +1,123 @@
+/**
+ * The server that `import bullmq` writes to. A dry run makes the same reads and no writes, so it
+ * finds the same topics, events and schedules there.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { CronRule } from "../../models/events/schedules/cron.ts";
+import { errorIn, ServerLink } from "./server-link.ts";
+import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+const LOOKUPS_MAX = 16;
+const json = { "content-type": "application/json" };
+
+export interface Retries {
+  readonly maxAttempts: number;
+  readonly retryBackoffMs?: number | undefined;
+}
+
+export interface JobEvent {
+  readonly id: string;
+  readonly payload: string;
+}
+
+interface BatchAnswer {
+  readonly published: number;
+  readonly duplicates: number;
+  readonly errors: readonly { readonly index: number; readonly message: string }[];
+}
+
+export class BullmqTarget {
+  readonly #link: ServerLink;
+  readonly #isDryRun: boolean;
+  readonly #tally: TransferTally;
+  readonly #oldTopics = new Set<string>();
+
+  constructor(given: TransferGiven, tally: TransferTally) {
+    this.#link = new ServerLink(given);
+    this.#isDryRun = given.dryRun === true;
+    this.#tally = tally;
+  }
+
+  /** Creates the topic with these retries unless it exists. Resolves with those that it has. */
+  async openTopic(topic: string, retries: Retries): Promise<Retries> {
+    const found = await this.#find<Retries>(pathOf(topic));
+    if (found !== undefined) this.#oldTopics.add(topic);
+    else if (!this.#isDryRun) {
+      const body = JSON.stringify(retries);
+      await this.#link.text(pathOf(topic), { method: "PUT", headers: json, body });
+    }
+    return found ?? retries;
+  }
+
+  async pause(topic: string): Promise<void> {
+    if (!this.#isDryRun) await this.#link.text(pathOf(topic, "pause"), { body: Buffer.alloc(0) });
+  }
+
+  async publish(topic: string, all: readonly JobEvent[]): Promise<void> {
+    const tally = this.#tally;
+    const events = this.#oldTopics.has(topic) ? await this.#missing(topic, all) : all;
+    if (this.#isDryRun || events.length === 0) return tally.wrote(events.length);
+    const request = { headers: json, body: JSON.stringify({ events }) };
+    const answer = await this.#link.text(pathOf(topic, "events", "batch"), request);
+    const { published, duplicates, errors } = JSON.parse(answer) as BatchAnswer;
+    tally.skipped += duplicates;
+    for (const { index, message } of errors) {
+      tally.refuse(`Job ${events[index]?.id} of ${topic}`, message);
+    }
+    tally.wrote(published);
+  }
+
+  /** The rules of the topic's schedules, by name. */
+  async rulesOf(topic: string): Promise<ReadonlyMap<string, CronRule>> {
+    type Found = { readonly schedules: readonly (CronRule & { readonly name: string })[] };
+    const found = await this.#find<Found>("/api/v1/schedules", { topic });
+    return new Map(found?.schedules.map((schedule) => [schedule.name, schedule]));
+  }
+
+  /** Resolves with the reason if the server refuses the schedule. */
+  async putSchedule(topic: string, name: string, schedule: object): Promise<string | undefined> {
+    if (this.#isDryRun) return undefined;
+    const request = { method: "PUT", headers: json, body: JSON.stringify(schedule) } as const;
+    const answer = await this.#link.ask(pathOf(topic, "schedules", name), request);
+    const text = await answer.text();
+    if (answer.ok) return undefined;
+    if (answer.status === 400) return errorIn(text);
+    throw this.#link.refusal(answer.status, text);
+  }
+
+  /** Queues count their ids from 1, so an event with the id of a job may be another job. */
+  async #missing(topic: string, events: readonly JobEvent[]): Promise<JobEvent[]> {
+    const missing: JobEvent[] = [];
+    for (let start = 0; start < events.length; start += LOOKUPS_MAX) {
+      const some = events.slice(start, start + LOOKUPS_MAX);
+      const paths = some.map(({ id }) => pathOf(topic, "events", id));
+      const stored = await Promise.all(paths.map((path) => this.#find<JobEvent>(path)));
+      for (const [at, event] of some.entries()) {
+        if (stored[at] === undefined) missing.push(event);
+        else if (stored[at].payload === event.payload) this.#tally.skipped++;
+        else this.#tally.refuse(`Job ${event.id} of ${topic}`, "another event has its id");
+      }
+    }
+    return missing;
+  }
+
+  /** Undefined: it does not exist, the user may only write, or a dry run has no server. */
+  async #find<Found>(path: string, query = {}): Promise<Found | undefined> {
+    try {
+      const answer = await this.#link.ask(path, { query });
+      const text = await answer.text();
+      if (answer.ok) return JSON.parse(text) as Found;
+      if (answer.status === 404 || answer.status === 403) return undefined;
+      throw this.#link.refusal(answer.status, text);
+    } catch (error) {
+      if (!this.#isDryRun || !isCronosError(error, "UNAVAILABLE")) throw error;
+      this.#tally.note(`${error.message}. The dry run assumes an empty server`);
+      return undefined;
+    }
+  }
+}
+
+function pathOf(...names: readonly string[]): string {
+  return `/api/v1/topics/${names.map(encodeURIComponent).join("/")}`;
+}

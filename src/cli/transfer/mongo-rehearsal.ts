@@ -1,0 +1,36 @@
+/**
+ * An empty database in memory. A dry run creates its collections and indexes there, without
+ * documents, so the server's own code decides which definitions are refused.
+ */
+import type { MongoClient } from "mongodb";
+import { open } from "../../engine/open.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { mongoCommands } from "../../protocols/mongo/commands.ts";
+import { listenMongo } from "../../protocols/mongo/listen.ts";
+import { openMongodb } from "./mongo-links.ts";
+
+export interface MongoRehearsal {
+  readonly client: MongoClient;
+  readonly close: () => Promise<void>;
+}
+
+export async function openRehearsal(): Promise<MongoRehearsal> {
+  const engine = await open(":memory:", { clock: "real" });
+  const listener = await listenMongo({
+    host: "127.0.0.1",
+    port: 0,
+    clock: new RealClock(),
+    engine,
+    commands: mongoCommands,
+    memoryBytes: () => 0,
+    // The command fails as well, and is reported as refused.
+    onFault: () => {},
+  });
+  const client = await openMongodb(`mongodb://127.0.0.1:${listener.port}/?directConnection=true`);
+  const close = async (): Promise<void> => {
+    await client.close();
+    await listener.close();
+    await engine.close();
+  };
+  return { client, close };
+}

@@ -1,0 +1,53 @@
+/** Compares documents with those that a collection has under the same _id. */
+import { MongoServerError } from "mongodb";
+import type { Collection, Document } from "mongodb";
+import { readDocument, readField } from "../../bson/read.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { documentDigest } from "./document-digest.ts";
+import { driverDocument } from "./driver-document.ts";
+
+const UNAUTHORIZED = 13;
+
+export interface Comparison {
+  /** No stored document has their _id. */
+  readonly missing: readonly Buffer[];
+  readonly same: readonly Buffer[];
+  readonly different: readonly Buffer[];
+}
+
+/** Each document has an _id. Undefined: the user may not read the collection. */
+export async function compareWithStored(
+  collection: Collection,
+  documents: readonly Buffer[],
+): Promise<Comparison | undefined> {
+  const ids = documents.map((document) => {
+    const onlyId = encodeDocument(new Map([["_id", readField(document, "_id") ?? null]]));
+    return driverDocument(onlyId).get("_id");
+  });
+  const byId = new Map<string, Buffer[]>();
+  for (const document of documents) {
+    const id = idKeyOf(document);
+    byId.set(id, [...(byId.get(id) ?? []), document]);
+  }
+  const [same, different]: [Buffer[], Buffer[]] = [[], []];
+  const filter: Document = { _id: { $in: ids } };
+  try {
+    // With `raw` documents are the bytes that came.
+    const found: AsyncIterable<Document> = collection.find(filter, { raw: true });
+    for await (const stored of found as AsyncIterable<Buffer>) {
+      for (const own of byId.get(idKeyOf(stored)) ?? []) {
+        (isSame(own, stored) ? same : different).push(own);
+      }
+      byId.delete(idKeyOf(stored));
+    }
+  } catch (error) {
+    if (error instanceof MongoServerError && error.code === UNAUTHORIZED) return undefined;
+    throw error;
+  }
+  return { missing: [...byId.values()].flat(), same, different };
+}
+
+function isSame(a: Buffer, b: Buffer): boolean {
+  return a.equals(b) || documentDigest(readDocument(a)) === documentDigest(readDocument(b));
+}
