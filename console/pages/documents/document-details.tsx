@@ -10,7 +10,8 @@ import { go, here, link, replace } from "../../state/address.ts";
 import { usePoll } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { indented, isJson, objectOf } from "../../text/json-text.ts";
-import { shownValue, updateOf } from "./document-text.ts";
+import { shownValue, typedText } from "./document-text.ts";
+import { updateOf } from "./document-update.ts";
 import { find } from "./find.ts";
 
 interface Props {
@@ -19,9 +20,9 @@ interface Props {
 }
 
 /** The id comes from the address, so it must be one value and no operator. */
-function filterOf(id: string): string {
+function filterOf(id: string, conditions: readonly (readonly [string, string])[] = []): string {
   if (!isJson(id)) throw new Error(`The id ${id} is not JSON`);
-  return `{"_id":{"$eq":${id}}}`;
+  return objectOf([["_id", `{"$eq":${id}}`], ...conditions]);
 }
 
 export function DocumentDetails({ bucket, id }: Props) {
@@ -85,18 +86,23 @@ export function DocumentDetails({ bucket, id }: Props) {
 
 function Edit({ bucket, id, old }: Props & { readonly old: string }) {
   const save = async (form: Form): Promise<string> => {
-    const update = updateOf(old, form("document"));
+    const { update, conditions = [] } = updateOf(old, form("document")) ?? {};
     if (update === undefined) return "Nothing was changed";
     const body = JsonText.of(
       objectOf([
-        ["filter", filterOf(id)],
+        ["filter", filterOf(id, conditions)],
         ["update", update],
         ["multi", "false"],
       ]),
     );
-    if ((await call("updateDocuments", { bucket, body })).matched === 0)
-      throw new Error("The document is gone");
-    return `Saved ${shownValue(id)}`;
+    if ((await call("updateDocuments", { bucket, body })).matched > 0)
+      return `Saved ${shownValue(id)}`;
+    throw new Error(
+      conditions.length === 0
+        ? "Not saved: the document has been deleted"
+        : "Not saved: the stored document differs from the text that was opened. Another client " +
+            "has changed it, or it has a value that JSON cannot represent",
+    );
   };
   return (
     <Dialog title={`Edit ${shownValue(id)}`} action="Save" onSubmit={save}>
@@ -105,7 +111,10 @@ function Edit({ bucket, id, old }: Props & { readonly old: string }) {
         name="document"
         rows={16}
         initial={indented(old)}
-        hint="Only the fields that you change are written"
+        hint={
+          "Only changed values are written, and numbers keep their types. " +
+          '5 is an Int32, 5.0 a Double, {"$numberLong": "5"} an Int64'
+        }
       />
     </Dialog>
   );
@@ -118,7 +127,7 @@ export function Insert({ bucket }: { readonly bucket: string | undefined }) {
       body: JsonText.of(form("document")),
       json: "canonical",
     });
-    go(link("documents", { bucket: form("bucket"), id: JSON.stringify(id) }));
+    go(link("documents", { bucket: form("bucket"), id: typedText(JSON.stringify(id)) }));
     return "Inserted";
   };
   return (

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { filterOf, shownValue, updateOf } from "./document-text.ts";
+import { filterOf, shownValue } from "./document-text.ts";
 
 test("the filter line becomes a filter, in which values are never operators", () => {
   assert.equal(filterOf(""), "{}");
@@ -14,15 +14,4 @@ test("the filter line becomes a filter, in which values are never operators", ()
     "a".repeat(24),
   );
   assert.throws(() => filterOf("Rome"), /"Rome": expected such as city=Rome/);
-});
-
-test("an edit writes only the fields that were touched", () => {
-  const old = '{"_id":1,"big":9007199254740993,"a":[1],"b":2}';
-  assert.equal(updateOf(old, old.replaceAll(",", ", ")), undefined);
-  assert.equal(
-    updateOf(old, '{"_id":1,"big":9007199254740993,"a":[1, 2.0]}'),
-    '{"$set":{"a":[1,2.0]},"$unset":{"b":1}}',
-  );
-  assert.throws(() => updateOf(old, "[1]"), /not a JSON object/);
-  assert.throws(() => updateOf(old, '{"a.0":5}'), /has a dot/);
 });

@@ -1,5 +1,5 @@
 /** Documents as the text that the server has sent, so that no number is rounded on its way back. */
-import { isJson, membersOf, objectOf } from "../../text/json-text.ts";
+import { isJson, objectOf } from "../../text/json-text.ts";
 
 /** The filter line: a filter of MongoDB as JSON, or words such as `city=Rome age>30`. */
 export function filterOf(line: string): string {
@@ -37,27 +37,19 @@ export function shownValue(json = ""): string {
   return inner.startsWith('"') ? JSON.parse(inner) : inner;
 }
 
+/** Dates are written in ISO 8601 from 1970 to the year 9999, as in relaxed Extended JSON. */
+const ISO_MS_MAX = Date.UTC(10_000, 0) - 1;
+
 /**
- * The update that makes the one of the other. Fields that were not touched are not in it: they keep
- * their types, and what others have written meanwhile. Undefined: nothing has changed.
+ * Canonical Extended JSON without the wrappers that a reader can do without: 5 is an Int32, and 5.0
+ * a Double. Unlike the relaxed form it keeps that of an Int64, so every value is read back with its
+ * type. No pattern matches inside a string, where quotes are escaped.
  */
-export function updateOf(old: string, edited: string): string | undefined {
-  if (!isJson(edited) || !edited.trimStart().startsWith("{"))
-    throw new Error("The document is not a JSON object");
-  const [before, after] = [membersOf(old), membersOf(edited)];
-  const set = [...after].filter(([name, json]) => before.get(name) !== json);
-  const unset = [...before.keys()]
-    .filter((name) => !after.has(name))
-    .map((name) => [name, "1"] as const);
-  const path = [...set, ...unset].find(([name]) => name.includes("."))?.[0];
-  if (path !== undefined)
-    throw new Error(`The name "${path}" has a dot, which an update takes for a path`);
-  const parts = [
-    ["$set", set],
-    ["$unset", unset],
-  ] as const;
-  const used = parts.filter(([, fields]) => fields.length > 0);
-  return used.length === 0
-    ? undefined
-    : objectOf(used.map(([name, fields]) => [name, objectOf(fields)]));
+export function typedText(canonical: string): string {
+  return canonical
+    .replaceAll(/\{"\$number(?:Int|Double)":"(-?\d[\d.e+-]*)"\}/g, "$1")
+    .replaceAll(/\{"\$date":\{"\$numberLong":"(\d+)"\}\}/g, (all, ms: string) => {
+      if (Number(ms) > ISO_MS_MAX) return all;
+      return `{"$date":"${new Date(Number(ms)).toISOString().replace(".000Z", "Z")}"}`;
+    });
 }

@@ -15,7 +15,7 @@ import { DownloadButton } from "../events/download.tsx";
 import { DocumentDetails, Insert } from "./document-details.tsx";
 import { filterOf, shownValue } from "./document-text.ts";
 import { Indexes } from "./indexes.tsx";
-import { find } from "./find.ts";
+import { findPage } from "./find.ts";
 
 const COLUMNS = 7;
 const CELL_CHARACTERS = 120;
@@ -110,11 +110,7 @@ function DocumentList({ bucket }: { readonly bucket: string }) {
     const order = sort && {
       sort: objectOf([[sort.replace(/^-/, ""), sort.startsWith("-") ? "-1" : "1"]]),
     };
-    return find(
-      bucket,
-      { filter, ...order, pageSize: `${pageSize}`, ...(after && { after }) },
-      signal,
-    );
+    return findPage(bucket, { after, pageSize, query: { filter, ...order } }, signal);
   };
   const pages = usePages(["documents", bucket, line, sort], async (after, signal) => {
     const { items, next } = await read(after, 100, signal);

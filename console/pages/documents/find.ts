@@ -1,18 +1,44 @@
 /** Finds documents, and leaves them text. */
 import { JsonText, send } from "../../api/call.ts";
+import { toApiError } from "../../api/request.ts";
 import type { Page } from "../../state/paging.ts";
 import { membersOf, objectOf } from "../../text/json-text.ts";
+import { typedText } from "./document-text.ts";
+
+type Fields = Readonly<Record<string, string>>;
 
 /** The fields of the request and `next` of the answer are JSON. */
 export async function find(
   bucket: string,
-  fields: Readonly<Record<string, string>>,
+  fields: Fields,
   signal?: AbortSignal,
 ): Promise<Page<string>> {
   const body = JsonText.of(objectOf(Object.entries(fields)));
-  const answer = membersOf(await (await send("postFind", { bucket, body }, signal)).text());
+  const response = await send("postFind", { bucket, body, json: "canonical" }, signal);
+  const answer = membersOf(typedText(await response.text()));
   return {
     items: [...membersOf(answer.get("documents") ?? "[]").values()],
     next: answer.get("next"),
   };
+}
+
+/**
+ * A page of a list. The server holds a query for a minute, and a reader may take longer to scroll:
+ * then the query is made again without the documents that were read. `after` is "COUNT CURSOR".
+ */
+export async function findPage(
+  bucket: string,
+  { after, pageSize, query }: { after: string | undefined; pageSize: number; query: Fields },
+  signal?: AbortSignal,
+): Promise<Page<string>> {
+  const [skip = "0", cursor] = after?.split(" ") ?? [];
+  const size = { pageSize: `${pageSize}` };
+  const anew = () => find(bucket, { ...query, ...size, skip }, signal);
+  const { items, next } = await (cursor === undefined
+    ? anew()
+    : find(bucket, { ...size, after: cursor }, signal).catch((error: unknown) => {
+        if (toApiError(error).code === "NOT_FOUND") return anew();
+        throw error;
+      }));
+  return { items, next: next && `${Number(skip) + items.length} ${next}` };
 }
