@@ -9,6 +9,7 @@ import { filterLine } from "../text/filter-line.ts";
 import { allowedScreens } from "./screens.ts";
 
 const NAMES_MAX = 8;
+const SEARCH_CHARACTERS = 100;
 
 type Found = readonly [kind: string, name: string, href: string];
 
@@ -62,7 +63,8 @@ function useFound(text: string): Found[] {
   const topics = useAnswer("listTopics", {}, Infinity).value?.topics ?? [];
   const groups = useAnswer("listGroups", {}, Infinity).value?.groups ?? [];
   const buckets = useAnswer("listBuckets", {}, Infinity).value?.buckets ?? [];
-  const schedules = useAnswer("listSchedules", { limit: 200 }, Infinity).value?.schedules ?? [];
+  const search = { search: text.slice(0, SEARCH_CHARACTERS) || undefined, limit: 50 };
+  const schedules = useAnswer("listSchedules", search, Infinity).value?.schedules ?? [];
   const screens = allowedScreens().map(([name, { title }]): Found => ["screen", title, link(name)]);
   if (text === "") return screens;
   const names = [

@@ -1,22 +1,23 @@
 /**
- * What is due when. A bar is the count of its bin. Done is grey, due is blue and hatched once it
+ * What is due when. A bar is the rate in its bin. Done is grey, due is blue and hatched once it
  * waits, and dead letters hang below the line, so that no colour is needed to tell them apart.
  */
 import { useSignal } from "@preact/signals";
 import { call } from "../api/call.ts";
-import type { Answer } from "../api/call.ts";
+import { readTimeline } from "../api/timeline-pages.ts";
+import type { Timeline } from "../api/timeline-pages.ts";
 import { param } from "../state/address.ts";
 import { now, tick } from "../state/clock.ts";
 import { usePoll } from "../state/poll.ts";
 import type { Poll } from "../state/poll.ts";
 import { may } from "../state/session.ts";
-import { count } from "../text/figures.ts";
+import { count, rate } from "../text/figures.ts";
+import { rateIn, rateScale } from "../text/rate-scale.ts";
 import { linearAxis, logAxis, placeOf, ticksOf } from "../text/time-scale.ts";
 import type { Axis } from "../text/time-scale.ts";
 import { moment, written } from "../text/times.ts";
 import { useWidth } from "./use-width.ts";
 
-export type Timeline = Answer<"getTimeline">;
 export const kinds = ["done", "waiting", "due", "dead"] as const;
 export type Counts = Readonly<Record<(typeof kinds)[number], readonly number[]>>;
 
@@ -35,21 +36,18 @@ export function useTimeline(
 ): Poll<Timeline> {
   const bins = innerWidth < 720 ? 60 : 150;
   const load = (signal: AbortSignal): Promise<Timeline> => {
-    return call(
-      "getTimeline",
-      { ...more, from: now() + axis.from, to: now() + axis.to, scale: axis.scale, bins },
-      signal,
-    );
+    const span = { from: now() + axis.from, to: now() + axis.to, scale: axis.scale, bins };
+    return readTimeline({ ...more, ...span }, (query) => call("getTimeline", query, signal));
   };
   return usePoll(["timeline", axis, more], may("getTimeline") ? load : undefined, 5000);
 }
 
-/** The labels above the lanes, with the clock at now. */
-export function Ticks({ axis }: { readonly axis: Axis }) {
+/** The labels above the lanes, with the clock at now. `hasScale`: they are above a Lane. */
+export function Ticks({ axis, hasScale }: { readonly axis: Axis; readonly hasScale?: boolean }) {
   const [element, width] = useWidth();
   const left = (distance: number) => ({ left: `${placeOf(axis, distance) * 100}%` });
   return (
-    <div ref={element} class="ticks">
+    <div ref={element} class={hasScale ? "ticks scaled" : "ticks"}>
       {ticksOf(axis, width).map(({ distance, label }) => (
         <span aria-hidden="true" style={left(distance)}>
           {label}
@@ -108,7 +106,7 @@ export function Lane({ axis, bins, counts, height, selected, onSelect }: LanePro
   return (
     <div
       ref={element}
-      class="lane"
+      class="lane scaled"
       aria-hidden="true"
       style={{ height: `${height}px` }}
       {...pointer}
@@ -116,13 +114,7 @@ export function Lane({ axis, bins, counts, height, selected, onSelect }: LanePro
       <svg width={width} height={height}>
         {shade(selected, "selected")}
         {shade(pointed, "pointed")}
-        {counts && (
-          <Bars
-            counts={counts}
-            edges={bins.map(({ from, to }) => [x(from), x(to)])}
-            height={height}
-          />
-        )}
+        {counts && <Bars counts={counts} bins={bins} x={x} height={height} />}
         <rect class="now" x={x(time) - 0.75} width={1.5} height={height} />
       </svg>
       {pointed && counts && (
@@ -132,42 +124,57 @@ export function Lane({ axis, bins, counts, height, selected, onSelect }: LanePro
   );
 }
 
-function Bars({
-  counts,
-  edges,
-  height,
-}: {
+interface BarsProps extends Pick<LaneProps, "bins" | "height"> {
   readonly counts: Counts;
-  readonly edges: readonly (readonly [number, number])[];
-  readonly height: number;
-}) {
-  const line = Math.round(height * 0.76);
-  const totals = edges.map(
-    (_, at) => (counts.done[at] ?? 0) + (counts.waiting[at] ?? 0) + (counts.due[at] ?? 0),
-  );
-  // Logarithmic too: a bin of a day would leave nothing to see of a bin of seconds.
-  const lengthOf = (value: number, most: number, room: number): number =>
-    value === 0 ? 0 : Math.max((Math.log1p(value) / Math.log1p(most)) * room, 3);
-  const [most, mostDead] = [Math.max(...totals), Math.max(...counts.dead)];
+  readonly x: (time: number) => number;
+}
+
+/** Pixels: of the shortest bar, above the highest one, and that a label of the scale needs. */
+const [BAR_MIN, HEADROOM, LABEL_HEIGHT] = [2.5, 6, 12];
+
+function Bars({ counts, bins, x, height }: BarsProps) {
+  const line = Math.round(height * 0.78);
+  const room = line - HEADROOM;
+  const rates = bins.map((bin, at) => {
+    const [done = 0, waiting = 0, due = 0, dead = 0] = kinds.map((kind) =>
+      rateIn(bin, counts[kind][at] ?? 0),
+    );
+    return { bin, done, waiting, due, dead, total: done + waiting + due };
+  });
+  const { heightOf, marks } = rateScale(rates.map(({ total, dead }) => Math.max(total, dead)));
   const paths = { done: "", waiting: "", due: "", dead: "" };
-  for (const [at, [left, right]] of edges.entries()) {
-    const [x, width] = [left, Math.max(right - left - 1, 1)].map((each) => each.toFixed(1));
+  for (const { bin, total, ...of } of rates) {
+    const [left, right] = [x(bin.from), x(bin.to)];
+    const [start, width] = [left, Math.max(right - left - 1, 1)].map((each) => each.toFixed(1));
     const bar = (top: number, length: number): string =>
-      `M${x} ${top.toFixed(1)}h${width}v${length.toFixed(1)}H${x}z`;
-    const total = totals[at] ?? 0;
+      `M${start} ${top.toFixed(1)}h${width}v${length.toFixed(1)}H${start}z`;
     let top = line;
     for (const kind of kinds) {
-      const value = counts[kind][at] ?? 0;
-      if (value === 0) continue;
-      const length =
+      if (of[kind] === 0) continue;
+      const exact =
         kind === "dead"
-          ? lengthOf(value, mostDead, height - line - 2)
-          : Math.max((lengthOf(total, most, line - 5) * value) / total, 2);
+          ? heightOf(of.dead) * (height - line - 2)
+          : (heightOf(total) * room * of[kind]) / total;
+      const length = Math.max(exact, BAR_MIN);
       paths[kind] += kind === "dead" ? bar(line + 1, length) : bar((top -= length), length);
     }
   }
+  const isCrowded = room / marks.length < LABEL_HEIGHT;
   return (
     <>
+      {marks.map(({ height: share, label }, at) => {
+        const y = Math.round(line - share * room) + 0.5;
+        return (
+          <g class="scale">
+            <line x1={-3} x2="100%" y1={y} y2={y} />
+            {(!isCrowded || at % 2 === 0) && (
+              <text x={-6} y={y}>
+                {label}
+              </text>
+            )}
+          </g>
+        );
+      })}
       {kinds.map((kind) => (
         <path class={kind} d={paths[kind]} />
       ))}
@@ -198,7 +205,7 @@ function Tip({
   );
   const told = figures
     .filter(([, value]) => value > 0)
-    .map(([kind, value]) => `${count(value)} ${kindNames[kind]}`);
+    .map(([kind, value]) => `${count(value)} ${kindNames[kind]} (${rate(rateIn(span, value))})`);
   return (
     <div class="tip" style={{ left: `${place * 100}%`, translate: `${-place * 100}%` }}>
       <b>

@@ -1,10 +1,11 @@
 /** What the marks of a drawing mean, and the same drawing as a table. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
+import type { Timeline } from "../api/timeline-pages.ts";
 import { here, replace } from "../state/address.ts";
-import { count } from "../text/figures.ts";
+import { count, rate, sum } from "../text/figures.ts";
+import { rateIn } from "../text/rate-scale.ts";
 import { chosenAxis, kindNames, kinds } from "./axis.tsx";
-import type { Timeline } from "./axis.tsx";
 import { Choice } from "./button.tsx";
 import { Table } from "./table.tsx";
 import type { Column } from "./table.tsx";
@@ -69,6 +70,11 @@ export function BinsTable({ bins }: { readonly bins: readonly Bin[] }) {
       (kind) =>
         ({ title: kindNames[kind], kind: "number", cell: (bin: Bin) => count(bin[kind]) }) as const,
     ),
+    {
+      title: "Rate",
+      kind: "number",
+      cell: (bin) => rate(rateIn(bin, sum(kinds.map((kind) => bin[kind])))),
+    },
   ];
   const rows = () => bins.filter((bin) => kinds.some((kind) => bin[kind] > 0));
   return (

@@ -39,3 +39,50 @@ export function duration(ms: number): string {
 export function sum(values: readonly (number | undefined)[]): number {
   return values.reduce<number>((total, value = 0) => total + value, 0);
 }
+
+const rateUnits = [
+  ["s", 1],
+  ["min", 60],
+  ["h", 3600],
+  ["d", 86_400],
+] as const;
+
+/** The shortest unit of time that has at least one event, and its length in seconds. */
+export function rateUnit(perSecond: number): readonly [name: string, seconds: number] {
+  return rateUnits.find(([, seconds]) => perSecond * seconds >= 0.995) ?? rateUnits[3];
+}
+
+/** "12/s", "3/min". */
+export function rate(perSecond: number): string {
+  const [name, seconds] = perSecond === 0 ? rateUnits[0] : rateUnit(perSecond);
+  return `${about(perSecond * seconds)}/${name}`;
+}
+
+/** A value of a chart: six significant digits, but every digit before the point. */
+export function measured(value: number): string {
+  const magnitude = Math.abs(value);
+  if (magnitude >= 1e5 && magnitude <= Number.MAX_SAFE_INTEGER) return count(value);
+  const rounded = Number(value.toPrecision(6));
+  if (magnitude >= 1e5) return rounded.toExponential();
+  const [whole = "", fraction] = String(rounded).split(".");
+  if (magnitude < 1000) return String(rounded);
+  return count(Number(whole)) + (fraction === undefined ? "" : `.${fraction}`);
+}
+
+/** The labels of evenly spaced values, with one unit and as many digits as tell them apart. */
+export function scaleLabels(values: readonly number[]): string[] {
+  const most = Math.max(...values.map(Math.abs));
+  const step = Math.abs((values[1] ?? 0) - (values[0] ?? 0)) || most;
+  const powerOf = (value: number): number => Math.floor(Math.log10(value) + 1e-6);
+  // One more digit for steps such as 2.5.
+  const digits = Math.min(powerOf(most) - powerOf(step) + 2, 15);
+  // 1.000025M is harder to read than 1000025.
+  const isPlain = most < 10_000 || (digits > 5 && most < 1e15);
+  const thousands = isPlain ? 0 : Math.floor(powerOf(most) / 3);
+  const suffix = most < 1e-4 ? undefined : ["", "k", "M", "G", "T"][thousands];
+  return values.map((value) => {
+    if (Math.abs(value) <= step / 1000) return "0";
+    if (suffix === undefined) return Number(value.toPrecision(digits)).toExponential();
+    return Number((value / 1000 ** thousands).toPrecision(digits)) + suffix;
+  });
+}

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bytesOf, escaped, hexDump, unescaped } from "./bytes.ts";
-import { about, count, duration, size } from "./figures.ts";
+import { about, count, duration, measured, rate, scaleLabels, size } from "./figures.ts";
 import { filterLine, parseFilterLine, parseTags } from "./filter-line.ts";
 import { indented, membersOf, objectOf } from "./json-text.ts";
 import { linearAxis, logAxis, placeOf, ticksOf } from "./time-scale.ts";
-import { distance, moment, nextClockChange, offsetOf } from "./times.ts";
+import { distance, moment, nextClockChange, offsetOf, tickLabel } from "./times.ts";
 import { exactDuration, parseDuration, parseTime } from "./typed-times.ts";
 import { seeds } from "../../test/support/torture.ts";
 
@@ -32,6 +32,41 @@ test("figures are short", () => {
   assert.deepEqual([0, 1536, 96 * 2 ** 30].map(size), ["0 B", "1.5 KB", "96 GB"]);
   const durations = [4.2, 400, 31_000, 173_000, 14 * 60_000 + 5, 25 * HOUR].map(duration);
   assert.deepEqual(durations, ["4.2 ms", "0.4 s", "31 s", "2 min 53 s", "14 min", "1 d 1 h"]);
+});
+
+test("a rate has the shortest unit with at least one event", () => {
+  const rates = [0, 12.4, 1 / 60, 5 / 3600, 0.5 / 86_400].map(rate);
+  assert.deepEqual(rates, ["0/s", "12/s", "1/min", "5/h", "0.5/d"]);
+});
+
+test("a value of a chart has no rounding noise, and all digits before the point", () => {
+  const values = [52.720000000000006, 0.1 + 0.2, -0, -1234.5678, 123_456_789.4, 1.5e-9, 2 ** 70];
+  assert.deepEqual(
+    values.map((each) => measured(each).replaceAll("\u202F", " ")),
+    ["52.72", "0.3", "0", "-1 234.57", "123 456 789", "1.5e-9", "1.18059e+21"],
+  );
+});
+
+test("the labels of a scale are short, and differ", () => {
+  const cases = [
+    [[0.1, 0.2, 0.1 + 0.2], "0.1 0.2 0.3"],
+    [[1000.1, 1000.2], "1000.1 1000.2"],
+    [[-25_000, 1e-12, 25_000], "-25k 0 25k"],
+    [[5_000_000, 5_000_025], "5000000 5000025"],
+    [[0, 2.5e-6], "0 2.5e-6"],
+    [[1e20, 2e20], "1e+20 2e+20"],
+    [[0], "0"],
+  ] as const;
+  for (const [values, labels] of cases) assert.equal(scaleLabels(values).join(" "), labels);
+});
+
+test("a tick of a chart is as exact as the distance to the next one", () => {
+  const noon = Date.UTC(2030, 0, 9, 12);
+  assert.deepEqual(
+    [100, 5000, HOUR, 48 * HOUR, 2160 * HOUR].map((step) => tickLabel(noon, step, "UTC")),
+    ["12:00:00.000", "12:00:00", "12:00", "9 Jan", "Jan 2030"],
+  );
+  assert.equal(tickLabel(noon + 12 * HOUR, HOUR, "UTC"), "10 Jan");
 });
 
 test("a time has as much of its date as is needed, in its zone", () => {

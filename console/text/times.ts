@@ -8,6 +8,8 @@ const styles = {
   clock: { hour: "2-digit", minute: "2-digit", second: "2-digit" },
   week: { weekday: "short", hour: "2-digit", minute: "2-digit" },
   month: { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" },
+  dayOfMonth: { day: "numeric", month: "short" },
+  monthOfYear: { month: "short", year: "numeric" },
   full: {
     day: "numeric",
     month: "short",
@@ -38,6 +40,15 @@ export function moment(time: number, now: number, zone?: string): string {
   // A weekday of the past could be taken for the next one.
   if (time > now && time - now < 6 * DAY_MS) return written(time, "week", zone);
   return written(time, isSame("year") ? "month" : "full", zone);
+}
+
+/** On the axis of a chart whose ticks are `stepMs` apart. Midnight is written as its date. */
+export function tickLabel(time: number, stepMs: number, zone?: string): string {
+  if (stepMs > 27 * DAY_MS) return written(time, "monthOfYear", zone);
+  const clock = written(time, "clock", zone);
+  if (stepMs < 1000) return clock + new Date(time).toISOString().slice(-5, -1);
+  if (stepMs > DAY_MS * 0.9 || clock === "00:00:00") return written(time, "dayOfMonth", zone);
+  return stepMs < 60_000 ? clock : clock.slice(0, 5);
 }
 
 /** "in 18 min", "5 s ago". */

@@ -11,7 +11,7 @@ import { here, replace } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { usePoll } from "../../state/poll.ts";
 import { mayRun } from "../../state/session.ts";
-import { unescaped } from "../../text/bytes.ts";
+import { bytesOf, unescaped } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
 import { HashFields } from "./hash-fields.tsx";
 import { valueField } from "./value-field.tsx";
@@ -42,6 +42,8 @@ export function KeyDetails({ name }: { readonly name: string }) {
   const key = unescaped(name);
   const poll = usePoll(["key", name], (signal) => read(key, signal));
   const { type = "none", value, length = 0 } = poll.value ?? {};
+  // Saving the beginning of a value would cut it.
+  const isWhole = value !== undefined && bytesOf(value).length === length;
   const remove = async (): Promise<string> => {
     await command(["DEL", key]);
     replace(here({ key: undefined }));
@@ -49,7 +51,7 @@ export function KeyDetails({ name }: { readonly name: string }) {
   };
   const aside = type !== "none" && (
     <>
-      {value !== undefined && length <= SHOWN_BYTES && mayRun("set") && (
+      {isWhole && mayRun("set") && (
         <Button shortcut={["e", "edit"]} onClick={() => open(<SetKey name={name} old={value} />)}>
           Edit…
         </Button>

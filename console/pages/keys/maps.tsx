@@ -22,8 +22,10 @@ export function Maps() {
     const range = order === "up" ? [near, far] : [far, near, "REVERSE"];
     // One more than is shown: the next page begins with it.
     const found = await command<Pair[]>(["ZGETRANGE", ...range, "LIMIT", ROWS + 1], signal);
-    const next = found[ROWS];
-    return { items: found.slice(0, ROWS), next: next && escaped(next[0]) };
+    // The key * cannot begin a page, since it stands for an open end: the key before it does.
+    const end = found[ROWS]?.[0] === "*" ? ROWS - 1 : ROWS;
+    const next = found[end];
+    return { items: found.slice(0, end), next: next && escaped(next[0]) };
   });
   const empty =
     (from ?? to)

@@ -2,6 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
+import { readSchedules } from "../../api/schedule-pages.ts";
 import type { Topic } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
 import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
@@ -9,8 +10,9 @@ import { go, link } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { useAnswer, usePoll } from "../../state/poll.ts";
 import type { Poll } from "../../state/poll.ts";
-import { session } from "../../state/session.ts";
+import { may, session } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
+import { count } from "../../text/figures.ts";
 import { PublishButton } from "../events/publish.tsx";
 import { ServerFacts } from "../server/server-facts.tsx";
 import { TopicLanes, useTopicsTimeline } from "../topics/topic-lanes.tsx";
@@ -20,6 +22,8 @@ import { Figures, useRates } from "./figures.tsx";
 import { Peaks } from "./peaks.tsx";
 
 const [LINES_FIRST, LINES_MAX] = [5, 200];
+/** More would cost the server too much for a page that stays open. */
+const SCHEDULES_MAX = 1000;
 
 export function Overview() {
   const topics = useAnswer("listTopics", {});
@@ -34,6 +38,7 @@ export function Overview() {
         <PublishButton isPrimary={isEmpty} />
       </Head>
       <Concerns all={all ?? []} />
+      <UncheckedSchedules />
       <Loaded poll={topics}>
         {(value) =>
           isEmpty ? (
@@ -54,11 +59,26 @@ export function Overview() {
   );
 }
 
+function useSchedules() {
+  const load = (signal: AbortSignal) => readSchedules({ limit: SCHEDULES_MAX }, signal);
+  return usePoll("checked schedules", may("listSchedules") ? load : undefined, 30_000).value;
+}
+
+function UncheckedSchedules() {
+  const { next, total = 0 } = useSchedules() ?? {};
+  if (next === undefined) return null;
+  return (
+    <p class="dim">
+      Only the first {count(SCHEDULES_MAX)} of {count(total)} schedules are checked for late runs.
+    </p>
+  );
+}
+
 /** Undefined until enough is known to say that all is well. */
 function useConcerns(topics: Poll<{ readonly topics: readonly Topic[] }>): Concern[] | undefined {
   const groups = useAnswer("listGroups", {}, 4000);
   const errors = useAnswer("listDeadLetterErrors", {}, 4000);
-  const schedules = useAnswer("listSchedules", { limit: 200 }, 30_000).value?.schedules ?? [];
+  const schedules = useSchedules()?.schedules ?? [];
   const { disk, backupFailure, damagedReads } = useAnswer("getServer", {}, 10_000).value ?? {};
   const nodes = useAnswer("getCluster", {}, 10_000).value?.nodes;
   const webhooks = useAnswer("listWebhooks", {}, 30_000).value?.webhooks;

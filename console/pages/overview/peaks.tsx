@@ -1,6 +1,6 @@
 /** The quarters of an hour in which most is due, of the next day. */
 import { call } from "../../api/call.ts";
-import type { Timeline } from "../../parts/axis.tsx";
+import { readTimeline } from "../../api/timeline-pages.ts";
 import { Empty, Loaded, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
@@ -71,10 +71,9 @@ export function Peaks() {
 
 async function loadPeaks(signal: AbortSignal): Promise<{ peaks: Peak[]; note: string }> {
   const from = Math.ceil(now() / QUARTER_MS) * QUARTER_MS;
-  const { bins, topics, next, complete }: Timeline = await call(
-    "getTimeline",
+  const { bins, topics, next, complete } = await readTimeline(
     { from, to: from + BINS * QUARTER_MS, bins: BINS, limit: TOPICS_MAX },
-    signal,
+    (query) => call("getTimeline", query, signal),
   );
   const mean = sum(bins.map(({ due }) => due)) / BINS;
   const all = bins.map((bin, at) => {

@@ -25,7 +25,7 @@ export function NextRuns(line: Given<"previewSchedule"> & { readonly timeZone: s
         const change = nextClockChange(now(), line.timeZone);
         return (
           <>
-            <Table label="Next runs" columns={columns} rows={instants} />
+            <Table label="Next runs" kind="data" columns={columns} rows={instants} />
             {change && (
               <p class="dim">
                 Clocks in {city(line.timeZone)} change on {written(change, "date", line.timeZone)}.

@@ -28,7 +28,13 @@ export function RunLane({ axis, of }: { readonly axis: Axis; readonly of: Runs |
   const lastAt = Math.max(...runs.map(({ at }) => at));
   return (
     <svg class="runs" height="48" aria-hidden="true">
-      <line class="rule" x2="100%" y1="24" y2="24" />
+      {of ? (
+        <line class="rule" x2="100%" y1="24" y2="24" />
+      ) : (
+        <text class="loading" x="50%" y="28">
+          Loading…
+        </text>
+      )}
       {of?.isCut && lastAt > time && (
         <line class="further" x1={x(lastAt)} x2="100%" y1="24" y2="24" />
       )}

@@ -1,6 +1,7 @@
 /** Makes or changes a schedule, and shows its next runs while it is typed. */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
+import { findSchedule } from "../../api/schedule-pages.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import type { Form } from "../../parts/dialog.tsx";
@@ -24,6 +25,8 @@ const overlaps = [
   ["skip", "The next one is skipped"],
 ] as const;
 
+const HIDDEN_PAYLOAD = "You may not see the stored payload. Saving replaces it with this text";
+
 interface Props {
   readonly topic: string | undefined;
   readonly old?: StoredSchedule | undefined;
@@ -31,10 +34,7 @@ interface Props {
 
 async function save(form: Form, { old }: Props): Promise<string> {
   const where = { topic: old?.topic ?? form("topic"), name: old?.name ?? form("name") };
-  const others = old
-    ? []
-    : (await call("listSchedules", { search: where.name, limit: 100 })).schedules;
-  if (others.some((each) => each.topic === where.topic && each.name === where.name)) {
+  if (!old && (await findSchedule(where)) !== undefined) {
     throw new Error(
       `${where.topic} has a schedule ${where.name}: edit that one, or choose another name`,
     );
@@ -73,6 +73,7 @@ export function ScheduleForm({ topic, old }: Props) {
   const opened = useSignal(tick.peek()).value;
   const [startAt, endAt] = [start, end].map(({ value }) => parseTime(value, opened));
   const { payloadBase64, jitterMs, overlap } = old ?? {};
+  const hidden = old && old.payload === undefined ? HIDDEN_PAYLOAD : undefined;
   return (
     <Dialog
       title={old ? `Edit ${old.name}` : "New schedule"}
@@ -112,7 +113,7 @@ export function ScheduleForm({ topic, old }: Props) {
       />
       <Field label="While a run is not done" name="overlap" initial={overlap} options={overlaps} />
       {payloadBase64 === undefined && (
-        <Field label="Payload" name="payload" rows={3} initial={old?.payload} />
+        <Field label="Payload" name="payload" rows={3} initial={old?.payload} hint={hidden} />
       )}
       <Field label="Tags" name="tags" initial={filterLine({ meta: old?.meta })} />
     </Dialog>

@@ -1,41 +1,40 @@
 /** Schedules: what ran, and what runs next? */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
+import { NO_ANSWER } from "../../api/request.ts";
+import { findSchedule, readSchedules } from "../../api/schedule-pages.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
 import { Ticks } from "../../parts/axis.tsx";
 import { Button, Choice } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
 import { Filter } from "../../parts/fields.tsx";
-import { Empty, Head, Loaded } from "../../parts/layout.tsx";
+import { Empty, Head, Loaded, Problem } from "../../parts/layout.tsx";
 import { Legend } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column, Selection } from "../../parts/table.tsx";
 import { Distance } from "../../parts/time.tsx";
 import { here, param, replace } from "../../state/address.ts";
-import { now } from "../../state/clock.ts";
 import { act } from "../../state/notices.ts";
-import { useAnswer, usePoll } from "../../state/poll.ts";
+import { usePoll } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { plural } from "../../text/figures.ts";
+import { count, plural } from "../../text/figures.ts";
 import type { Axis } from "../../text/time-scale.ts";
 import { city } from "../../text/times.ts";
 import { inWords } from "./cron-words.ts";
 import { RunLane, runMarks } from "./run-lane.tsx";
 import { ScheduleDetails } from "./schedule-details.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
+import { keyOf, useRuns } from "./use-runs.ts";
 
 const ROWS = 25;
 const DAY_MS = 86_400_000;
+const firstPage = { after: undefined, of: undefined, name: undefined };
 const spans = [
   ["1", "Day"],
   ["8", "Week"],
   ["32", "Month"],
 ] as const;
-
-function keyOf({ topic, name }: Pick<StoredSchedule, "topic" | "name">): string {
-  return JSON.stringify([topic, name]);
-}
 
 export function Schedules() {
   const total = useSchedules(undefined).value?.total;
@@ -52,18 +51,57 @@ function chosenOf(topic: string | undefined) {
 }
 
 function useSchedules(topic: string | undefined) {
-  return useAnswer("listSchedules", chosenOf(topic), 4000);
+  const asked = chosenOf(topic);
+  const load = (signal: AbortSignal) => readSchedules(asked, signal);
+  return usePoll(["schedules", asked], may("listSchedules") ? load : undefined, 4000);
+}
+
+/** The schedule that a link opens, if it is on another page of the list. */
+function useLinked(listed: readonly StoredSchedule[] | undefined): StoredSchedule[] {
+  const [topic, name] = [param("of"), param("name")];
+  const isMissing = topic !== undefined && name !== undefined && listed?.some(isOpen) === false;
+  const load = isMissing
+    ? async (signal: AbortSignal) => [await findSchedule({ topic, name }, signal)]
+    : undefined;
+  const found = usePoll(["schedule", topic, name], load, 4000).value ?? [];
+  return found.filter((each) => each !== undefined);
+}
+
+function PageLinks({ shown, total = shown, next }: PageProps) {
+  const to = (after: string | undefined) => here({ ...firstPage, after });
+  if ((param("after") ?? next) === undefined) return null;
+  return (
+    <>
+      <span class="dim">
+        {count(shown)} of {count(total)}
+      </span>
+      {param("after") && <a href={to(undefined)}>First schedules</a>}
+      {next && (
+        <a href={to(next)} onClick={() => scrollTo(0, 0)}>
+          Next schedules
+        </a>
+      )}
+    </>
+  );
+}
+
+interface PageProps {
+  readonly shown: number;
+  readonly total: number | undefined;
+  readonly next: string | undefined;
 }
 
 export function ScheduleList({ topic }: { readonly topic: string | undefined }) {
   const poll = useSchedules(topic);
   const selection = useSignal<ReadonlySet<string>>(new Set());
   const create = (): void => open(<ScheduleForm topic={topic} />);
-  const chosen = poll.value?.schedules.filter((each) => selection.value.has(keyOf(each))) ?? [];
+  const linked = useLinked(poll.value?.schedules);
+  const rows = [...linked, ...(poll.value?.schedules ?? [])];
+  const chosen = rows.filter((each) => selection.value.has(keyOf(each)));
   return (
     <>
       <div class="toolbar">
-        <Filter label="Find a schedule" name="search" resets={{ after: undefined }} />
+        <Filter label="Find a schedule" name="search" resets={firstPage} />
         <Choice<string>
           label="Time axis"
           options={spans}
@@ -78,8 +116,8 @@ export function ScheduleList({ topic }: { readonly topic: string | undefined }) 
       </div>
       {chosen.length > 0 && <Selected chosen={chosen} selection={selection} />}
       <Loaded poll={poll}>
-        {({ schedules, next }) =>
-          schedules.length === 0 ? (
+        {({ schedules, next, total }) =>
+          rows.length === 0 && !param("after") ? (
             <Empty>
               {param("search")
                 ? "No schedule has this in its name."
@@ -87,11 +125,10 @@ export function ScheduleList({ topic }: { readonly topic: string | undefined }) 
             </Empty>
           ) : (
             <>
-              <Lanes topic={topic} schedules={schedules} selection={selection} />
+              <Lanes topic={topic} schedules={rows} linked={linked[0]} selection={selection} />
               <div class="actions">
                 <Legend marks={runMarks} />
-                {param("after") && <a href={here({ after: undefined })}>First schedules</a>}
-                {next && <a href={here({ after: next })}>Next schedules</a>}
+                <PageLinks shown={schedules.length} total={total} next={next} />
               </div>
             </>
           )
@@ -147,6 +184,8 @@ function useAxis(): Axis {
 interface LanesProps {
   readonly topic: string | undefined;
   readonly schedules: readonly StoredSchedule[];
+  /** The one among them that is not on this page of the list. */
+  readonly linked: StoredSchedule | undefined;
   readonly selection: Selection;
 }
 
@@ -170,17 +209,11 @@ function nameCell(schedule: StoredSchedule) {
   );
 }
 
-function Lanes({ topic, schedules, selection }: LanesProps) {
+function Lanes({ topic, schedules, linked, selection }: LanesProps) {
   const axis = useAxis();
-  const asked = chosenOf(topic);
-  const load = (signal: AbortSignal) =>
-    call("listScheduleRuns", { ...asked, from: now() + axis.from, to: now() + axis.to }, signal);
-  const runsOf = new Map(
-    usePoll(["runs", asked, axis], load, 15_000).value?.schedules.map((each) => [
-      keyOf(each),
-      each,
-    ]),
-  );
+  const { byKey, error } = useRuns(chosenOf(topic), axis);
+  const one = { topic: linked?.topic, name: linked?.name, limit: linked ? 1 : 0 };
+  const runsOf = new Map([...byKey, ...useRuns(one, axis).byKey]);
   const columns: readonly Column<StoredSchedule>[] = [
     { title: "Schedule", cell: nameCell },
     {
@@ -207,17 +240,20 @@ function Lanes({ topic, schedules, selection }: LanesProps) {
     },
   ];
   return (
-    <Table
-      label="Schedules"
-      kind="lanes"
-      columns={columns}
-      rows={schedules}
-      keyOf={keyOf}
-      selection={may("pauseSchedule") ? selection : undefined}
-      isOpen={isOpen}
-      details={(each) => (
-        <ScheduleDetails schedule={each} runs={runsOf.get(keyOf(each))?.runs ?? []} />
-      )}
-    />
+    <>
+      {error && error.code !== NO_ANSWER && <Problem error={error} />}
+      <Table
+        label="Schedules"
+        kind="lanes"
+        columns={columns}
+        rows={schedules}
+        keyOf={keyOf}
+        selection={may("pauseSchedule") ? selection : undefined}
+        isOpen={isOpen}
+        details={(each) => (
+          <ScheduleDetails schedule={each} runs={runsOf.get(keyOf(each))?.runs ?? []} />
+        )}
+      />
+    </>
   );
 }

@@ -1,7 +1,8 @@
 /** Every topic as a row on the time axis. */
 import type { Topic } from "../../api/schemas.ts";
+import type { Timeline } from "../../api/timeline-pages.ts";
 import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
-import type { Span, Timeline } from "../../parts/axis.tsx";
+import type { Span } from "../../parts/axis.tsx";
 import { Problem, Section } from "../../parts/layout.tsx";
 import { AxisLegend, BinsTable } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
@@ -30,16 +31,18 @@ export function TopicLanes({
   const after = param("after");
   const { value: timeline, error, refresh } = poll;
   const countsOf = new Map(timeline?.topics.map((each) => [each.topic, each]));
-  const rows = topics.length <= ROWS ? topics : topics.filter(({ topic }) => countsOf.has(topic));
+  // On a busy server a page may have fewer than ROWS.
+  const isPaged = topics.length > ROWS || (after ?? timeline?.next) !== undefined;
+  const rows = isPaged ? topics.filter(({ topic }) => countsOf.has(topic)) : topics;
   const lane = ({ topic }: Topic) => {
     const onSelect = ({ from, to }: Span): void =>
       go(link("topic", { topic, tab: from < now() ? "all" : undefined, from, to }));
     return (
       <Lane
         axis={axis}
-        bins={timeline?.bins ?? []}
+        bins={countsOf.get(topic)?.bins ?? []}
         counts={countsOf.get(topic)}
-        height={46}
+        height={54}
         onSelect={onSelect}
       />
     );
@@ -47,7 +50,7 @@ export function TopicLanes({
   const head = (
     <>
       <span class="unseen">Events by time</span>
-      <Ticks axis={axis} />
+      <Ticks axis={axis} hasScale />
     </>
   );
   const columns: readonly Column<Topic>[] = [
@@ -66,7 +69,7 @@ export function TopicLanes({
         keyOf={({ topic }) => topic}
       />
       {timeline?.complete === false && <p class="dim">The server is still counting.</p>}
-      {topics.length > ROWS && (
+      {isPaged && (
         <p class="actions">
           {after && <a href={here({ after: undefined })}>First topics</a>}
           {timeline?.next && <a href={here({ after: timeline.next })}>Next topics</a>}

@@ -113,7 +113,7 @@ function TopicAxis({ topic }: { readonly topic: string }) {
   };
   return (
     <section aria-label="What is due when">
-      <Ticks axis={axis} />
+      <Ticks axis={axis} hasScale />
       <Lane
         axis={axis}
         bins={timeline?.bins ?? []}
@@ -122,6 +122,7 @@ function TopicAxis({ topic }: { readonly topic: string }) {
         selected={selected}
         onSelect={onSelect}
       />
+      {timeline?.complete === false && <p class="dim">The server is still counting.</p>}
       <div class="under-axis">
         <BinsTable bins={timeline?.bins ?? []} />
         <div class="actions">

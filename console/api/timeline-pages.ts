@@ -1,0 +1,40 @@
+/** Timelines of many topics, from several answers: the server ends one when its time is up. */
+import type { Operations } from "./operations.ts";
+
+/** Of all answers together; a poll gives up after 15 s. */
+const READ_MS_MAX = 6000;
+
+type Page = Operations["getTimeline"]["answer"];
+type Query = Operations["getTimeline"]["given"];
+
+export interface Timeline extends Omit<Page, "now" | "topics"> {
+  /** Each with the bins of its answer: logarithmic ones move with the server's clock. */
+  readonly topics: readonly (Page["topics"][number] & Pick<Page, "bins">)[];
+}
+
+/** Reads on until it has `limit` topics, or all. `next` is set if topics remain. */
+export async function readTimeline(
+  query: Query,
+  ask: (query: Query) => Promise<Page>,
+): Promise<Timeline> {
+  const began = performance.now();
+  const topics: Timeline["topics"][number][] = [];
+  const sums = new Map<string, Page["bins"][number]>();
+  let { after, limit = 1 } = query;
+  let complete = true;
+  do {
+    const page = await ask({ ...query, after, limit });
+    topics.push(...page.topics.map((each) => ({ ...each, bins: page.bins })));
+    for (const bin of page.bins) {
+      const key = `${bin.from} ${bin.to}`;
+      const sum = (kind: "due" | "waiting" | "done" | "dead") =>
+        bin[kind] + (sums.get(key)?.[kind] ?? 0);
+      const [due, waiting, done, dead] = [sum("due"), sum("waiting"), sum("done"), sum("dead")];
+      sums.set(key, { ...bin, due, waiting, done, dead });
+    }
+    [after, limit] = [page.next, limit - page.topics.length];
+    complete &&= page.complete;
+  } while (after !== undefined && limit > 0 && performance.now() - began < READ_MS_MAX);
+  const bins = [...sums.values()].sort((a, b) => a.from - b.from);
+  return { bins, topics, next: after, complete };
+}

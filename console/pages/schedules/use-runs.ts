@@ -1,0 +1,64 @@
+/**
+ * The runs of the schedules on a page. The server ends an answer when its time is up, which may be
+ * after one schedule, so the answers are followed and each is drawn as it arrives.
+ */
+import { signal } from "@preact/signals";
+import { useEffect, useMemo } from "preact/hooks";
+import { call } from "../../api/call.ts";
+import type { Given } from "../../api/call.ts";
+import { toApiError } from "../../api/request.ts";
+import type { ApiError } from "../../api/request.ts";
+import type { ScheduleRuns } from "../../api/schemas.ts";
+import { now } from "../../state/clock.ts";
+import { changes } from "../../state/poll.ts";
+import type { Axis } from "../../text/time-scale.ts";
+
+const EVERY_MS = 15_000;
+/** The wait after a round, as a multiple of the time that it took. */
+const REST = 20;
+
+type Query = Given<"listScheduleRuns"> & { readonly limit: number };
+
+interface Runs {
+  /** By keyOf(). */
+  readonly byKey: ReadonlyMap<string, ScheduleRuns>;
+  readonly error?: ApiError;
+}
+
+export function keyOf({ topic, name }: Pick<ScheduleRuns, "topic" | "name">): string {
+  return JSON.stringify([topic, name]);
+}
+
+export function useRuns(query: Query, axis: Axis): Runs {
+  const runs = useMemo(() => signal<Runs>({ byKey: new Map() }), [JSON.stringify([query, axis])]);
+  useEffect(() => {
+    const ended = new AbortController();
+    let timer: number | undefined;
+    const read = async (): Promise<void> => {
+      const span = { from: now() + axis.from, to: now() + axis.to };
+      for (let { after, limit } = query; limit > 0; ) {
+        const asked = { ...query, ...span, after, limit };
+        const { schedules, next } = await call("listScheduleRuns", asked, ended.signal);
+        const added = schedules.map((each) => [keyOf(each), each] as const);
+        runs.value = { byKey: new Map([...runs.peek().byKey, ...added]) };
+        [after, limit] = [next, next === undefined ? 0 : limit - schedules.length];
+      }
+    };
+    const round = async (): Promise<void> => {
+      const began = performance.now();
+      if (!document.hidden || runs.peek().byKey.size === 0) {
+        await read().catch((error: unknown) => {
+          if (!ended.signal.aborted) runs.value = { ...runs.peek(), error: toApiError(error) };
+        });
+      }
+      if (ended.signal.aborted) return;
+      timer = setTimeout(round, Math.max(EVERY_MS, (performance.now() - began) * REST));
+    };
+    void round();
+    return () => {
+      ended.abort();
+      clearTimeout(timer);
+    };
+  }, [runs, changes.value]);
+  return runs.value;
+}
