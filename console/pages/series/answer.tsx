@@ -3,11 +3,13 @@ import { useMemo } from "preact/hooks";
 import type { Value } from "../../api/series-answers.ts";
 import { Button, Choice } from "../../parts/button.tsx";
 import { Chart } from "../../parts/chart.tsx";
+import type { Line } from "../../parts/chart.tsx";
 import { Code, Empty } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { SHOWN_BYTES } from "../../parts/value.tsx";
 import { here, param, replace } from "../../state/address.ts";
+import { tick } from "../../state/clock.ts";
 import { download } from "../../state/take-away.ts";
 import { count, duration, plural } from "../../text/figures.ts";
 import { written } from "../../text/times.ts";
@@ -20,13 +22,14 @@ const cuts = {
   rows: `These are the first ${count(ROWS_MAX)} rows: add a condition or GROUP BY time($step).`,
 };
 
-export function QueryAnswer({
-  answer,
-  outcome,
-}: {
+interface Props {
   readonly answer: Gathered;
   readonly outcome: Outcome;
-}) {
+  /** Of a live query: the ends of its time range at this moment. */
+  readonly liveEnds: (() => readonly number[]) | undefined;
+}
+
+export function QueryAnswer({ answer, outcome, liveEnds }: Props) {
   const { series, rows, cut, messages } = answer;
   const lines = useMemo(() => linesOf(series), [outcome]);
   const views = [
@@ -58,7 +61,7 @@ export function QueryAnswer({
       {rows === 0 ? (
         <Empty>Done. There are no rows.</Empty>
       ) : view === "chart" ? (
-        <Chart label="The answer as lines; Table has the same" lines={lines} height={340} />
+        <AnswerChart lines={lines} outcome={outcome} liveEnds={liveEnds} />
       ) : view === "json" ? (
         <Code>{jsonOf(series, SHOWN_BYTES)}</Code>
       ) : (
@@ -66,6 +69,16 @@ export function QueryAnswer({
       )}
     </div>
   );
+}
+
+function AnswerChart({ lines, outcome, liveEnds }: Omit<Props, "answer"> & { lines: Line[] }) {
+  // A live chart moves on with the clock, also while no points arrive.
+  const ends = useMemo(
+    () => liveEnds?.() ?? outcome.ends ?? [],
+    [outcome, liveEnds && tick.value],
+  );
+  const label = "The answer as lines; Table has the exact values";
+  return <Chart label={label} lines={lines} includes={ends} height={340} />;
 }
 
 /** A row on each line. */

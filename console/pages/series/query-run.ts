@@ -11,6 +11,8 @@ import type { Expanded } from "./statement.ts";
 export interface Outcome {
   /** Stays while the next run is under way, and when that fails. */
   readonly answer?: Gathered | undefined;
+  /** Of the time range that the answer is for. */
+  readonly ends?: readonly number[] | undefined;
   readonly tookMs?: number | undefined;
   readonly isRunning?: boolean;
   readonly error?: ApiError;
@@ -26,35 +28,32 @@ export class QueryRun {
     this.outcome.value = { ...this.outcome.peek(), isRunning: false };
   }
 
-  async start(query: Expanded, database: string | undefined): Promise<void> {
+  async start(query: Expanded, database: string | undefined, ends: number[]): Promise<void> {
     this.#running?.abort();
     const { signal: ended } = (this.#running = new AbortController());
-    const { answer: old, tookMs } = this.outcome.peek();
-    this.outcome.value = { answer: old, tookMs, isRunning: true };
+    const { answer: oldAnswer, ends: oldEnds, tookMs } = this.outcome.peek();
+    const old = { answer: oldAnswer, ends: oldEnds, tookMs };
+    this.outcome.value = { ...old, isRunning: true };
     const [answer, began] = [new Gathered(), performance.now()];
     try {
       for await (const result of results({ text: query.text, database, signal: ended })) {
         answer.add(result);
         if (answer.cut !== undefined) break;
       }
-      this.outcome.value = { answer, tookMs: performance.now() - began };
+      this.outcome.value = { answer, ends, tookMs: performance.now() - began };
     } catch (thrown) {
       if (ended.aborted) return;
       const error = toApiError(thrown);
-      this.outcome.value = {
-        answer: old,
-        tookMs,
-        error,
-        errorAt: errorPosition(error.message, query),
-      };
+      this.outcome.value = { ...old, error, errorAt: errorPosition(error.message, query) };
     }
   }
 
   /** Adds what a stream has sent. */
-  update(sent: readonly Result[], streamed: Streamed): void {
+  update(sent: readonly Result[], streamed: Streamed & Pick<Outcome, "ends">): void {
     const { answer = new Gathered(), tookMs } = this.outcome.peek();
     for (const result of sent) answer.update(result, streamed);
     const failure = sent.find(({ error }) => error !== undefined)?.error;
-    this.outcome.value = { answer, tookMs, ...(failure && { error: new ApiError("", failure) }) };
+    const error = failure && { error: new ApiError("", failure) };
+    this.outcome.value = { answer, ends: streamed.ends, tookMs, ...error };
   }
 }

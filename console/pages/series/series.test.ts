@@ -10,6 +10,7 @@ import {
   hasSecret,
   isDestructive,
   isOnlyReading,
+  rangeEnds,
   stepOf,
   tokensOf,
 } from "./statement.ts";
@@ -130,4 +131,19 @@ test("a line has at most 1,000 points, and its spikes", () => {
     lines.map((line) => [line.times.length <= 1000, line.values.includes(99)]),
     [[true, true]],
   );
+});
+
+test("a relative time range ends now, wherever its last point is", () => {
+  const [now, hour] = [1e9, 3_600_000];
+  const cases = [
+    ["$range", [5, 7]],
+    ["time > now() - 1h", [now - hour, now]],
+    ['"time">=NOW()-1d+2h AND a < 5', [now - 22 * hour, now]],
+    ["time > now() - 2h AND time <= now() - 1h", [now - 2 * hour, now - hour]],
+    ["time > now() - 1h AND time < '2030-01-01'", [now - hour]],
+    ["time > '2020-01-01' AND time < '2021-01-01'", []],
+    ["a = 'time > now() - 1h' -- $range", []],
+  ] as const;
+  for (const [where, ends] of cases)
+    assert.deepEqual(rangeEnds(`SELECT v FROM m WHERE ${where}`, { from: 5, to: 7, now }), ends);
 });

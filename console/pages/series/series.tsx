@@ -20,7 +20,7 @@ import { QueryAnswer } from "./answer.tsx";
 import { Editor } from "./editor.tsx";
 import { remember } from "./history.ts";
 import { QueryRun } from "./query-run.ts";
-import { expand, hasSecret, isDestructive, isOnlyReading, stepOf } from "./statement.ts";
+import { expand, hasSecret, isDestructive, isOnlyReading, rangeEnds, stepOf } from "./statement.ts";
 import type { Expanded } from "./statement.ts";
 import { Recent, Tree } from "./tree.tsx";
 import { useDatabases } from "./databases.ts";
@@ -35,6 +35,16 @@ function span(): { readonly from: number; readonly to: number } {
 function step(): string {
   const { from, to } = span();
   return stepOf(to - from, Math.min(innerWidth / 3, 1000));
+}
+
+function endsOf(text: string): number[] {
+  return rangeEnds(text, { ...span(), now: now() });
+}
+
+function streamedOf(text: string) {
+  const ends = endsOf(text);
+  const from = ends.length === 2 ? Math.min(...ends) : span().from;
+  return { from, ends, hasWindows: /\btime\s*\(/i.test(text) };
 }
 
 /** A stream has no end. */
@@ -54,7 +64,7 @@ function expanded(text: string, isOpenEnded = false): Expanded {
 function useQuery(database: string | undefined) {
   const linked = new URLSearchParams(address.value.hash.slice(1)).get("q") ?? "";
   const [text, run] = [useSignal(linked), useMemo(() => new QueryRun(), [])];
-  const start = (typed: string): Promise<void> => run.start(expanded(typed), database);
+  const start = (typed: string) => run.start(expanded(typed), database, endsOf(typed));
   useEffect(() => void (text.value = linked), [linked]);
   useEffect(() => {
     if (isOnlyReading(linked)) void start(linked);
@@ -99,12 +109,12 @@ export function SeriesPage() {
       isLive && outcome.answer
         ? (signal) => stream({ text: expanded(linked, true).text, database, signal })
         : undefined,
-    take: (sent) =>
-      run.update(sent, { from: span().from, hasWindows: /\btime\s*\(/i.test(linked) }),
+    take: (sent) => run.update(sent, streamedOf(linked)),
   });
   const options = [
     ...new Set([...names, ...(maySeries("admin") ? ["_server"] : []), database ?? ""]),
   ].map((name) => [name, name || "No database"] as const);
+  const liveEnds = isLive ? () => endsOf(linked) : undefined;
   const error = outcome.error ?? live.error ?? poll.error;
   return (
     <div class="with-side">
@@ -132,7 +142,7 @@ export function SeriesPage() {
         <Editor text={text} errorAt={outcome.errorAt} onRun={() => submit(text.value)} />
         {error && <Problem error={error} />}
         {outcome.answer ? (
-          <QueryAnswer answer={outcome.answer} outcome={outcome} />
+          <QueryAnswer answer={outcome.answer} outcome={outcome} liveEnds={liveEnds} />
         ) : (
           !error && <FirstSteps isEmpty={poll.value?.length === 0} />
         )}

@@ -70,6 +70,46 @@ export function stepOf(spanMs: number, points: number): string {
   return steps.find((step) => spanMs / (parseDuration(step) ?? 0) <= points) ?? "365d";
 }
 
+/**
+ * The ends of the time range that a query names relative to the present: those of `$range`, or of
+ * conditions such as `time > now() - 1h`. Without an upper limit the range ends now.
+ */
+export function rangeEnds(
+  typed: string,
+  { from, to, now }: { readonly from: number; readonly to: number; readonly now: number },
+): number[] {
+  const words = tokensOf(typed).filter(({ kind }) => kind !== "comment");
+  const code = words
+    .map(({ kind, text }) => (kind === "text" ? "''" : text === '"time"' ? "time" : text))
+    .join(" ");
+  const limits = [...code.matchAll(/\btime ([<>])(?: =)? (now \( \)((?: [+-] \w+)*))?/gi)];
+  const timesOf = (side: string): (number | undefined)[] =>
+    limits
+      .filter(([, sign]) => sign === side)
+      .map(([, , relative, terms = ""]) => (relative ? shifted(now, terms) : undefined));
+  const [lower, upper] = [timesOf(">"), timesOf("<")];
+  if (words.some(({ text }) => text === "$range")) {
+    lower.push(from);
+    upper.push(to);
+  }
+  if (lower.length === 0) return [];
+  const narrowest = (times: (number | undefined)[], pick: typeof Math.min): number[] =>
+    times.every((time) => time !== undefined) ? [pick(...times)] : [];
+  if (upper.length === 0) upper.push(now);
+  return [...narrowest(lower, Math.max), ...narrowest(upper, Math.min)].sort((a, b) => a - b);
+}
+
+/** `terms`: such as " - 1d + 2h". */
+function shifted(time: number, terms: string): number | undefined {
+  let sum = time;
+  for (const [, sign, length = ""] of terms.matchAll(/([+-]) (\w+)/g)) {
+    const ms = parseDuration(length);
+    if (ms === undefined) return undefined;
+    sum += sign === "-" ? -ms : ms;
+  }
+  return sum;
+}
+
 export interface Expanded {
   readonly text: string;
   /** Where a position of it is in the text that was typed. */
