@@ -1,6 +1,5 @@
 /** The menu: the screens that the user may see. */
 import { Fragment } from "preact";
-import { useEffect } from "preact/hooks";
 import { link, page } from "../state/address.ts";
 import { useAnswer } from "../state/poll.ts";
 import { session } from "../state/session.ts";
@@ -11,11 +10,6 @@ export function Menu() {
   const { value: stats } = useAnswer("getStats", {}, 10_000);
   const open = innerPages.get(page.value)?.[1] ?? page.value;
   const shown = allowedScreens();
-  // On a narrow screen the menu is a line that scrolls.
-  useEffect(() => {
-    const item = document.querySelector<HTMLElement>(".menu [aria-current]");
-    item?.parentElement?.scrollTo({ left: item.offsetLeft - innerWidth / 3 });
-  }, [open]);
   // The figures of the server are those of all namespaces.
   const isAlone = session.value?.namespaces.length === 1;
   const figures: Readonly<Record<string, number | undefined>> = isAlone

@@ -132,7 +132,7 @@ export class Visitor {
     return readFileSync(await file.path());
   }
 
-  /** What axe calls serious or critical, and whether the page is wider than the screen. */
+  /** What axe calls serious or critical, and what does not fit the width of the screen. */
   async barriers(): Promise<string[]> {
     await this.page.evaluate(`window.axe || ${`(() => {${axeSource}\n})()`}, 0`);
     // Rows of a table are alike, and judging the contrast of hundreds takes seconds.
@@ -145,7 +145,14 @@ export class Visitor {
     const excess = await this.page.evaluate<number>(
       "document.documentElement.scrollWidth - innerWidth",
     );
+    const hidden = await this.page.evaluate<string[]>(
+      `[...document.querySelectorAll(".menu a, .tabs a")].filter((link) => {
+        const { left, right, width } = link.getBoundingClientRect();
+        return width === 0 || left < 0 || right > innerWidth;
+      }).map((link) => link.textContent)`,
+    );
     return [
+      ...hidden.map((entry) => `${entry} is not on the screen`),
       ...serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
       ...(excess > 0 ? [`${excess} px too wide`] : []),
     ];

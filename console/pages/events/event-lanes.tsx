@@ -103,9 +103,9 @@ const noteColumns: readonly Column<Note>[] = [
     title: "What",
     kind: "wide",
     cell: (note) => (
-      <span class={note.error && "bad"} title={note.error}>
+      <div class={note.error ? "bad wraps" : "wraps"} title={note.error}>
         {noteText(note)}
-      </span>
+      </div>
     ),
   },
 ];

@@ -44,7 +44,11 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
     {
       title: "What",
       kind: "wide",
-      cell: (notice) => <span class={notice.error && "bad"}>{noteText(notice)}</span>,
+      cell: (notice) => (
+        <span class={notice.error && "bad"} title={notice.error}>
+          {noteText(notice)}
+        </span>
+      ),
     },
   ];
   return (
