@@ -13,11 +13,12 @@ import { until } from "./until.ts";
 export async function startRedisServer(
   t: TestContext,
   folder?: string,
+  flags: readonly string[] = [],
 ): Promise<number | undefined> {
   const program = requireServer(t, "redis-server");
   if (program === undefined) return undefined;
   const port = await freePort();
-  const options = ["--port", String(port), "--save", "", "--appendonly", "no"];
+  const options = ["--port", String(port), "--save", "", "--appendonly", "no", ...flags];
   if (folder !== undefined) options.push("--dir", folder);
   // Far more than a comparison needs: what goes wrong must not take the machine's memory.
   const server = spawn(program, [...options, "--maxmemory", "1gb"], { stdio: "ignore" });

@@ -70,6 +70,8 @@ export const tierByPath: ByPath<Tier> = {
     "src/cli/transfer/export-bullmq.test.ts",
     "src/cli/transfer/export-redis.test.ts",
     "src/cli/transfer/import-bullmq.test.ts",
+    "src/cli/transfer/import-influx.test.ts",
+    "src/cli/transfer/real-redis.test.ts",
     "src/cli/transfer/run-export.test.ts",
     "src/cluster/broker-report.test.ts",
     "src/cluster/check-permissions.test.ts",

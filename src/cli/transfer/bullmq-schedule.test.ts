@@ -21,3 +21,20 @@ test("ruleOf() keeps the start and the remaining runs of a repeatable job", () =
   assert.deepEqual(minutesOf({ every: 120_000, ...rest }), [0, 2, 4]);
   assert.deepEqual(minutesOf({ every: 120_000, endDate: next + 120_000 }), [0, 2]);
 });
+
+test("ruleOf() keeps a run that BullMQ has added after the end date", () => {
+  assert.deepEqual(minutesOf({ every: 120_000, endDate: next - 1 }), [0]);
+});
+
+test("ruleOf() finds the time zone of a pattern without tz", () => {
+  const ruleWith = (repeat: object, timeZone?: string): string => {
+    const job = new Map([["opts", JSON.stringify({ repeat })]]);
+    const facts = { own: new Map(), job, next, isNextTaken: false, isBefore6: true };
+    return JSON.stringify(ruleOf({ ...facts, timeZone }));
+  };
+  const [nine, midnight] = [{ pattern: "0 9 * * *" }, { pattern: "0 0 * * *" }];
+  assert.match(ruleWith(nine, "Asia/Tokyo"), /without tz: runs in Asia.Tokyo \(--time-zone\)"/);
+  assert.match(ruleWith(nine, "Europe/Berlin"), /its next run in BullMQ \(2100.*\) does not fit/);
+  assert.match(ruleWith({ ...midnight, utc: true }, "Asia/Tokyo"), /"timeZone":"UTC"/);
+  assert.match(ruleWith({ pattern: "7 9 * * *" }), /fits neither local time nor UTC/);
+});

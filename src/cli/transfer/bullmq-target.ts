@@ -27,6 +27,10 @@ interface BatchAnswer {
   readonly errors: readonly { readonly index: number; readonly message: string }[];
 }
 
+interface Schedules {
+  readonly schedules: readonly (CronRule & { readonly name: string })[];
+}
+
 export class BullmqTarget {
   readonly #link: ServerLink;
   readonly #isDryRun: boolean;
@@ -70,8 +74,7 @@ export class BullmqTarget {
 
   /** The rules of the topic's schedules, by name. */
   async rulesOf(topic: string): Promise<ReadonlyMap<string, CronRule>> {
-    type Found = { readonly schedules: readonly (CronRule & { readonly name: string })[] };
-    const found = await this.#find<Found>("/api/v1/schedules", { topic });
+    const found = await this.#find<Schedules>("/api/v1/schedules", { topic });
     return new Map(found?.schedules.map((schedule) => [schedule.name, schedule]));
   }
 

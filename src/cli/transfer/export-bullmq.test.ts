@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
@@ -45,11 +46,17 @@ test("exportBullmq() makes jobs and schedulers, which an import brings back", as
   for (const [name, body] of Object.entries(schedules)) {
     await source.post(`schedules/${name}`, body, { method: "PUT" });
   }
+  await source.post("pause", {});
   const run = (topic?: string) => {
     return summaryOf((tally) => exportBullmq(url, { server, ...(topic && { topic }) }, tally));
   };
   const summary = await run();
-  assert.match(summary, /no meta, except name\n.*nightly.*\n.*often.*\n604 items written, 2 ref/);
+  assert.match(summary, /no meta, except name\n.* become JSON strings\n.* get no priority\n/);
+  assert.match(summary, /nightly.*\n.*often.*\n604 items written, 2 ref/);
+  const queue = new Queue("mails", { connection: { host: "127.0.0.1", port } });
+  const [isPaused, job] = [await queue.isPaused(), await queue.getJob("hi")];
+  await queue.close();
+  assert.deepEqual([isPaused, job?.opts.attempts], [true, 6]);
   assert.match(summary, /bytes of mails: its payload is no text.*\n.*rare.*not know the express/);
   assert.match(await run("mails"), /often of mails is there\n0 items written, 604 skipped/);
   await assert.rejects(run("none"), /No topic none: found mails/);

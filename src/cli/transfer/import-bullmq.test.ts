@@ -7,6 +7,7 @@ import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqGiven } from "./import-bullmq.ts";
+import { openRedis } from "./redis-links.ts";
 import { ServerLink } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
@@ -35,13 +36,13 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   const summary = await run({});
   assert.match(
     summary,
-    /^Scheduler .*\nScheduler .*\nScheduler .*\n5 events written\n/,
+    /^1 jobs of mails had a priority above 9.*\n(?:Scheduler .*\n){3}5 events written\n/,
   );
   assert.match(summary, /Scheduler few of mails, its limit of 5 runs is an end time now/);
-  assert.match(
-    await run({ queue: "mails" }),
-    /\n0 events written, 5 skipped \(already there\)\n/,
-  );
+  for (const dryRun of [true, false]) {
+    const again = await run({ queue: "mails", dryRun });
+    assert.match(again, /\n0 events written, 5 skipped \(already there\)\n/);
+  }
   const events = await ask("topics/mails/replay");
   const dueAt = delayed.timestamp + dayMs;
   const meta = '"payload":"{\\"to\\":\\"ann\\"}","meta":{"name":"hi"}';
@@ -71,5 +72,75 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   assert.match(await ask("topics/held"), /"paused":true/);
   const given = { server, topic: "held" };
   const back = await summaryOf((tally) => exportBullmq(`redis://127.0.0.1:${port}`, given, tally));
-  assert.match(back, /^0 items written, 2 skipped/);
+  assert.match(back, /^Queue held is paused.*\n0 items written, 2 skipped/);
+});
+
+/** The keys of `{ repeat }` jobs, as BullMQ 4.18 and 5.81 write them. */
+function repeatKeys(version: 4 | 5, repeat: { pattern: string }, next: number): string[][] {
+  const [queue, hash] = [`bull:v${version}`, "6edba54ec0cc5d3d2373f09b781e3815"];
+  const key = version === 4 ? `report::::${repeat.pattern}` : hash;
+  const job = (at: number, count: number, due: number): string[][] => {
+    const id = `repeat:${hash}:${at}`;
+    const opts = JSON.stringify({ attempts: 3, repeat: { ...repeat, count }, jobId: id });
+    const failures = at === due ? [] : [version === 4 ? "attemptsMade" : "atm", "1"];
+    const fields = ["name", "report", "data", '{"a":1}', "opts", opts, "rjk", key, ...failures];
+    const delayed = ["ZADD", `${queue}:delayed`, String(due * 4096), id];
+    return [["HSET", `${queue}:${id}`, ...fields], delayed];
+  };
+  const own = ["HSET", `${queue}:repeat:${key}`, "name", "report", "pattern", repeat.pattern];
+  return [
+    ["HSET", `${queue}:meta`, "opts.maxLenEvents", "10000"],
+    ["ZADD", `${queue}:repeat`, String(next), key],
+    ...(version === 4 ? [] : [own]),
+    ...job(next - dayMs, 1, Date.now() + dayMs),
+    ...job(next, 2, next),
+  ];
+}
+
+test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const url = `redis://127.0.0.1:${port}`;
+  const link = await openRedis(url);
+  t.after(() => link.close());
+  const start = Date.UTC(2035, 0, 1);
+  const repeat = { pattern: "0 0 9 * * ?", limit: 4, startDate: "2034-12-30T12:00:00.000Z" };
+  const overdue = { pattern: "* * * * * *", limit: 1000 };
+  await link.run([...repeatKeys(4, repeat, start), ...repeatKeys(5, overdue, Date.UTC(2020, 0))]);
+  const { http: server } = await wholeServer(t);
+  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
+  const run = () => summaryOf((tally) => {
+    return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
+  });
+  assert.match(await run(), /1 jobs of v4 restart their count[^]*\n3 items written\n$/);
+  const old = await ask("schedules?topic=v4");
+  assert.match(old, /"cron":"0 0 9 \* \* \*","timeZone":"Asia\/Tokyo"/);
+  for (const part of [`"startAt":${start}`, `"endAt":${start + 2 * dayMs + 1}`, '{\\"a\\":1}']) {
+    assert.ok(old.includes(part), old);
+  }
+  assert.match(await ask("topics/v5"), /"maxAttempts":3\b/);
+
+  // An earlier import has given the overdue one an earlier end.
+  const endAt = Date.now() + 500_000;
+  const path = "/api/v1/topics/v5/schedules/6edba54ec0cc5d3d2373f09b781e3815";
+  const body = JSON.stringify({ cron: overdue.pattern, endAt, payload: "{}" });
+  const headers = { "content-type": "application/json" };
+  await new ServerLink({ server }).text(path, { method: "PUT", headers, body });
+  const [job] = (await link.ask(["ZRANGE", "bull:v4:delayed", 0, 0])) as Buffer[];
+  await link.ask(["HSET", `bull:v4:${job}`, "data", "[2]"]);
+  assert.match(await run(), /2 skipped .*, 1 refused\nJob .* of v4: another event has its id/);
+  assert.match(await ask("schedules?topic=v5"), new RegExp(`"endAt":${endAt}\\b`));
+});
+
+test("importBullmq() sends large jobs in several requests", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const queue = new Queue("large", { connection: { host: "127.0.0.1", port } });
+  const job = { name: "page", data: "x".repeat(80_000), opts: { attempts: 2 ** 53 - 1 } };
+  await queue.addBulk(Array.from({ length: 500 }, () => job));
+  await queue.close();
+  const { http: server } = await wholeServer(t);
+  const url = `redis://127.0.0.1:${port}`;
+  const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
+  assert.match(summary, /maxAttempts 1000000: 500 jobs had .*\n500 items written\n$/);
 });

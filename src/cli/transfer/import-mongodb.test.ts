@@ -120,3 +120,25 @@ test("importMongodb() keeps measurements that share an _id, and lets them expire
   const [, expiry] = await copy.indexes();
   assert.deepEqual([expiry?.key, expiry?.expireAfterSeconds], [{ t: 1 }, 60]);
 });
+
+test("importMongodb() counts the writes of an oplog, and predicts refusals", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, "live"));
+  const dump = (file: string, all: readonly object[]): void => {
+    writeFileSync(join(folder, file), Buffer.concat(all.map((each) => BSON.serialize(each))));
+  };
+  dump("oplog.bson", [{ op: "n", ns: "" }, { op: "i", ns: "live.o", o: { _id: 9 } }]);
+  // As JSON, it has 36 MB.
+  const large = { _id: 4, s: "\x01".repeat(6e6) };
+  dump("live/o.bson", [{ _id: 1 }, { _id: 2, a: 1 }, { _id: [3] }, large]);
+  const indexes = [{ key: { a: "geoHaystack" }, name: "old" }];
+  writeFileSync(join(folder, "live/o.metadata.json"), JSON.stringify({ indexes }));
+  await client.db("live").command({ insert: "o", documents: [{ _id: 1 }, { _id: 2, a: 2 }] });
+  const predicted = await run(folder, { dryRun: true });
+  assert.match(predicted, /^1 documents written, 1 skipped \(already there\), 4 refused\n/);
+  assert.match(predicted, /\[3\] of .*\n.* has its _id\nIndex old .*\n1 writes to live.o: /);
+  assert.equal(await client.db("live").collection("o").countDocuments(), 2);
+  assert.equal(await run(folder, {}), predicted);
+  assert.equal(await client.db("live").collection("o").countDocuments(), 3);
+});

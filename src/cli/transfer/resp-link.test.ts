@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
+import { Authority } from "../../../test/support/certificates.ts";
 import { RespError, RespLink } from "./resp-link.ts";
 
 const answer = "+OK\r\n:7\r\n$-1\r\n$5\r\na\r\nbc\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n-ERR no\r\n";
@@ -34,4 +36,23 @@ test("RespLink reads replies wherever they are cut, and tells of a lost server",
   link.close();
   server.close();
   await assert.rejects(RespLink.open({ host: "127.0.0.1", port }), /No Redis protocol at 127/);
+});
+
+test("RespLink sends a host name as the TLS server name, and never an IP address", async (t) => {
+  const names: string[] = [];
+  const server = createTlsServer({
+    ...new Authority().issue(),
+    SNICallback(name, done) {
+      names.push(name);
+      done(null);
+    },
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  for (const host of ["127.0.0.1", "localhost"]) {
+    // The handshake gets as far as the certificate, whose authority is unknown.
+    await assert.rejects(RespLink.open({ host, port, isTls: true }), /unable to verify/);
+  }
+  assert.deepEqual(names, ["localhost"]);
 });

@@ -59,13 +59,21 @@ function joined(before: readonly Table[], next: readonly Table[]): readonly Tabl
 function chunkOf(line: string, server: string): Chunk {
   try {
     const chunk: unknown = JSON.parse(line);
-    if (typeof chunk === "object" && chunk !== null) return chunk;
+    if (hasLists(chunk, ["results", "series", "values"])) return chunk as Chunk;
   } catch {
     // Reported below.
   }
   const expected = "expected the JSON of InfluxDB 1.x; check the path of the URL";
   const text = `${server} answers a query with ${JSON.stringify(line.slice(0, 60))}: ${expected}`;
   throw new CronosError("UNAVAILABLE", text);
+}
+
+/** Whether it is an object with the first list, if any, whose items are such for the others. */
+function hasLists(value: unknown, [name = "", ...inner]: readonly string[]): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  const list: unknown = Reflect.get(value, name);
+  if (list === undefined) return true;
+  return Array.isArray(list) && (inner.length === 0 || list.every((item) => hasLists(item, inner)));
 }
 
 function truncated(server: string): CronosError {

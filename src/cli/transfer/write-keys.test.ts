@@ -22,8 +22,35 @@ test("writeKeys() replaces hashes once, leaves out what has expired, tells refus
     yield { key: no, value: one, expiresAt: undefined };
     yield { key: one, kind: "a set" };
   }
-  const summary = await summaryOf((tally) => writeKeys(keys(), link as RespLink, tally));
+  const summary = await summaryOf((tally) => writeKeys(keys(), { to: link }, tally));
   const sent = ["DEL h", "HSET h 1 1", "HSET h h h", "PEXPIREAT h 4000000000000", "SET no 1"];
   assert.deepEqual(done, [...sent, "stored"]);
+  assert.match(summary, /^Not copied, because it has expired: 1 keys\n/);
   assert.match(summary, /a set: 1 keys\n1 items written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
+});
+
+test("writeKeys() splits large hashes, and refuses the same keys in a dry run", async () => {
+  const done: string[] = [];
+  const link: Pick<RespLink, "run"> = {
+    run: async (commands) => {
+      done.push(...commands.map((command) => command.slice(0, 3).join(" ")));
+      return commands.map(() => "OK");
+    },
+  };
+  const megabytes = (count: number) => Buffer.allocUnsafe(count * 2 ** 20);
+  const hash = (...sizes: number[]) => sizes.flatMap((n) => [Buffer.from(`f${n}`), megabytes(n)]);
+  async function* keys() {
+    yield { key: Buffer.from("long"), value: megabytes(2), expiresAt: undefined };
+    yield { key: Buffer.from("bad"), value: hash(1, 6, 2), expiresAt: undefined };
+    yield { key: Buffer.from("wide"), value: hash(1, 2, 3), expiresAt: undefined };
+  }
+  const limits = { stringBytes: 2 ** 20, writeBytes: 5 * 2 ** 20 };
+  for (const to of [undefined, link]) {
+    assert.match(
+      await summaryOf((tally) => writeKeys(keys(), { to, limits }, tally)),
+      /^1 items written, 2 refused\nKey long: its value has 2097152 .*\nKey bad: with its field f6/,
+    );
+  }
+  const bad = ["DEL bad", "HSET bad f1", "DEL bad"];
+  assert.deepEqual(done, [...bad, "DEL wide", "HSET wide f1", "HSET wide f3"]);
 });

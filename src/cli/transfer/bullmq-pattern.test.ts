@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cronOfPattern } from "./bullmq-pattern.ts";
+
+test("cronOfPattern() combines days and weekdays as each version of BullMQ does", () => {
+  const cases = [
+    // The pattern; before BullMQ 6; since.
+    ["0 0/5 * * * ?", "0 0-59/5 * * * *", "0 0-59/5 * * * *"],
+    ["0 9 1-31 * MON", "0 9 * * MON", "0 9 1-31 * MON"],
+    ["0 9 1-30 4 MON", "0 9 * 4 MON", "0 9 1-30 4 MON"],
+    ["0 9 15 * 1-7", "0 9 15 * *", "0 9 15 * 1-7"],
+    ["0 9 * * 2/2", "0 9 * * 0,2-7/2", "0 9 * * 2-7/2"],
+    ["0 9 3,10 * 1#2", "0 9 10 * 1#2", "0 9 3,10 * 1#2"],
+  ] as const;
+  for (const [pattern, before, since] of cases) {
+    assert.equal(cronOfPattern(pattern, true), before);
+    assert.equal(cronOfPattern(pattern, false), since);
+  }
+  assert.throws(() => cronOfPattern("0 9 2-31 * 4", true), /follow another rule in each month/);
+});

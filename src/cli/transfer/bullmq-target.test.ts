@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { freePort } from "../../../test/support/real-server.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { BullmqTarget } from "./bullmq-target.ts";
+import type { TransferGiven } from "./transfer-options.ts";
+
+function publish(given: TransferGiven, payloads: readonly string[]): Promise<string> {
+  return summaryOf(async (tally) => {
+    const target = new BullmqTarget(given, tally);
+    await target.openTopic("mails", { maxAttempts: 1 });
+    await target.publish("mails", payloads.map((payload, at) => ({ id: `a/${at}`, payload })));
+  });
+}
+
+test("BullmqTarget predicts which jobs are written, skipped and refused", async (t) => {
+  const { http: server } = await wholeServer(t);
+  for (const dryRun of [true, false]) {
+    assert.equal(await publish({ server, dryRun }, ["1", "2"]), "2 items written\n");
+  }
+  for (const dryRun of [true, false]) {
+    const summary = await publish({ server, dryRun }, ["1", "other", "3"]);
+    assert.match(summary, /^1 items written, 1 skipped .*, 1 refused\nJob a\/1 of mails: another/);
+  }
+});
+
+test("BullmqTarget needs no server for a dry run, and says so", async () => {
+  const server = `http://127.0.0.1:${await freePort()}`;
+  const summary = await publish({ server, dryRun: true }, ["1"]);
+  assert.match(summary, /assumes an empty server\n1 items written/);
+  await assert.rejects(publish({ server }, ["1"]), /No answer from/);
+});
