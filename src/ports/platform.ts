@@ -18,6 +18,10 @@ export interface Platform {
   readonly hasProc: boolean;
   /** Whether a process can end itself with a signal that its parent sees. */
   readonly hasSignals: boolean;
+  /** Whether /bin/sh, vi and job control exist. */
+  readonly hasUnixShell: boolean;
+  /** What the file name of a program ends with. */
+  readonly programSuffix: string;
 }
 
 export function currentPlatform(): Platform {
@@ -30,5 +34,7 @@ export function currentPlatform(): Platform {
     hasNamedPipes: isWindows,
     hasProc: isLinux,
     hasSignals: !isWindows,
+    hasUnixShell: !isWindows,
+    programSuffix: isWindows ? ".exe" : "",
   };
 }

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
-import { natsConfig } from "./nats-config.ts";
+import { natsConfig, quoted } from "./nats-config.ts";
 import { ownPort } from "./own-port.ts";
 
 const serverCount = 3;
@@ -227,7 +227,7 @@ async function planServers(
       jetstream: ["max_memory_store: 64MB", `max_file_store: ${storeMax}`],
       cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
     };
-    const log = `log_file: "${storeDirectory}/server.log"\n`;
+    const log = `log_file: ${quoted(join(storeDirectory, "server.log"))}\n`;
     await writeFile(plan.configPath, natsConfig(place, version) + log + accessText(access));
   }
   return plans;

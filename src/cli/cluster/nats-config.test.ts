@@ -27,3 +27,8 @@ test("natsConfig() has sync_interval unless the server would refuse it", () => {
   }
   assert.doesNotMatch(natsConfig(deployed, "2.9.10"), /sync_interval/);
 });
+
+test("natsConfig() escapes a path of Windows", () => {
+  const config = natsConfig({ ...deployed, storeDirectory: String.raw`C:\Users\new` });
+  assert.ok(config.includes(String.raw`store_dir: "C:\\Users\\new"`), config);
+});

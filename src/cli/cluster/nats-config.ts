@@ -26,7 +26,8 @@ export function natsConfig(place: NatsPlace, version = ""): string {
     "# Without this, a power cut loses acknowledged writes. nats-server 2.9 refuses the line.",
     "sync_interval: always",
   ];
-  const store = [`store_dir: "${place.storeDirectory}"`, ...(isBeforeSync(version) ? [] : sync)];
+  const directory = `store_dir: ${quoted(place.storeDirectory)}`;
+  const store = [directory, ...(isBeforeSync(version) ? [] : sync)];
   const routes = `routes: [${place.routes.map((route) => `"nats://${route}"`).join(", ")}]`;
   return `server_name: ${place.name}
 listen: "${place.listen}"
@@ -35,6 +36,11 @@ max_payload: 8MB
 
 ${block("jetstream", [...store, ...jetstream])}
 ${block("cluster", ["name: cronosdb", `listen: "${place.routeListen}"`, routes, ...cluster])}`;
+}
+
+/** NATS reads backslashes, as in paths of Windows, as escapes. */
+export function quoted(text: string): string {
+  return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 
 function isBeforeSync(version: string): boolean {

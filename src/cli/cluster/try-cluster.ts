@@ -13,6 +13,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
 import { natsDownloads, versionRisk } from "../../cluster/broker-findings.ts";
+import { currentPlatform } from "../../ports/platform.ts";
 import { firstSignal } from "../../server/first-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
@@ -181,7 +182,7 @@ function messageOf(line: string): string {
 function findBroker(): string {
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...moreFolders];
   for (const folder of folders) {
-    const path = join(folder, "nats-server");
+    const path = join(folder, `nats-server${currentPlatform().programSuffix}`);
     try {
       accessSync(path, constants.X_OK);
       return path;

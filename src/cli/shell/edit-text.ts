@@ -5,12 +5,15 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { plainText } from "../../base/plain-text.ts";
+import { currentPlatform } from "../../ports/platform.ts";
 import { wrongUse } from "./failures.ts";
 import type { Session } from "./session.ts";
 
 /** Throws if the editor fails, which is also how its user says "never mind". */
 export async function editText({ machine, keyboard }: Session, text: string): Promise<string> {
-  const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || "vi";
+  const { hasUnixShell } = currentPlatform();
+  const usual = hasUnixShell ? "vi" : "notepad";
+  const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || usual;
   // Only its owner may look into it.
   const folder = await mkdtemp(join(tmpdir(), "cronosdb-"));
   const file = join(folder, "command.sql");
@@ -18,7 +21,9 @@ export async function editText({ machine, keyboard }: Session, text: string): Pr
     await writeFile(file, text === "" ? "" : `${text}\n`);
     keyboard.close();
     // Through a shell, as git does: the variable may have flags.
-    const child = spawn("/bin/sh", ["-c", `${editor} "$1"`, editor, file], { stdio: "inherit" });
+    const child = hasUnixShell
+      ? spawn("/bin/sh", ["-c", `${editor} "$1"`, editor, file], { stdio: "inherit" })
+      : spawn(`${editor} "${file}"`, { shell: true, stdio: "inherit" });
     const [status] = (await once(child, "exit")) as [number | null];
     if (status !== 0)
       throw wrongUse(`${editor} has failed, so nothing was run; EDITOR names another`);

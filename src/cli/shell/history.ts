@@ -32,7 +32,8 @@ export function hasSecret(command: string): boolean {
 
 /** Undefined: the user has no home. */
 export function historyFile({ env }: Machine): string | undefined {
-  const state = env["XDG_STATE_HOME"] || (env["HOME"] && join(env["HOME"], ".local/state"));
+  const usual = env["HOME"] ? join(env["HOME"], ".local/state") : env["LOCALAPPDATA"];
+  const state = env["XDG_STATE_HOME"] || usual;
   return state ? join(state, "cronosdb/history") : undefined;
 }
 

@@ -10,6 +10,7 @@ import { createInterface, emitKeypressEvents } from "node:readline";
 import type { CompleterResult, Interface, Key } from "node:readline";
 import { PassThrough } from "node:stream";
 import { Fifo } from "../../base/fifo.ts";
+import { currentPlatform } from "../../ports/platform.ts";
 import { Interrupted } from "./failures.ts";
 import type { Machine } from "./machine.ts";
 
@@ -182,6 +183,7 @@ export class Keyboard {
 
   /** Ctrl-Z. As the terminal would, it stops the whole job: npx is a process of it, too. */
   #suspend(): void {
+    if (!currentPlatform().hasUnixShell) return;
     this.#machine.stdin.setRawMode?.(false);
     process.kill(0, "SIGTSTP");
     this.#machine.stdin.setRawMode?.(true);
