@@ -6,40 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { simulatedPlatform } from "../../test/support/simulated-platform.ts";
 
 const program = String.raw`
   import fs from "node:fs";
-  import { syncBuiltinESMExports } from "node:module";
-  import net from "node:net";
-  const [, platform, root, library] = process.argv;
+  const [, root, library] = process.argv;
   const { open } = await import(library);
-  // Loads the native build of LMDB for the real system.
-  await (await open(root + "/first")).close();
-  Object.defineProperty(process, "platform", { value: platform });
-  const refuse = (code, what) => { throw Object.assign(new Error(code + ": " + what), { code }); };
-  for (const [owner, name] of [[fs, "open"], [fs, "openSync"], [fs.promises, "open"]]) {
-    const real = owner[name];
-    owner[name] = (path, flags, ...rest) => {
-      if (flags & fs.constants.O_DSYNC) refuse("EINVAL", "O_DSYNC is not durable here");
-      const isDirectory = fs.statSync(path, { throwIfNoEntry: false })?.isDirectory();
-      if (platform === "win32" && isDirectory) refuse("EPERM", path);
-      return real(path, flags, ...rest);
-    };
-  }
-  const address = (path) => {
-    const isPipe = path.startsWith("\\\\.\\pipe\\");
-    const isValid = platform === "win32" ? isPipe : path.length < 104 && !path.startsWith("/proc");
-    if (!isValid) refuse("EINVAL", path);
-    return isPipe ? "\0" + path : path;
-  };
-  const { connect } = net;
-  const { listen } = net.Server.prototype;
-  net.connect = (path, done) => connect(address(path), done);
-  net.Server.prototype.listen = function (options, done) {
-    return listen.call(this, { ...options, path: address(options.path) }, done);
-  };
-  syncBuiltinESMExports();
-
   const directory = root + "/" + "long".repeat(40);
   let db = await open(directory);
   const event = { topic: "mail", id: "one", payload: "Hi" };
@@ -52,14 +24,15 @@ const program = String.raw`
   await db.close();
 `;
 
-for (const platform of ["darwin", "win32"]) {
+for (const platform of ["darwin", "win32"] as const) {
   test(`a database in a long path is locked and keeps its data on ${platform}`, async (t) => {
     if (process.platform !== "linux") return t.skip("pipes are simulated with abstract sockets");
     const root = await mkdtemp(join(tmpdir(), "cronosdb-platform-"));
     t.after(() => rm(root, { recursive: true }));
     const library = new URL("../../lib/index.js", import.meta.url).href;
-    const args = ["--input-type=module", "-e", program, platform, root, library];
-    const { stdout } = await promisify(execFile)(process.execPath, args);
+    const args = ["--input-type=module", "-e", program, root, library];
+    const env = { ...process.env, ...simulatedPlatform(platform) };
+    const { stdout } = await promisify(execFile)(process.execPath, args, { env });
     assert.equal(stdout, "LOCKED true true\n");
   });
 }

@@ -10,6 +10,7 @@ import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { steadyEnvironment } from "../support/cluster-deadlines.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
+import { simulatedPlatform } from "../support/simulated-platform.ts";
 import { untilEqual } from "../support/until.ts";
 
 const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
@@ -27,9 +28,11 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const first = await ownPortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
   const args = [program, "cluster", "try", "--cluster-name=demo", ...ports];
+  // It is mostly tried on laptops, and needs nothing that only Linux has.
+  const platform = process.platform === "linux" ? simulatedPlatform("darwin") : {};
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", "pipe", "inherit"],
-    env: { ...process.env, ...steadyEnvironment },
+    env: { ...process.env, ...steadyEnvironment, ...platform },
   });
   const exit = once(child, "exit");
   // Its servers are in process groups of their own, so only it can end them.

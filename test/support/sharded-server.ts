@@ -5,8 +5,9 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import { ServerProcess } from "./server-process.ts";
+import type { ProgramOptions } from "./server-process.ts";
 
-export function shardedServers(t: TestContext) {
+export function shardedServers(t: TestContext, options: ProgramOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-shards-"));
   const dataDir = join(folder, "data");
   const servers: ServerProcess[] = [];
@@ -20,7 +21,7 @@ export function shardedServers(t: TestContext) {
     folder,
     dataDir,
     async start(flags: readonly string[] = [], directory = dataDir): Promise<ServerProcess> {
-      const server = await ServerProcess.start(directory, flags);
+      const server = await ServerProcess.start(directory, flags, options);
       servers.push(server);
       return server;
     },
