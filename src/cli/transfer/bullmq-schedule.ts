@@ -19,7 +19,7 @@ export type Fields = ReadonlyMap<string, string>;
 export interface JobOptions {
   readonly attempts?: number;
   readonly priority?: number;
-  readonly backoff?: { readonly delay?: number } | number | null;
+  readonly backoff?: { readonly type?: string; readonly delay?: number } | number | null;
   readonly repeat?: Readonly<Record<string, string | number | boolean | null>>;
 }
 

@@ -19,7 +19,11 @@ export interface Retries {
 export interface JobEvent {
   readonly id: string;
   readonly payload: string;
+  readonly at?: number | undefined;
+  readonly meta?: { readonly name?: string };
 }
+
+type StoredSchedule = CronRule & { readonly name: string; readonly payload?: string };
 
 interface BatchAnswer {
   readonly published: number;
@@ -28,7 +32,7 @@ interface BatchAnswer {
 }
 
 interface Schedules {
-  readonly schedules: readonly (CronRule & { readonly name: string })[];
+  readonly schedules: readonly StoredSchedule[];
 }
 
 export class BullmqTarget {
@@ -73,7 +77,7 @@ export class BullmqTarget {
   }
 
   /** The rules of the topic's schedules, by name. */
-  async rulesOf(topic: string): Promise<ReadonlyMap<string, CronRule>> {
+  async rulesOf(topic: string): Promise<ReadonlyMap<string, StoredSchedule>> {
     const found = await this.#find<Schedules>("/api/v1/schedules", { topic });
     return new Map(found?.schedules.map((schedule) => [schedule.name, schedule]));
   }
@@ -98,7 +102,7 @@ export class BullmqTarget {
       const stored = await Promise.all(paths.map((path) => this.#find<JobEvent>(path)));
       for (const [at, event] of some.entries()) {
         if (stored[at] === undefined) missing.push(event);
-        else if (stored[at].payload === event.payload) this.#tally.skipped++;
+        else if (isSameJob(stored[at], event, topic)) this.#tally.skipped++;
         else this.#tally.refuse(`Job ${event.id} of ${topic}`, "another event has its id");
       }
     }
@@ -119,6 +123,12 @@ export class BullmqTarget {
       return undefined;
     }
   }
+}
+
+/** A waiting job has no due time. An export gives unnamed events the name of their topic. */
+function isSameJob(stored: JobEvent, job: JobEvent, topic: string): boolean {
+  const hasSameName = (stored.meta?.name ?? topic) === (job.meta?.name ?? topic);
+  return hasSameName && stored.payload === job.payload && stored.at === (job.at ?? stored.at);
 }
 
 function pathOf(...names: readonly string[]): string {

@@ -36,12 +36,13 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   const summary = await run({});
   assert.match(
     summary,
-    /^1 jobs of mails had a priority above 9.*\n(?:Scheduler .*\n){3}5 events written\n/,
+    /^The waiting .*\n1 jobs .* priority above 9.*\n(?:Scheduler .*\n){3}5 events written\n/,
   );
   assert.match(summary, /Scheduler few of mails, its limit of 5 runs is an end time now/);
   for (const dryRun of [true, false]) {
     const again = await run({ queue: "mails", dryRun });
     assert.match(again, /\n0 events written, 5 skipped \(already there\)\n/);
+    assert.doesNotMatch(again, /replaces/);
   }
   const events = await ask("topics/mails/replay");
   const dueAt = delayed.timestamp + dayMs;
@@ -67,7 +68,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   await Promise.all([flows.close(), held.close()]);
   assert.match(
     await run({ queue: "held" }),
-    /^Topic held is paused.*\n2 events written, 1 refused\nJob p of held: it waits for the childr/,
+    /^The waiting .*\nTopic held is paused.*\n2 events written, 1 refused\nJob p of held: it waits/,
   );
   assert.match(await ask("topics/held"), /"paused":true/);
   const given = { server, topic: "held" };
@@ -143,4 +144,31 @@ test("importBullmq() sends large jobs in several requests", async (t) => {
   const url = `redis://127.0.0.1:${port}`;
   const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
   assert.match(summary, /maxAttempts 1000000: 500 jobs had .*\n500 items written\n$/);
+});
+
+test("importBullmq() reports what it drops or replaces, and a job whose id is taken", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const { http: server } = await wholeServer(t);
+  const run = async (prefix: string, fill: (queue: Queue) => Promise<unknown>) => {
+    const queue = new Queue("q", { prefix, connection: { host: "127.0.0.1", port } });
+    await fill(queue).finally(() => queue.close());
+    const url = `redis://127.0.0.1:${port}`;
+    return summaryOf((tally) => importBullmq(url, { server, prefix }, tally));
+  };
+  const first = await run("a", async (queue) => {
+    await queue.add("clean", {}, { deduplication: { id: "one" } });
+    await queue.add("clean", {}, { delay: dayMs });
+    await queue.setGlobalConcurrency(1);
+    await queue.setGlobalRateLimit(2, 60_000);
+    await queue.upsertJobScheduler("s", { pattern: "0 1 1 1 *", tz: "UTC" });
+  });
+  assert.match(first, /^The concurrency 1 of q is not copied.*\nThe rate limit of 2 in 60000 ms/);
+  assert.match(first, /The deduplication ids of 1 job of q are dropped/);
+  const second = await run("b", async (queue) => {
+    await queue.add("report", {});
+    await queue.add("clean", {}, { delay: 2 * dayMs });
+    await queue.upsertJobScheduler("s", { pattern: "0 9 1 1 *", tz: "UTC" });
+  });
+  assert.match(second, /^Scheduler s of q, replaces the schedule "0 1 1 1 \*"\n0 .*, 2 refused/);
 });

@@ -16,9 +16,11 @@ import {
   PRIORITY_MAX,
 } from "../../models/events/messages/event-error.ts";
 import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
+import { JobRetries } from "./bullmq-retries.ts";
 import { optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
 import type { Fields } from "./bullmq-schedule.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
+import { counted } from "./counted.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "./resp-link.ts";
 import type { RespLink, RespReply } from "./resp-link.ts";
@@ -27,8 +29,6 @@ import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;
 export const SCORES_PER_MS = 4096;
-/** The largest settings of a topic. */
-const [ATTEMPTS_MAX, BACKOFF_MS_MAX] = [1_000_000, 2 ** 40];
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** A run that is due sooner could pass before its schedule exists. */
 const SOON_MS = 5_000;
@@ -67,6 +67,7 @@ export async function importBullmq(
     for (const name of queues) {
       const source = { topic: name, keys: `${prefix}:${name}:` };
       const parts = { from: nodes.linkOf(`${source.keys}meta`), to, tally };
+      await noteQueueRules(source, parts);
       await copyRetries(source, parts);
       await copyPause(source, parts);
       const nextRuns = await copyJobs(source, parts);
@@ -155,27 +156,26 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
 
 /** Retries are a setting of the topic, so a new topic gets those that most jobs have. */
 async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<void> {
-  const counts = new Map<number, number>();
-  const delays = new Map<number, number>();
+  const retries = new JobRetries();
   for await (const jobs of jobsOf(source, from)) {
-    for (const { attempts, backoff } of jobs.map(({ fields }) => optionsOf(fields))) {
-      const own = Math.max(1, Math.ceil(Number(attempts)) || 1);
-      counts.set(own, (counts.get(own) ?? 0) + 1);
-      // The options of a scheduler's job have a backoff as it was given, which may be a number.
-      const delay = Math.round(Number(typeof backoff === "object" ? backoff?.delay : backoff)) || 0;
-      if (own > 1) delays.set(own, Math.min(Math.max(0, delay), BACKOFF_MS_MAX));
-    }
+    for (const { fields } of jobs) retries.add(optionsOf(fields));
   }
-  const [[common] = [1]] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
-  if (counts.size === 0 && (await from.ask(["ZCARD", `${source.keys}repeat`])) === 0) return;
-  const { maxAttempts, retryBackoffMs = 0 } = await to.openTopic(source.topic, {
-    maxAttempts: Math.min(common, ATTEMPTS_MAX),
-    retryBackoffMs: delays.get(common),
-  });
-  const topic = `Topic ${source.topic} has maxAttempts ${maxAttempts}`;
-  if (maxAttempts > 1) tally.note(`${topic} and an exponential backoff from ${retryBackoffMs} ms`);
-  for (const [attempts, count] of counts) {
-    if (attempts !== maxAttempts) tally.note(`${topic}: ${count} jobs had attempts ${attempts}`);
+  if (retries.isEmpty && (await from.ask(["ZCARD", `${source.keys}repeat`])) === 0) return;
+  const settings = await to.openTopic(source.topic, retries.mostCommon());
+  for (const note of retries.notes(source.topic, settings)) tally.note(note);
+}
+
+/** Limits belong to a consumer group here, and the import cannot know its name. */
+async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
+  const meta = fieldsOf(await from.ask(["HGETALL", `${keys}meta`]));
+  const advice = `of ${topic} is not copied: set it with limitGroup()`;
+  if (meta.has("concurrency")) tally.note(`The concurrency ${meta.get("concurrency")} ${advice}`);
+  if (meta.has("max")) {
+    tally.note(`The rate limit of ${meta.get("max")} in ${meta.get("duration")} ms ${advice}`);
+  }
+  const lengths = await from.run(["wait", "paused"].map((list) => ["LLEN", `${keys}${list}`]));
+  if (lengths.some((length) => Number(length) > 1)) {
+    tally.note(`The waiting jobs of ${topic} keep their order only in a topic with one partition`);
   }
 }
 
@@ -189,13 +189,14 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
     if (count > 0) tally.note(`${count} ${state} jobs of ${topic} are not copied`);
   }
   const nextRuns = new Map<string, NextRun>();
-  let [clamped, retried] = [0, 0];
+  let [clamped, retried, deduplicated] = [0, 0, 0];
   for await (const jobs of jobsOf(source, from)) {
     const events: ReturnType<typeof eventOf>[] = [];
     for (const job of jobs) {
       const { id, at, fields } = job;
       const isRetry = Number(fields.get("atm") ?? fields.get("attemptsMade") ?? 0) > 0;
       if (isRetry) retried++;
+      if (fields.has("deid")) deduplicated++;
       if (priorityOf(fields) > PRIORITY_MAX) clamped++;
       const key = fields.get("rjk");
       const next = key && Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
@@ -219,6 +220,9 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
   const lowest = `had a priority above ${PRIORITY_MAX}, and share the lowest, -${PRIORITY_MAX}`;
   if (clamped > 0) tally.note(`${clamped} jobs of ${topic} ${lowest}`);
   if (retried > 0) tally.note(`${retried} jobs of ${topic} restart their count of attempts`);
+  if (deduplicated > 0) {
+    tally.note(`The deduplication ids of ${counted(deduplicated, "jobs")} of ${topic} are dropped`);
+  }
   return nextRuns;
 }
 
@@ -284,7 +288,9 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
       const schedule = { ...result.rule, ...content };
       const fault =
         sizeFault(name, content.payload) ?? (await to.putSchedule(topic, name, schedule));
-      if (fault === undefined) tally.note(place + result.note);
+      const isSame = imported?.cron === schedule.cron && imported.payload === schedule.payload;
+      const replaced = imported && !isSame ? `, replaces the schedule "${imported.cron}"` : "";
+      if (fault === undefined) tally.note(place + result.note + replaced);
       else tally.refuse(place, fault);
     }
   }

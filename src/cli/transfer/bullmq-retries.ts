@@ -1,0 +1,62 @@
+/** BullMQ has retry options per job, CronosDB per topic: chooses them, and counts the rest. */
+import type { JobOptions } from "./bullmq-schedule.ts";
+import type { Retries } from "./bullmq-target.ts";
+import { counted } from "./counted.ts";
+
+/** The largest settings of a topic. */
+const [ATTEMPTS_MAX, BACKOFF_MS_MAX] = [1_000_000, 2 ** 40];
+
+export class JobRetries {
+  /** Numbers of jobs, by value. */
+  readonly #attempts = new Map<number, number>();
+  readonly #delays = new Map<number, number>();
+  /** By delay, as above, but without fixed and custom backoffs. */
+  readonly #exponentialDelays = new Map<number, number>();
+  #retrying = 0;
+
+  get isEmpty(): boolean {
+    return this.#attempts.size === 0;
+  }
+
+  add({ attempts, backoff }: JobOptions): void {
+    const own = Math.max(1, Math.ceil(Number(attempts)) || 1);
+    increment(this.#attempts, own);
+    if (own === 1) return;
+    this.#retrying++;
+    // The options of a scheduler's job have a backoff as it was given, which may be a number.
+    const given = typeof backoff === "number" ? { type: "fixed", delay: backoff } : backoff;
+    const delay = Math.max(0, Math.round(Number(given?.delay)) || 0);
+    increment(this.#delays, delay);
+    const { type = "fixed" } = given ?? {};
+    const isExponential = type === "exponential" || (type === "fixed" && delay === 0);
+    if (isExponential) increment(this.#exponentialDelays, delay);
+  }
+
+  mostCommon(): Retries {
+    const maxAttempts = Math.min(mostCommon(this.#attempts) ?? 1, ATTEMPTS_MAX);
+    if (maxAttempts === 1) return { maxAttempts };
+    return { maxAttempts, retryBackoffMs: Math.min(mostCommon(this.#delays) ?? 0, BACKOFF_MS_MAX) };
+  }
+
+  /** Lines for the summary, given the settings that the topic has. */
+  notes(topic: string, { maxAttempts, retryBackoffMs = 0 }: Retries): string[] {
+    const start = `Topic ${topic} has maxAttempts ${maxAttempts}`;
+    const others = [...this.#attempts].filter(([attempts]) => attempts !== maxAttempts);
+    const notes = others.map(([attempts, count]) => {
+      return `${start}: ${counted(count, "jobs")} had attempts ${attempts}`;
+    });
+    if (maxAttempts === 1) return notes;
+    const changed = this.#retrying - (this.#exponentialDelays.get(retryBackoffMs) ?? 0);
+    const loss = changed === 0 ? "" : `: ${counted(changed, "jobs")} had another backoff`;
+    return [`${start} and an exponential backoff from ${retryBackoffMs} ms${loss}`, ...notes];
+  }
+}
+
+function increment(counts: Map<number, number>, value: number): void {
+  counts.set(value, (counts.get(value) ?? 0) + 1);
+}
+
+/** The smallest of equally common values. */
+function mostCommon(counts: ReadonlyMap<number, number>): number | undefined {
+  return [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0])[0]?.[0];
+}
