@@ -39,6 +39,7 @@ test("csvHeader() needs the names of the columns, each once", () => {
   );
   assert.throws(() => csvHeader("id,,n\n1,2,3\n", {}), /Line 1 has no name for column 2: add it/);
   assert.throws(() => csvHeader("a,b,a\n1,2,3\n", {}), /Line 1 has two columns a/);
+  assert.throws(() => csvHeader("ann@x.org\nbob@x.org\n", {}), /has the value ann@x.org where/);
   assert.throws(() => csvHeader("", {}), /the input is empty/);
   const columns = ["id", "name"];
   const expected = { delimiter: ",", line: 0, names: columns, titles: 0 };

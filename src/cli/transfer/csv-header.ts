@@ -187,8 +187,9 @@ function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
   throw new CronosError("INVALID_ARGUMENT", `${reason}: add it, or pass --columns id,name,…`);
 }
 
-/** Numbers may be names if they are years. */
+/** Numbers may be names if they are years. Email addresses are values. */
 function isName(cell: string): boolean {
+  if (/^[\w.+-]+@[\w-]+\.[\w.-]+$/.test(cell)) return false;
   if (/^(?:19|20)\d\d$/.test(cell)) return true;
   const reading = readCell(cell);
   return reading === undefined || "kind" in reading ? cell === "" || !/^\d/.test(cell) : false;
