@@ -220,6 +220,9 @@ async function run(t: TestContext, seed: number): Promise<void> {
   }
 }
 
-for (const seed of seeds(8, 200)) {
+/** Its search meets the dead letter of a cancelled event before retention has removed anything. */
+const cancelledDeadLetterSeed = 237_282_316;
+
+for (const seed of new Set([...seeds(8, 200), cancelledDeadLetterSeed])) {
   test(`the monitor agrees with the states of events, seed ${seed}`, (t) => run(t, seed));
 }

@@ -152,7 +152,7 @@ class Judge {
   readonly #tip: ReadView;
   readonly #scan: EventScan;
   readonly #states: FiredStates;
-  /** All stored events are met; rows are only read for those that retention has removed. */
+  /** All stored events are met; rows only count for those that are no longer stored. */
   readonly #meetsAll: boolean;
 
   constructor(tip: ReadView, scan: EventScan, open: Iterable<Delivery>) {
@@ -163,8 +163,9 @@ class Judge {
   }
 
   isNeedless(name: WalkName): boolean {
-    const isOfRows = name === "retries" || name === "parked" || name === "dead";
-    if (!isOfRows || !this.#meetsAll) return false;
+    // An event that was cancelled or moved for one group stays a dead letter of another.
+    if (name === "dead") return !this.#scan.states.has("dead");
+    if ((name !== "retries" && name !== "parked") || !this.#meetsAll) return false;
     return this.#scan.topic.partitions.every((each) => firstSequence(this.#tip, each) === 0);
   }
 
