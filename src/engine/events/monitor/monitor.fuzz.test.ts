@@ -8,11 +8,14 @@ import type { TestContext } from "node:test";
 import { seeds } from "../../../../test/support/torture.ts";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import type { Inbox } from "../../../../test/support/engine-fixture.ts";
+import { whereabouts } from "../../../models/events/monitor/event-life.ts";
+import type { EventWhereabouts } from "../../../models/events/monitor/event-life.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import type { EventState } from "../events-api.ts";
+import type { EventState, StoredEvent } from "../events-api.ts";
 import type { Monitor } from "./monitor.ts";
 import type { FoundEvent, SearchQuery } from "./search-events.ts";
+import { sharedGroups } from "./viewer.ts";
 
 const topic = "t";
 const groups = ["a", "b"];
@@ -24,10 +27,15 @@ interface Known {
   readonly color: string | undefined;
 }
 
+function placeOf(event: Pick<StoredEvent, "partition" | "offset"> | undefined): string {
+  return `${event?.partition} ${event?.offset}`;
+}
+
 class World {
   readonly db: EngineFixture;
   readonly random: SeededRandom;
   readonly #ids: string[] = [];
+  readonly #deadLetters = new Map<string, StoredEvent>();
   #inboxes: Inbox[] = [];
 
   constructor(db: EngineFixture, seed: number) {
@@ -58,7 +66,7 @@ class World {
     else if (dice < 34) await db.advance(this.pick([1, 5, 400, 2500]));
     else if (dice < 36) await db.events.cancel({ topic, ids });
     else if (dice < 37) await db.events.reschedule({ topic, ids }, soon);
-    else if (dice < 38) await db.events.redriveDeadLetters({ topic, ids });
+    else if (dice < 38) await this.#redrive(ids);
     else if (dice < 39) await db.events.runRetention({ maxAgeMs: 0 });
     else if (random.below(3) === 0) {
       await db.kill(1);
@@ -69,17 +77,14 @@ class World {
 
   async known(): Promise<Known[]> {
     const known: Known[] = [];
-    const { items } = await this.db.events.listDeadLetters({ topic, limit: 10_000 });
-    const places = new Map(items.map((each) => [`${each.partition} ${each.offset}`, each]));
-    const dead = Array.from(places.values(), (each) => {
-      return { ...each, dueAt: Math.max(each.at, each.createdAt) };
-    });
+    await this.#noteDeadLetters();
     for (const id of this.#ids) {
       const { whereabouts: found, history = [] } = (await this.monitor.life(topic, id)) ?? {};
-      // What was cancelled or moved for one group stays a dead letter of the other.
-      const left = dead.filter((each) => each.id === id && each.offset !== found?.event.offset);
-      for (const { dueAt, meta } of left)
-        known.push({ id, state: "dead", dueAt, color: meta["color"] });
+      // What was cancelled or moved for one group stays a dead letter of the other, without its id.
+      const place = placeOf(found?.event);
+      const left = this.#onceDead(id).filter(({ event }) => placeOf(event) !== place);
+      for (const { state, dueAt, event } of left)
+        known.push({ id, state, dueAt, color: event.meta["color"] });
       const wasChanged = history.some(({ kind }) => kind === "cancelled" || kind === "moved");
       assert.ok(left.length === 0 || wasChanged, id);
       if (found === undefined) continue;
@@ -99,6 +104,29 @@ class World {
       after = page.next;
     } while (after !== undefined);
     return found;
+  }
+
+  async #redrive(ids: string[]): Promise<void> {
+    await this.#noteDeadLetters();
+    await this.db.events.redriveDeadLetters({ topic, ids });
+  }
+
+  async #noteDeadLetters(): Promise<void> {
+    const { items } = await this.db.events.listDeadLetters({ topic, limit: 10_000 });
+    for (const each of items) this.#deadLetters.set(placeOf(each), each);
+  }
+
+  /** What is left of the events with this id that have been dead letters. */
+  #onceDead(id: string): EventWhereabouts[] {
+    const { shard, model } = this.db.engine.shardParts.topics;
+    const stored = model.catalog.find(topic);
+    assert.ok(stored !== undefined);
+    const { open } = model.dispatcher;
+    const parts = { groups: sharedGroups(model, stored), open, clock: this.db.clock };
+    return [...this.#deadLetters.values()].flatMap(({ id: own, partition: number, offset }) => {
+      const partition = own === id ? stored.partitionAt(number) : undefined;
+      return (partition && whereabouts(shard.tip, { partition, offset }, parts)) ?? [];
+    });
   }
 
   async #publish(at: number): Promise<void> {
@@ -222,7 +250,9 @@ async function run(t: TestContext, seed: number): Promise<void> {
 
 /** Its search meets the dead letter of a cancelled event before retention has removed anything. */
 const cancelledDeadLetterSeed = 237_282_316;
+/** Such a dead letter is redriven. */
+const redrivenSeed = 214_263_611;
 
-for (const seed of new Set([...seeds(8, 200), cancelledDeadLetterSeed])) {
+for (const seed of new Set([...seeds(8, 200), cancelledDeadLetterSeed, redrivenSeed])) {
   test(`the monitor agrees with the states of events, seed ${seed}`, (t) => run(t, seed));
 }

@@ -13,7 +13,6 @@ import type { EventMatcher } from "../changes/select.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
-import { firstSequence } from "../topics/fired.ts";
 import type { Topic } from "../topics/topic.ts";
 import { walk } from "./event-walks.ts";
 import type { Met, WalkName, WalkPlace } from "./event-walks.ts";
@@ -82,7 +81,6 @@ export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest)
   let scanned = 0;
   for (; number < walks.length; number++, after = undefined) {
     const name = walks[number] as WalkName;
-    if (judge.isNeedless(name)) continue;
     const { topic, from, to } = scan;
     for (const step of walk(tip, name, {
       topic,
@@ -133,7 +131,9 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Walk
       : order === "newest"
         ? timed.toReversed()
         : timed;
-    return [...stored, "retries", "parked", "dead"];
+    // Only a row is left of an event that retention removed, or that was cancelled or moved while
+    // it was a dead letter of another group. A redrive turns that row into a retry.
+    return [...stored, "retries", "parked", ...when(wants("dead"), "dead")];
   }
   const pending = when(wants("pending"), byBlocks ? "blocks" : "pending");
   const unsettled = when(wants("ready", "running"), "unsettled");
@@ -160,13 +160,6 @@ class Judge {
     this.#scan = scan;
     this.#states = new FiredStates(tip, open);
     this.#meetsAll = scan.states.has("acknowledged");
-  }
-
-  isNeedless(name: WalkName): boolean {
-    // An event that was cancelled or moved for one group stays a dead letter of another.
-    if (name === "dead") return !this.#scan.states.has("dead");
-    if ((name !== "retries" && name !== "parked") || !this.#meetsAll) return false;
-    return this.#scan.topic.partitions.every((each) => firstSequence(this.#tip, each) === 0);
   }
 
   find(name: WalkName, event: Met): Found | undefined {
