@@ -22,7 +22,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has read damaged data"
-          description: "The log names the file. See Damage in docs/operations.md."
+          description: "The log names the file. See Damage in docs/operations/running.md."
       - alert: CronosDBSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le) (rate(cronosdb_log_sync_seconds_bucket[5m])))
@@ -96,7 +96,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The clock of {{ $labels.instance }} is behind its newest write"
-          description: "It is wrong, or was. See docs/operations.md."
+          description: "It is wrong, or was. See docs/operations/running.md."
       - alert: CronosDBFewFiles
         expr: process_open_fds{job=~"cronosdb.*"} / process_max_fds > 0.8
         for: 5m
@@ -124,7 +124,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The nodes of {{ $labels.job }} do not all have the same data"
-          description: "cronosdb cluster status names the node. See Emergencies in docs/cluster.md."
+          description: "cronosdb cluster status names the node. See Emergencies in docs/operations/cluster.md."
       - alert: CronosDBFollowerBehind
         expr: cronosdb_cluster_lag_seconds > 30
         for: 5m

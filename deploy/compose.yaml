@@ -11,7 +11,7 @@ services:
     environment:
       CRONOS_REQUIREPASS: ${CRONOS_REQUIREPASS:?set the password of the user default}
       CRONOS_BACKUP_DIR: /backups
-    # Without 127.0.0.1 other machines can connect: read docs/security.md first.
+    # Without 127.0.0.1 other machines can connect: read docs/operations/security.md first.
     ports: ["127.0.0.1:9000:9000", "127.0.0.1:8080:8080", "127.0.0.1:5484:5484"]
     volumes: ["data:/data", "backups:/backups"]
     restart: unless-stopped

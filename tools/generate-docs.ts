@@ -20,9 +20,9 @@ import { isProgram, projectRoot } from "./source-tree.ts";
 
 /** The pages that have tables. */
 export const generatedPages = [
-  "docs/configuration.md",
-  "docs/http.md",
-  "docs/operations.md",
+  "docs/reference/configuration.md",
+  "docs/reference/http.md",
+  "docs/operations/running.md",
 ] as const;
 
 type Table = () => string | Promise<string>;

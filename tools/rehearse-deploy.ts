@@ -1,7 +1,7 @@
 /**
- * `npm run rehearse`: performs the steps of docs/deploy.md with the files of deploy/, without
- * containers or systemd (test/deploy/stage.ts). It takes some minutes, and needs the npm registry,
- * nats-server and wget. As root it also runs the image as its user.
+ * `npm run rehearse`: performs the steps of docs/operations/deploy.md with the files of deploy/,
+ * without containers or systemd (test/deploy/stage.ts). It takes some minutes, and needs the npm
+ * registry, nats-server and wget. As root it also runs the image as its user.
  */
 import { spawnSync } from "node:child_process";
 import { buildImage } from "../test/deploy/build-image.ts";

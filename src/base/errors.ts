@@ -1,6 +1,6 @@
 /**
  * The public errors. The kind shows what the caller can do, the code what happened. `errorCodes` is
- * the one table; docs/errors.md has a section per code and a test compares them.
+ * the one table; docs/reference/errors.md has a section per code and a test compares them.
  *
  * Message style: capital first letter, no period; the attempted action with its value, then ":
  * state".
@@ -39,7 +39,7 @@ export const errorCodes = {
   INTERNAL: "internal",
 } as const satisfies Record<string, ErrorKind>;
 
-/** The values of CronosError.code; docs/errors.md has a section for each. */
+/** The values of CronosError.code; docs/reference/errors.md has a section for each. */
 export type ErrorCode = keyof typeof errorCodes;
 
 /** The error type of every public function. `details` hold the named values of the message. */

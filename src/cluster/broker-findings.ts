@@ -175,7 +175,7 @@ function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
     text:
       `Streams have an outdated copy on NATS server ${former}, which is not in --cluster: when ` +
       "one more server stops, the database does, too. Copies do not move to a server of another " +
-      'name by themselves: see "Replace a NATS server" in docs/cluster.md',
+      'name by themselves: see "Replace a NATS server" in docs/operations/cluster.md',
   };
 }
 

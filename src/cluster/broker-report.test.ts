@@ -53,7 +53,7 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   assert.equal(away?.kind, "server away");
   assert.ok(away.text.includes(`${addresses[1] ?? ""} (connection refused)`), away.text);
 
-  // The steps of "Replace a NATS server" in docs/cluster.md.
+  // The steps of "Replace a NATS server" in docs/operations/cluster.md.
   await append(again, 2);
   await cluster.loseDisk("n2");
   await cluster.restart("n2");

@@ -3,7 +3,8 @@
  * when it first needs one: in a takeover, or when it passes on a write.
  *
  * A client cannot read its permissions, so each subject is tried with a message that has no effect.
- * The server reports a violation before it answers the next ping. docs/security.md has the list.
+ * The server reports a violation before it answers the next ping. docs/operations/security.md has
+ * the list.
  */
 import { createInbox, headers, PermissionViolationError } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -20,7 +21,8 @@ const invalidRequest = "permission check";
 /** No node, stream or consumer has this name. */
 const nobody = "~check";
 
-export const permissionsAdvice = "docs/security.md lists the permissions that a node needs";
+export const permissionsAdvice =
+  "docs/operations/security.md lists the permissions that a node needs";
 
 /** The limits of the account (broker-space.ts). A node works without them. */
 export const accountInfoSubject = "$JS.API.INFO";

@@ -9,7 +9,7 @@
  *
  * The rows (a Replica) stay open all the time; a follower and what leads have them in turn. What
  * leads is made by the owner of the node (`lead`): it opens a shard on the replica, and whatever it
- * likes on the shard. docs/cluster.md has the reasons.
+ * likes on the shard. docs/operations/cluster.md has the reasons.
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";

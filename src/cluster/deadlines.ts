@@ -1,4 +1,7 @@
-/** The times of a cluster that an operator can set. docs/cluster.md lists what depends on each. */
+/**
+ * The times of a cluster that an operator can set. docs/operations/cluster.md lists what depends on
+ * each.
+ */
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 
 export interface Deadlines {

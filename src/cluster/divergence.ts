@@ -9,7 +9,7 @@ import type { Members } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";
 
-const guide = "see Emergencies in docs/cluster.md";
+const guide = "see Emergencies in docs/operations/cluster.md";
 
 export class Divergence {
   readonly #options: Pick<ClusterNodeOptions, "setAside" | "onError">;

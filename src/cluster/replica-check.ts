@@ -181,7 +181,7 @@ export class ReplicaCheck {
     const { index, start, equal } = found;
     const keyHex = Buffer.from(start, "latin1").toString("hex");
     const state = `At record ${index}, node ${node} has other rows than ${equal.join(" and ")}`;
-    const text = `${state}; see Emergencies in docs/cluster.md`;
+    const text = `${state}; see Emergencies in docs/operations/cluster.md`;
     this.#parts.onError?.(new CronosError("CORRUPTION", text, { details: { node, keyHex } }));
   }
 }

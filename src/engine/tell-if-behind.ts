@@ -16,6 +16,6 @@ export function tellIfBehind({ log, clock, warn }: BehindParts): void {
   const [newest, now] = [log.headTime, clock.now()].map((ms) => new Date(ms).toISOString());
   warn(
     `The clock says ${now}, but the newest record was written at ${newest}: one of them is ` +
-      "wrong. What that means, and what to do: docs/operations.md, A clock that was wrong",
+      "wrong. What that means, and what to do: docs/operations/running.md, A clock that was wrong",
   );
 }

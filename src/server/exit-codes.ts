@@ -1,4 +1,6 @@
-/** Exit statuses of `cronosdb`, for scripts and service managers; see docs/operations.md. */
+/**
+ * Exit statuses of `cronosdb`, for scripts and service managers; see docs/operations/running.md.
+ */
 import { isCronosError } from "../base/errors.ts";
 
 export const exitCodes = {

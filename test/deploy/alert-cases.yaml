@@ -45,7 +45,7 @@ tests:
           - exp_labels: { severity: critical, job: cronosdb-bad, instance: bad }
             exp_annotations:
               summary: "bad has read damaged data"
-              description: "The log names the file. See Damage in docs/operations.md."
+              description: "The log names the file. See Damage in docs/operations/running.md."
   - name: SlowDisk
     interval: 1m
     input_series:
@@ -211,7 +211,7 @@ tests:
           - exp_labels: { severity: warning, job: cronosdb-bad, instance: bad }
             exp_annotations:
               summary: "The clock of bad is behind its newest write"
-              description: "It is wrong, or was. See docs/operations.md."
+              description: "It is wrong, or was. See docs/operations/running.md."
   - name: FewFiles
     interval: 1m
     input_series:
@@ -275,7 +275,7 @@ tests:
           - exp_labels: { severity: critical, job: cronosdb-bad }
             exp_annotations:
               summary: "The nodes of cronosdb-bad do not all have the same data"
-              description: "cronosdb cluster status names the node. See Emergencies in docs/cluster.md."
+              description: "cronosdb cluster status names the node. See Emergencies in docs/operations/cluster.md."
   - name: FollowerBehind
     interval: 1m
     input_series:

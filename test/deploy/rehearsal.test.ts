@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { requireServer } from "../support/real-server.ts";
 
-test("the steps of docs/deploy.md work with the packed package and the npm registry", (t) => {
+test("the steps of deploy.md work with the packed package and the npm registry", (t) => {
   if (requireServer(t, "nats-server") === undefined) return;
   const program = join(projectRoot, "dist/tools/rehearse-deploy.js");
   const { status, stdout, stderr } = spawnSync(process.execPath, [program], { encoding: "utf8" });

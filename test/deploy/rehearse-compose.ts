@@ -1,4 +1,7 @@
-/** The steps of docs/deploy.md with the compose files: start, upgrade, backup, a new disk. */
+/**
+ * The steps of docs/operations/deploy.md with the compose files: start, upgrade, backup, a new
+ * disk.
+ */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
@@ -77,7 +80,7 @@ export async function rehearseCluster(
   await compose.stop(...nodes, ...brokers);
 }
 
-/** Until `cluster status` shows what docs/deploy.md tells to wait for. */
+/** Until `cluster status` shows what docs/operations/deploy.md tells to wait for. */
 async function settled(compose: LocalCompose): Promise<void> {
   await until(async () => {
     const told = await compose.run("n1", "cluster", "status", ownUrl, "--json").catch(() => "{}");

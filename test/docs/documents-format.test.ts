@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-test("docs/formats/documents.md names every kind of row that rows.ts has", () => {
-  const page = readFileSync(join(projectRoot, "docs/formats/documents.md"), "utf8");
+test("docs/design/formats/documents.md names every kind of row that rows.ts has", () => {
+  const page = readFileSync(join(projectRoot, "docs/design/formats/documents.md"), "utf8");
   const source = readFileSync(join(projectRoot, "src/models/documents/rows.ts"), "utf8");
   const defined = source.matchAll(/= `D\$\{keyU8\((\d+)\)\}`/g);
   const kinds = Array.from(defined, ([, kind]) => Number(kind));

@@ -1,6 +1,6 @@
 /**
- * docs/errors.md has a section for each code that can leave the system, and for no other. Examples
- * of errors that need no failing machine are what the product says.
+ * docs/reference/errors.md has a section for each code that can leave the system, and for no other.
+ * Examples of errors that need no failing machine are what the product says.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -12,22 +12,22 @@ import type { Database } from "../../src/index.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { freePort } from "../support/real-server.ts";
 
-const page = readFileSync(join(projectRoot, "docs/errors.md"), "utf8");
+const page = readFileSync(join(projectRoot, "docs/reference/errors.md"), "utf8");
 const sections = page.split(/^## /m).slice(1);
 
-test("docs/errors.md has one section per code, in the order of the table", () => {
+test("docs/reference/errors.md has one section per code, in the order of the table", () => {
   const titles = sections.map((section) => section.slice(0, section.indexOf("\n")));
   assert.deepEqual(titles, Object.keys(errorCodes));
 });
 
 for (const section of sections) {
   const title = section.slice(0, section.indexOf("\n"));
-  test(`docs/errors.md ${title} says what happened and ends with an example`, () => {
+  test(`docs/reference/errors.md ${title} says what happened and ends with an example`, () => {
     assert.match(section, /^[A-Z_]+\n\n[A-Z][^>]{60,}\n> [A-Z].*[^.]\n+$/);
   });
 }
 
-test("docs/errors.md explains every kind", () => {
+test("docs/reference/errors.md explains every kind", () => {
   for (const kind of new Set(Object.values(errorCodes))) {
     assert.ok(page.includes(`| \`${kind}\` |`), kind);
   }
@@ -75,7 +75,7 @@ const failures: Readonly<Record<string, () => unknown>> = {
 const withoutNumbers = (text: string): string => text.replace(/127\.0\.0\.1:\d+|\d+ ms/g, "…");
 
 for (const [code, fail] of Object.entries(failures)) {
-  test(`docs/errors.md shows an error ${code} as it is`, async () => {
+  test(`docs/reference/errors.md shows an error ${code} as it is`, async () => {
     const section = sections.find((each) => each.startsWith(`${code}\n`)) ?? "";
     const example = /^> (.*)$/m.exec(section)?.[1] ?? "";
     await assert.rejects(async () => fail(), (error: Error & { readonly code?: string }) => {

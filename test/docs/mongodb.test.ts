@@ -1,4 +1,4 @@
-/** docs/mongodb.md names every command that there is. */
+/** docs/guides/mongodb.md names every command that there is. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-test("docs/mongodb.md lists the commands, and no others", () => {
-  const page = readFileSync(join(projectRoot, "docs/mongodb.md"), "utf8");
+test("docs/guides/mongodb.md lists the commands, and no others", () => {
+  const page = readFileSync(join(projectRoot, "docs/guides/mongodb.md"), "utf8");
   const [, section = ""] = /## Commands\n([^]*?)\n## /.exec(page) ?? [];
   const listed = [...section.matchAll(/`(\w+)`/g)].map(([, name]) => name);
   const known = mongoCommands.all.map(({ name }) => name);

@@ -1,4 +1,7 @@
-/** docs/schedules.md: its cron expressions are valid, and those it calls invalid are rejected. */
+/**
+ * docs/guides/schedules.md: its cron expressions are valid, and those it calls invalid are
+ * rejected.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,25 +13,25 @@ import {
 } from "../../src/models/events/schedules/cron.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-const page = readFileSync(join(projectRoot, "docs/schedules.md"), "utf8");
+const page = readFileSync(join(projectRoot, "docs/guides/schedules.md"), "utf8");
 const table = page.slice(page.indexOf("| expression | runs |"), page.indexOf("A step needs"));
 const expressions = [...table.matchAll(/^\|([^|]*)\|/gm)].flatMap(([, cell = ""]) => {
   return [...cell.matchAll(/`([^`]+)`/g)].map(([, cron = ""]) => cron);
 });
 
-test("docs/schedules.md shows valid cron expressions", () => {
+test("docs/guides/schedules.md shows valid cron expressions", () => {
   assert.ok(expressions.length > 10, expressions.join("\n"));
   for (const cron of expressions) checkCronRule({ cron, timeZone: "UTC" });
 });
 
-test("docs/schedules.md calls expressions invalid that are rejected", () => {
+test("docs/guides/schedules.md calls expressions invalid that are rejected", () => {
   for (const cron of ["5/15 * * * *", "0 0 30 2 *"]) {
     assert.ok(page.includes(`\`${cron.replace("5/15 * * * *", "5/15")}\``));
     assert.throws(() => checkCronRule({ cron, timeZone: "UTC" }));
   }
 });
 
-test("docs/schedules.md states the limits", () => {
+test("docs/guides/schedules.md states the limits", () => {
   assert.ok(page.includes(`| cron expression | ${CRON_CHARACTERS_MAX} characters |`));
   assert.ok(page.includes(`| times per preview | ${PREVIEW_COUNT_MAX.toLocaleString("en")} |`));
 });

@@ -6,8 +6,9 @@ import { usageOf } from "../../src/cli/shell/word-grammar.ts";
 import { words } from "../../src/cli/shell/words.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-test("docs/shell.md has each plain word as the help shows it", () => {
-  const page = readFileSync(join(projectRoot, "docs/shell.md"), "utf8").replaceAll("\\|", "|");
+test("docs/guides/shell.md has each plain word as the help shows it", () => {
+  const path = join(projectRoot, "docs/guides/shell.md");
+  const page = readFileSync(path, "utf8").replaceAll("\\|", "|");
   const missing = words.map(usageOf).filter((usage) => !page.includes(`\`${usage}\``));
   assert.deepEqual(missing, []);
 });

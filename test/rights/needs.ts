@@ -1,6 +1,6 @@
 /**
- * What an operation may need, in the words of rules for users (docs/security.md). Each row of the
- * table says one of these.
+ * What an operation may need, in the words of rules for users (docs/operations/security.md). Each
+ * row of the table says one of these.
  *
  * A command is allowed or forbidden by the last rule that names it or one of its categories. Only
  * categories that occur in the rules of users.ts are listed here.

@@ -55,7 +55,9 @@ function named(name: string, rules?: string, series?: TestUser["series"]): TestU
 
 export type Outcome = "allowed" | "refused" | "unknown user";
 
-/** The expected outcome of an operation. Rules are applied as docs/security.md describes. */
+/**
+ * The expected outcome of an operation. Rules are applied as docs/operations/security.md describes.
+ */
 export function expected(user: TestUser, name: NeedName, place: Place): Outcome {
   const need = needs[name];
   if (need.isOpen === true) return "allowed";

@@ -1,4 +1,4 @@
-/** Clusters whose NATS users have exactly the permissions of docs/security.md. */
+/** Clusters whose NATS users have exactly the permissions of docs/operations/security.md. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentedPermissions, usersWith } from "../support/nats-permissions.ts";

@@ -1,4 +1,4 @@
-/** The diagnoses under "Emergencies" in docs/cluster.md, step by step. */
+/** The diagnoses under "Emergencies" in docs/operations/cluster.md, step by step. */
 import assert from "node:assert/strict";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";

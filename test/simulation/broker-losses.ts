@@ -1,7 +1,7 @@
 /**
  * The brokers of a simulated cluster lose data, and the operator follows "The log is lost" in
- * docs/cluster.md. In contrast to a real node, a simulated one does not look at when its stream was
- * created, so only the comparison of histories keeps it from joining a new one.
+ * docs/operations/cluster.md. In contrast to a real node, a simulated one does not look at when its
+ * stream was created, so only the comparison of histories keeps it from joining a new one.
  */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";

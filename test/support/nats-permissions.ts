@@ -1,12 +1,12 @@
-/** The NATS permissions that docs/security.md lists. */
+/** The NATS permissions that docs/operations/security.md lists. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "../../src/base/assert.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
 export function documentedPermissions(): string {
-  const page = readFileSync(join(projectRoot, "docs/security.md"), "utf8");
-  return must(/^permissions \{[^`]*^\}/m.exec(page)?.[0], "docs/security.md lists permissions");
+  const page = readFileSync(join(projectRoot, "docs/operations/security.md"), "utf8");
+  return must(/^permissions \{[^`]*^\}/m.exec(page)?.[0], "security.md lists permissions");
 }
 
 /** Settings of a server with these users and their permissions. The password is "secret". */

@@ -14,10 +14,10 @@ const deployed = {
   storeDirectory: "/data",
 };
 
-test("natsConfig() is what deploy/nats.conf and docs/cluster.md contain", () => {
+test("natsConfig() is what deploy/nats.conf and docs/operations/cluster.md contain", () => {
   const read = (path: string): string => readFileSync(join(projectRoot, path), "utf8");
   assert.equal(read("deploy/nats.conf").replace(/^#.*\n/, ""), natsConfig(deployed));
-  const shown = /^```\n(server_name:[^`]*)```$/m.exec(read("docs/cluster.md"))?.[1];
+  const shown = /^```\n(server_name:[^`]*)```$/m.exec(read("docs/operations/cluster.md"))?.[1];
   assert.equal(shown, natsConfig(deployed));
 });
 

@@ -1,6 +1,6 @@
 /**
  * The one configuration of a NATS server. `cluster try` and the tests run it; deploy/nats.conf and
- * docs/cluster.md contain it, which nats-config.test.ts checks.
+ * docs/operations/cluster.md contain it, which nats-config.test.ts checks.
  */
 
 /** What differs between servers. */

@@ -1,4 +1,7 @@
-/** The steps under "Emergencies" in docs/cluster.md, with a real broker that loses its files. */
+/**
+ * The steps under "Emergencies" in docs/operations/cluster.md, with a real broker that loses its
+ * files.
+ */
 import assert from "node:assert/strict";
 import { cp, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -85,7 +85,7 @@ export function shownCluster(status: ClusterStatus): string {
   const alarms = [
     ...differing.map((name) => `${name} has other rows than the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
-  ].map((text) => `ALARM: ${text}; see Emergencies in docs/cluster.md`);
+  ].map((text) => `ALARM: ${text}; see Emergencies in docs/operations/cluster.md`);
   const streams = brokers.streams?.map(streamRow) ?? [];
   const copies = streams.length === 0 ? [] : ["", tableOf([streamColumns, ...streams]), ""];
   const lines = [table, "", ...alarms, renewed, ...servers, ...copies, ...brokers.findings];

@@ -1,5 +1,5 @@
 /**
- * The bytes of a backup in one file. docs/formats/backup.md is the long version.
+ * The bytes of a backup in one file. docs/design/formats/backup.md is the long version.
  *
  *   backup = head, block*       the last block is `end`; nothing follows it
  *   head     0   8  "CRNSBKUP"

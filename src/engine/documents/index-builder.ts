@@ -34,7 +34,8 @@ const RETRY_MS = 1_000;
 const ERROR_LENGTH_MAX = 1_000;
 const HAS_DUPLICATES =
   "has documents whose keys are equal under its collation. All of them are kept, and new " +
-  "duplicates are refused. Change or delete the extra ones (see docs/upgrading.md). The first is";
+  "duplicates are refused. Change or delete the extra ones " +
+  "(see docs/operations/upgrading.md). The first is";
 
 export interface IndexBuilderParts extends WriteParts {
   readonly namespaceName: (id: number) => string | undefined;

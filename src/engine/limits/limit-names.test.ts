@@ -3,8 +3,9 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkLimitValues, kindNames, limitNames } from "./limit-names.ts";
 
-test("checkLimitValues() takes what the table of docs/limits.md says, and advises else", () => {
-  const page = readFileSync(new URL("../../../../docs/limits.md", import.meta.url), "utf8");
+test("checkLimitValues() accepts the limits in docs/reference/limits.md, and no others", () => {
+  const url = new URL("../../../../docs/reference/limits.md", import.meta.url);
+  const page = readFileSync(url, "utf8");
   for (const limit of limitNames) {
     const row = page.split("\n").find((line) => line.startsWith(`| \`${limit}\` |`)) ?? "";
     const cells = row.split(" | ").slice(1);

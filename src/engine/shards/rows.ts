@@ -1,6 +1,6 @@
 /**
  * The rows of a shard that is one of several. Every row key starts with "X" and the number of its
- * kind; docs/formats/shards.md is the long version.
+ * kind; docs/design/formats/shards.md is the long version.
  *
  *   kind         row key after "X" + kind   value
  *   0  identity  nothing                    JSON of Identity; not on the meta shard

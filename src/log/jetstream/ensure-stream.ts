@@ -145,7 +145,8 @@ export function isStreamMissing(error: unknown): boolean {
 export function missingStreamsText(streams: readonly string[]): string {
   return (
     `The NATS servers no longer have stream ${streams.join(", ")}: it was deleted, or they have ` +
-    'lost their files. Keep all data directories, and see "The log is lost" in docs/cluster.md'
+    'lost their files. Keep all data directories, and see "The log is lost" in ' +
+    "docs/operations/cluster.md"
   );
 }
 

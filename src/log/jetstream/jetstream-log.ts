@@ -10,8 +10,8 @@
  *
  * Opening is taking over: the process that opens the log with the epoch of a newer leadership (or
  * the same one, later) is the writer, and the one before fails with FENCED. A record is durable
- * when a majority of the servers has it. docs/formats/jetstream.md has the bytes and the server
- * settings, docs/design/log.md the reasons.
+ * when a majority of the servers has it. docs/design/formats/jetstream.md has the bytes and the
+ * server settings, docs/design/log.md the reasons.
  */
 import type { NatsConnection } from "@nats-io/transport-node";
 import { assert } from "../../base/assert.ts";

@@ -1,5 +1,6 @@
 /**
- * The bytes of a segment file. All integers little-endian; docs/formats/log.md is the long version.
+ * The bytes of a segment file. All integers little-endian; docs/design/formats/log.md is the long
+ * version.
  *
  *   segment = header, write*, zeros that were allocated ahead
  *   write   = mark, record*           one write to the disk: all of it counts, or nothing

@@ -1,7 +1,8 @@
 /**
  * Finds rows of keys that contradict one another, for `cronosdb inspect`, and what makes them
- * right, for `cronosdb repair`. docs/formats/keys.md says what can be relied on. Directories may
- * hold such rows from versions in which a command that was rejected inside a transaction left some.
+ * right, for `cronosdb repair`. docs/design/formats/keys.md says what can be relied on. Directories
+ * may hold such rows from versions in which a command that was rejected inside a transaction left
+ * some.
  *
  *   fields without their hash        the command that wrote them was refused: they go
  *   a hash with another count        counts the fields that are there; without any it goes

@@ -2,8 +2,8 @@
  * All metrics of /metrics, as Prometheus text: counters and timings of the engine, gauges (computed
  * at each scrape), requests, and the process.
  *
- * Names: cronosdb_<what>_<unit>; counters end in _total. docs/operations.md lists them, and a test
- * compares.
+ * Names: cronosdb_<what>_<unit>; counters end in _total. docs/operations/running.md lists them, and
+ * a test compares.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";

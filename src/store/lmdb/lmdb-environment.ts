@@ -1,6 +1,6 @@
 /**
  * The LMDB environment of a base tree: one file, `base.mdb` (and LMDB's lock file beside it), with
- * two databases. docs/formats/base-tree.md has the bytes.
+ * two databases. docs/design/formats/base-tree.md has the bytes.
  *
  *   rows   the rows
  *   meta   "format": the version of this format; "applied": the applied index; both as decimal text

@@ -1,6 +1,7 @@
 /**
  * The mark of an event that a handler in the process of the database has, or had: 64 bytes of the
- * file in-work (docs/formats/in-work.md). All numbers are little-endian, on a machine that is.
+ * file in-work (docs/design/formats/in-work.md). All numbers are little-endian, on a machine that
+ * is.
  *
  *   0   4   check: a hash of the rest; a place without a mark is zeros
  *   4   4   topic id

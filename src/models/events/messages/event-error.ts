@@ -1,7 +1,7 @@
 /**
  * The reasons why events are rejected. The numbers index `messages`; the texts are those that
- * existing clients of gRPC expect (docs/grpc.md). Events given as objects get the texts of
- * event-refusal.ts.
+ * existing clients of gRPC expect (docs/reference/grpc.md). Events given as objects get the texts
+ * of event-refusal.ts.
  */
 import type { ErrorCode } from "../../../base/errors.ts";
 

@@ -1,5 +1,5 @@
 /**
- * The keys of the rows that hold points. docs/formats/series.md describes their values.
+ * The keys of the rows that hold points. docs/design/formats/series.md describes their values.
  *
  *   row       key                                                                value
  *   chunk     "Sw", head u32, record u48, place u32                              chunk.ts

@@ -1,7 +1,7 @@
 /**
  * Routes that are compatible with InfluxDB 1.x: bodies of any content type are read as bytes,
  * responses have its formats, and errors are {"error": "…"} with the text also in a header. They
- * are not in the table of our own routes nor in /openapi.json; docs/http.md lists them.
+ * are not in the table of our own routes nor in /openapi.json; docs/reference/http.md lists them.
  */
 import type { Readable } from "node:stream";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-access.ts";

@@ -1,5 +1,6 @@
 /**
- * Streams of time series over RESP: a SELECT of InfluxQL that stays (docs/continuous-queries.md).
+ * Streams of time series over RESP: a SELECT of InfluxQL that stays
+ * (docs/guides/continuous-queries.md).
  *
  *   SERIES.STREAM db select [TOKEN token]     answers the stream's name; what follows are pushes
  *   SERIES.UNSTREAM name

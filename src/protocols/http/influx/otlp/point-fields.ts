@@ -1,4 +1,4 @@
-/** The fields of a line for each kind of OTLP data point; docs/metrics.md has the table. */
+/** The fields of a line for each kind of OTLP data point; docs/guides/metrics.md has the table. */
 import { invalid } from "./messages.ts";
 import { doubleOf, integerOf, listIn, messageOf } from "./values.ts";
 import type { Message } from "./values.ts";
