@@ -6,7 +6,7 @@ import { checkOpen } from "./engine/arguments/open-arguments.ts";
 import { checkedDatabase } from "./engine/checked-database.ts";
 import type { Database, MemoryDatabase } from "./engine/database-api.ts";
 import { withUsersClock } from "./engine/database-clock.ts";
-import { openEmbedded } from "./engine/open-embedded.ts";
+import { openEmbedded } from "./sharding/open-embedded.ts";
 import type { InRealTime, OpenOptions, Simulated } from "./engine/open.ts";
 
 export { CronosError } from "./base/errors.ts";

@@ -14,7 +14,8 @@ export interface Layer {
 const ground = ["base", "ports"] as const;
 const kept = [...ground, "log", "store", "shard"] as const;
 const documents = ["bson", "mql"] as const;
-const served = [...kept, ...documents, "models", "influxql", "cluster", "engine"] as const;
+const belowEngine = [...kept, ...documents, "models", "influxql", "cluster"] as const;
+const served = [...belowEngine, "engine", "sharding"] as const;
 
 /** From left to right: imports, of values and of types, go to the left only. */
 export const layers: readonly Layer[] = [
@@ -70,8 +71,13 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "engine",
-    mayImport: [...kept, ...documents, "models", "influxql", "cluster"],
-    holds: "one open database: shards, models, background work",
+    mayImport: belowEngine,
+    holds: "the database of one shard: services, permissions, background work",
+  },
+  {
+    name: "sharding",
+    mayImport: [...belowEngine, "engine"],
+    holds: "several shards as one database: routing, two-phase commit, moves",
   },
   {
     name: "protocols",
@@ -95,7 +101,7 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "index.ts",
-    mayImport: ["base", "engine", "client"],
+    mayImport: ["base", "engine", "sharding", "client"],
     holds: "what users of the package import",
   },
 ];
@@ -129,7 +135,7 @@ export const rooms: readonly Rooms[] = [
   { folder: "src/models/series/", names: ["columns", "catalog", "index", "lines", "points"] },
   {
     folder: "src/engine/series/",
-    names: ["points", "state", "results", "show", "standing", "statements", "spread"],
+    names: ["points", "state", "results", "show", "standing", "statements"],
   },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },
   { folder: "src/protocols/grpc/", names: ["messages", "services", "envelopes"] },

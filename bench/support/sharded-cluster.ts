@@ -1,7 +1,7 @@
 /** A cluster of three nodes that lead a shard each. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { changeShards, readShards } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardsStatus } from "../../src/engine/shards/shard-control.ts";
+import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { steadyFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";

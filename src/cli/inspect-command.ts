@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { isCronosError } from "../base/errors.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { dataError } from "./data-error.ts";
-import { furtherShards, shardDirectory } from "../engine/shards/directories.ts";
+import { furtherShards, shardDirectory } from "../engine/layout/directories.ts";
 
 export function inspectCommand(): Command {
   return new Command("inspect")

@@ -73,7 +73,7 @@ import { Webhooks } from "./events/webhooks/webhooks.ts";
 import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
 import { openQueries } from "./open-queries.ts";
 import { shardFigures } from "./shard-figures.ts";
-import type { OtherShards, ShardEngine } from "./shards/shards.ts";
+import type { OtherShards } from "./other-shards.ts";
 
 export type { EngineParts, FollowingParts } from "./engine-parts.ts";
 
@@ -529,7 +529,8 @@ export class Engine implements Database, StatsSource {
     };
   }
 
-  get shardParts(): ShardEngine["shardParts"] {
+  /** What sharding/ needs to make this database one shard of several. */
+  get shardParts() {
     const { random, warn, log, metrics } = this.#parts;
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;

@@ -32,7 +32,7 @@ import { openReplica } from "../shard/replica.ts";
 import { replay } from "../shard/replay.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import { databaseId } from "./database-id.ts";
-import { readIdentity } from "./shards/rows.ts";
+import { readIdentity } from "./layout/rows.ts";
 
 /** The servers may be electing a leader for the stream of the lease. */
 const LOOK_MS_MAX = 30_000;

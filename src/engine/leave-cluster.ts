@@ -7,7 +7,7 @@
  *
  * The log in the stream stays as it is, and so do the other nodes.
  *
- * Not here: a node with several shards (shards/detach-shards.ts).
+ * Not here: a node with several shards (offline/detach-shards.ts).
  */
 import type { NodeConnection } from "../cluster/connect-node.ts";
 import { copyPlaceFile } from "../cluster/copy-place-file.ts";
@@ -30,7 +30,7 @@ import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { inDirectory } from "./data-directory.ts";
-import { storedShards } from "./shards/rows.ts";
+import { storedShards } from "./layout/rows.ts";
 
 /** How long a node that stops asks where the log is. */
 const ASK_MS = 3_000;

@@ -35,7 +35,7 @@ import type { SendPoints } from "./series/standing/subscription-sender.ts";
 import { recoveryReport } from "./recovery-report.ts";
 import { engineSettings } from "./settings.ts";
 import { refuseUnfinishedCopy } from "./backup/unfinished-copy.ts";
-import { checkWhole, readIdentity, storedShards } from "./shards/rows.ts";
+import { checkWhole, readIdentity, storedShards } from "./layout/rows.ts";
 
 /** How open() opens a database. */
 export interface OpenOptions {
@@ -183,7 +183,7 @@ export async function openDirectory(
 async function checkAlone(view: ReadView, disk: Disk, path: string): Promise<void> {
   const count = readIdentity(view) === undefined ? storedShards(view) : 1;
   if (count > 1) {
-    const { checkShardsThere } = await import("./shards/own-directories.ts");
+    const { checkShardsThere } = await import("./layout/own-directories.ts");
     await checkShardsThere(disk, path, count);
   }
   checkWhole(view, path);

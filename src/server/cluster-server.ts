@@ -11,7 +11,7 @@ import { missingShard, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open-node.ts";
-import { processesNeeded } from "../engine/shards/plan.ts";
+import { processesNeeded } from "../sharding/placement/plan.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";

@@ -2,10 +2,10 @@
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/leave-cluster.ts";
 import { openFileTree } from "../engine/open-file-tree.ts";
-import { alignShards } from "../engine/shards/align-shards.ts";
-import { detachShards } from "../engine/shards/detach-shards.ts";
-import { furtherShards } from "../engine/shards/directories.ts";
-import { withStoppedShards } from "../engine/shards/stopped-shards.ts";
+import { alignShards } from "../sharding/offline/align-shards.ts";
+import { detachShards } from "../sharding/offline/detach-shards.ts";
+import { furtherShards } from "../engine/layout/directories.ts";
+import { withStoppedShards } from "../sharding/offline/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { clusterPlace } from "./cluster-place.ts";

@@ -26,7 +26,7 @@ import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
-import { furtherShards } from "../engine/shards/directories.ts";
+import { furtherShards } from "../engine/layout/directories.ts";
 import { currentPlatform } from "../ports/platform.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 

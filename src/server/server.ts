@@ -56,7 +56,7 @@ import type { Monitors } from "../engine/events/monitor/monitors.ts";
 import type { Webhooks } from "../engine/events/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin-service.ts";
-import type { ShardControl } from "../engine/shards/shard-control.ts";
+import type { ShardControl } from "../sharding/shard-control.ts";
 import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
 import type { OldReads, RespRouting } from "../protocols/resp/command.ts";
 

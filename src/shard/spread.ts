@@ -1,4 +1,4 @@
-/** What a shard needs to know when it is one of several: see engine/shards. */
+/** What a shard needs to know when it is one of several: see sharding/. */
 import { CronosError } from "../base/errors.ts";
 import type { Operation } from "./operation.ts";
 

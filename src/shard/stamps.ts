@@ -13,7 +13,7 @@ import type { ReadView } from "../store/base-tree.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Among the rows of engine/shards/rows.ts. */
+/** Among the rows of engine/layout/rows.ts. */
 const leadKey: Key = `X${keyU8(11)}`;
 const VERSION_BYTES = 6;
 

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { preparedKind, rowsOf } from "../../src/engine/shards/rows.ts";
-import type { ShardChange } from "../../src/engine/shards/shard-control.ts";
+import { preparedKind, rowsOf } from "../../src/engine/layout/rows.ts";
+import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
-import { decisionKind, preparedKind, rowsOf } from "../../src/engine/shards/rows.ts";
+import { decisionKind, preparedKind, rowsOf } from "../../src/engine/layout/rows.ts";
 import { mapOfRow, mapRows } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/metrics.ts";
 import { engineSettings } from "../../src/engine/settings.ts";
-import { NodeCopies } from "../../src/engine/shards/copies/node-copies.ts";
+import { NodeCopies } from "../../src/sharding/copies/node-copies.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { Clients } from "../../src/protocols/clients.ts";
 import type { OpenPort } from "../../src/protocols/open-port.ts";

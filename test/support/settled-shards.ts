@@ -1,7 +1,7 @@
 /** Waiting for a real cluster with two shards. */
 import { isCronosError } from "../../src/base/errors.ts";
 import { readShards } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardsStatus } from "../../src/engine/shards/shard-control.ts";
+import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { until } from "./until.ts";
 

@@ -1,5 +1,5 @@
 /** Ordered maps on simulated shards. */
-import { rowsOf } from "../../src/engine/shards/rows.ts";
+import { rowsOf } from "../../src/engine/layout/rows.ts";
 import { mapRows } from "../../src/models/zmap/rows.ts";
 import type { PipeClient } from "./pipe-client.ts";
 import type { SimulatedShards } from "./simulated-shards.ts";

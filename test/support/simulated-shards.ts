@@ -10,7 +10,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/settings.ts";
-import type { Shards } from "../../src/engine/shards/shards.ts";
+import type { Shards } from "../../src/sharding/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
-import { DIRECT_BYTES_MIN } from "../../src/engine/series/spread/direct-writes.ts";
+import { DIRECT_BYTES_MIN } from "../../src/sharding/points/direct-writes.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { TIME_MAX, TIME_MIN } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteReport } from "../../src/models/series/lines/write-report.ts";

@@ -8,7 +8,7 @@ import type {
   EncodedSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
 import type { EventsService } from "../../src/engine/events/events-service.ts";
-import { homesOf, partitionsOn } from "../../src/engine/events/spread/topic-place.ts";
+import { homesOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { ShardsPlan } from "./simulated-shards.ts";

@@ -15,7 +15,7 @@ import { withProgress } from "./progress.ts";
 import { remoteBackup } from "./remote-backup.ts";
 import { saveToFile, saveToStream } from "./save-backup.ts";
 import { restoreBackup } from "../../engine/backup/restore-backup.ts";
-import { furtherShards } from "../../engine/shards/directories.ts";
+import { furtherShards } from "../../engine/layout/directories.ts";
 
 /** Copies a data directory; resolves with the last record in the copy. */
 export async function makeCopy(dataDir: string, to: string): Promise<number> {

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardsStatus } from "../../engine/shards/shard-control.ts";
+import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { readShards } from "../cluster/remote-shards.ts";
 import { RespLink } from "../transfer/resp-link.ts";
 import { placeOf } from "./closed-loops.ts";

@@ -1,6 +1,6 @@
 /** What `cronosdb cluster status` shows: the nodes, the shards, or both. */
 import { isCronosError } from "../../base/errors.ts";
-import type { ShardsStatus } from "../../engine/shards/shard-control.ts";
+import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { readCluster, shownCluster } from "./remote-cluster.ts";
 import type { ClusterStatus } from "./remote-cluster.ts";
 import { readShards, shownShards } from "./remote-shards.ts";

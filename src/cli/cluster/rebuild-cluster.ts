@@ -12,7 +12,7 @@ import type { NodeConnection } from "../../cluster/connect-node.ts";
 import { historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import { removeStreams } from "../../cluster/remove-streams.ts";
-import { shardDirectory, shardsOfNode } from "../../engine/shards/directories.ts";
+import { shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
 import { hasRecord } from "../../log/jetstream/own-history.ts";
 import { sleep } from "../../log/jetstream/sleep.ts";
 import { RealClock } from "../../ports/real-clock.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ShardsStatus } from "../../engine/shards/shard-control.ts";
+import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { shownShards, whenMoved, whenTopicMoved } from "./remote-shards.ts";
 

@@ -6,7 +6,7 @@
  *   order   rows that lookups miss are put in order (store/lmdb/rebuild-lmdb-tree.ts)
  *   store   damaged rows are written anew, or go (plan-rows.ts)
  *   keys    rows that contradict one another are made right (models/keys/check-keys.ts)
- *   shard   one of several may end before what the others remember (engine/shards/log-ends.ts)
+ *   shard   one of several may end before what the others remember (sharding/links/log-ends.ts)
  *
  * Rows are changed by ordinary operations. No background work runs: no event fires, no key expires.
  * Repairs that lose data are done only if that is accepted.
@@ -18,8 +18,8 @@ import { engineSettings } from "../../engine/settings.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { acceptLogEnd, ownLogIn } from "../../engine/shards/log-ends.ts";
-import { readIdentity, storedShards } from "../../engine/shards/rows.ts";
+import { acceptLogEnd, ownLogIn } from "../../sharding/links/log-ends.ts";
+import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";

@@ -9,9 +9,9 @@
  */
 import { META } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/database-id.ts";
-import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/shards/directories.ts";
-import { identityKey, mapKey, placementIn } from "../../engine/shards/rows.ts";
-import { readIdentity, storedShards } from "../../engine/shards/rows.ts";
+import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
+import { identityKey, mapKey, placementIn } from "../../engine/layout/rows.ts";
+import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Disk } from "../../ports/disk.ts";

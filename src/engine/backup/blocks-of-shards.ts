@@ -10,7 +10,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { shardDirectory } from "../shards/directories.ts";
+import { shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { checkSameShards, continuing, endOfShard, shownShards } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";

@@ -17,7 +17,7 @@ import { encodeBackup } from "./encode-backup.ts";
 import { checkSameShards, continuing } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
 import { storeBlocks } from "./store-blocks.ts";
-import { furtherShards } from "../shards/directories.ts";
+import { furtherShards } from "../layout/directories.ts";
 import { recordBlocks } from "./record-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
 import { shardBlocks } from "./shard-blocks.ts";

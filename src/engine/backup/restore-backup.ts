@@ -21,7 +21,7 @@ import { AppendedFile } from "./appended-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 import { beginCopy, finishCopy, unfinishedLog } from "./unfinished-copy.ts";
-import { shardDirectory } from "../shards/directories.ts";
+import { shardDirectory } from "../layout/directories.ts";
 
 export interface RestoreParts {
   readonly disk: Disk;

@@ -10,7 +10,7 @@ import { incompleteError } from "../../base/incomplete.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
-import { furtherShards, shardDirectory } from "../shards/directories.ts";
+import { furtherShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { blocksOfShards } from "./blocks-of-shards.ts";
 import type { CutLog, HeldShard, ShardLogs, ShardsBackup } from "./blocks-of-shards.ts";

@@ -1,6 +1,6 @@
 /**
  * The blocks of a backup of a stopped node with several shards. They were aligned
- * (shards/align-shards.ts), so their stores are the cut, and no log is needed.
+ * (offline/align-shards.ts), so their stores are the cut, and no log is needed.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -8,7 +8,7 @@ import { nodeFile } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { furtherShards, shardDirectory } from "../shards/directories.ts";
+import { furtherShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { blocksOfShards } from "./blocks-of-shards.ts";
 import type { ShardLogs } from "./blocks-of-shards.ts";

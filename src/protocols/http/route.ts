@@ -31,7 +31,7 @@ import type { ServerControl } from "./server-control.ts";
 import type { Monitors } from "../../engine/events/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
 import type { Webhooks } from "../../engine/events/webhooks/webhooks.ts";
-import type { ShardControl } from "../../engine/shards/shard-control.ts";
+import type { ShardControl } from "../../sharding/shard-control.ts";
 
 /** What consumers of events need. */
 export type ConsumersApi = Pick<

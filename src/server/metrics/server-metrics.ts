@@ -18,7 +18,7 @@ import type { BackupCounts } from "../scheduled-backups.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
-import type { ShardReport } from "../../engine/shards/shards.ts";
+import type { ShardReport } from "../../sharding/shards.ts";
 import type { DroppedSamples } from "../../protocols/http/influx/drop-tally.ts";
 
 const gauges = {

@@ -1,7 +1,7 @@
 /** The metrics of each shard. A database with one has none of them. */
 import { Gauge } from "prom-client";
 import type { Registry } from "prom-client";
-import type { ShardReport } from "../../engine/shards/shards.ts";
+import type { ShardReport } from "../../sharding/shards.ts";
 
 type ValueOf = (report: ShardReport) => number | undefined;
 

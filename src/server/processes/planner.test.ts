@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { addShards } from "../../engine/shards/plan.ts";
+import { addShards } from "../../sharding/placement/plan.ts";
 import type { Planned } from "./messages.ts";
 import { Planner } from "./planner.ts";
 import type { PlannerParts } from "./planner.ts";

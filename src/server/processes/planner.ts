@@ -3,12 +3,17 @@ import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { firstMap } from "../../engine/shards/drop-maps.ts";
-import { planIn, processesNeeded, spreadOver, withoutCluster } from "../../engine/shards/plan.ts";
-import type { Plan } from "../../engine/shards/plan.ts";
-import { planKey, storedShards } from "../../engine/shards/rows.ts";
-import { keepingShards } from "../../engine/shards/shard-control.ts";
-import type { Shards } from "../../engine/shards/shards.ts";
+import { firstMap } from "../../sharding/moves/drop-maps.ts";
+import {
+  planIn,
+  processesNeeded,
+  spreadOver,
+  withoutCluster,
+} from "../../sharding/placement/plan.ts";
+import type { Plan } from "../../sharding/placement/plan.ts";
+import { planKey, storedShards } from "../../engine/layout/rows.ts";
+import { keepingShards } from "../../sharding/shard-control.ts";
+import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Processes } from "../config/shard-settings.ts";

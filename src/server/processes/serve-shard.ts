@@ -1,6 +1,6 @@
 /** Links an open database to the other shards, and gives it its port for Redis Cluster. */
-import { Shards } from "../../engine/shards/shards.ts";
-import type { ShardEngine, ShardsOptions } from "../../engine/shards/shards.ts";
+import { Shards } from "../../sharding/shards.ts";
+import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
 import type { OldReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";

@@ -1,5 +1,5 @@
 /** On a node of a cluster: lets its other processes read the shard of this one, in each role. */
-import { NodeCopies } from "../../engine/shards/copies/node-copies.ts";
+import { NodeCopies } from "../../sharding/copies/node-copies.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";

@@ -11,13 +11,13 @@
 import { toCronosError } from "../../base/errors.ts";
 import { LAST_CLIENTS_MS } from "../../cluster/deadlines.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
-import { furtherShards } from "../../engine/shards/directories.ts";
+import { furtherShards } from "../../engine/layout/directories.ts";
 import {
   checkMetaThere,
   checkShardsThere,
   refuseHalfDetached,
   removeDrained,
-} from "../../engine/shards/own-directories.ts";
+} from "../../engine/layout/own-directories.ts";
 import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";

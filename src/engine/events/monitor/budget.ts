@@ -3,7 +3,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Tally } from "../../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { AllKeys } from "../../shards/all-keys.ts";
+import type { AllKeysApi } from "../../keys/all-keys-api.ts";
 
 const ANSWER_MS = 200;
 const TURN_MS = 3;
@@ -15,7 +15,7 @@ export interface MonitorParts {
   readonly clock: Clock;
   readonly model: EventsModel;
   /** Undefined: all keys are on this shard. */
-  readonly allKeys?: () => AllKeys | undefined;
+  readonly allKeys?: () => AllKeysApi | undefined;
 }
 
 export class Budget {

@@ -22,7 +22,7 @@ import type { MonitorParts } from "./budget.ts";
 import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
 import { isOfDeadLetters, unfinishedStates } from "./job.ts";
 import type { JobRow } from "./job.ts";
-import type { AllKeys } from "../../shards/all-keys.ts";
+import type { AllKeysApi } from "../../keys/all-keys-api.ts";
 
 /** What one operation changes, and about the bytes that it rewrites for that. */
 const STEP_EVENTS = 500;
@@ -53,7 +53,7 @@ export function nextStep(parts: StepParts, job: JobRow): JobStep {
 }
 
 /** Of a job about keys that are on several shards. They are deleted when it resolves. */
-export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeys): Promise<JobStep> {
+export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeysApi): Promise<JobStep> {
   const namespace = parts.namespaceName(job.namespaceId);
   if (namespace === undefined) throw namespaceRemoved();
   const taken = new Taken(job);

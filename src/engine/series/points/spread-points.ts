@@ -20,7 +20,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { mapIn, pointsMapKey } from "../../shards/rows.ts";
+import { mapIn, pointsMapKey } from "../../layout/rows.ts";
 import type { EmptySeries, PointsDelete, PointStore } from "./point-store.ts";
 import { askOwners, storedOf } from "./point-views.ts";
 import type { PointViews, SinglePoints } from "./point-views.ts";

@@ -57,7 +57,7 @@ export interface WriteLines {
   readonly isAllOrNothing?: boolean;
 }
 
-/** Has a body read in another process, or calls `writeHere`: see spread/direct-writes.ts. */
+/** Has a body read in another process, or calls `writeHere`: see points/direct-writes.ts. */
 export type WriteElsewhere = (source: LineSource, writeHere: () => Promise<void>) => Promise<void>;
 
 export type WatchWrite = (

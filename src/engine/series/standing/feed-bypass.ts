@@ -9,7 +9,7 @@ import { jsonBytes, readJson } from "../../../models/series/catalog/catalog-rows
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { bypassKey } from "../../shards/rows.ts";
+import { bypassKey } from "../../layout/rows.ts";
 import { RESUME_MS } from "./resume-hold.ts";
 
 /** Without `until` they still do. */

@@ -9,7 +9,7 @@ import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { WriteLines } from "../../../engine/series/results/write-service.ts";
-import type { WriteSender } from "../../../engine/series/spread/passed-writes.ts";
+import type { WriteSender } from "../../../sharding/points/passed-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";

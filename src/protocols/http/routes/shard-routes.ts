@@ -4,7 +4,7 @@ import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/gate.ts";
-import type { ShardChange, TopicChange } from "../../../engine/shards/shard-control.ts";
+import type { ShardChange, TopicChange } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
 import { json, ok, route } from "../route.ts";

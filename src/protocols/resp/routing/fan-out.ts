@@ -2,8 +2,8 @@
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META } from "../../../cluster/slot-map.ts";
-import type { ListedSlice } from "../../../engine/shards/key-operations.ts";
-import { KeyPlan, sliceOver } from "../../../engine/shards/several-keys.ts";
+import type { ListedSlice } from "../../../sharding/transactions/key-operations.ts";
+import { KeyPlan, sliceOver } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { isWanted, scanRequest } from "../commands/scan.ts";

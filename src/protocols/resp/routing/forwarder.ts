@@ -3,12 +3,12 @@
  * other: their replies have their places in the connection's output, and fill them when they come.
  */
 import { shardDown } from "../../../cluster/links.ts";
-import type { Coordinator } from "../../../engine/shards/coordinator.ts";
-import type { Shards } from "../../../engine/shards/shards.ts";
+import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { Shards } from "../../../sharding/shards.ts";
 import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
 import type { BatchKind } from "./guest.ts";
 import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
-import { processGone } from "../../../engine/shards/own-shard.ts";
+import { processGone } from "../../../sharding/links/own-shard.ts";
 
 /** Commands without a reply, and their bytes, above which the next one waits. */
 const COMMANDS_MAX = 1024;

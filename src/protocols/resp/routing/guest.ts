@@ -7,8 +7,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
-import type { Branch } from "../../../engine/shards/branch.ts";
-import type { Routes } from "../../../engine/shards/routes.ts";
+import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { Routes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import type { ClientConnection, CommandSpec, CountedCommand } from "../command.ts";

@@ -6,7 +6,7 @@
 import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
 import type { Service } from "../../../cluster/links.ts";
-import type { NodeCopies } from "../../../engine/shards/copies/node-copies.ts";
+import type { NodeCopies } from "../../../sharding/copies/node-copies.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,

@@ -1,8 +1,8 @@
 /** What a command on several shards is made with, for one client. */
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
-import type { Coordinator } from "../../../engine/shards/coordinator.ts";
-import type { Shards } from "../../../engine/shards/shards.ts";
+import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { ForwarderHost } from "./forwarder.ts";

@@ -11,7 +11,7 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Entries } from "../../../engine/shards/lock-names.ts";
+import type { Entries } from "../../../sharding/transactions/lock-names.ts";
 import { keysOf } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
 import { mayWrite } from "../client-pause.ts";

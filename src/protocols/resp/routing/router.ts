@@ -7,9 +7,9 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
-import { isAnswerLost } from "../../../engine/shards/coordinator.ts";
+import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
-import { namespacesChanged } from "../../../engine/shards/own-shard.ts";
+import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
 import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";

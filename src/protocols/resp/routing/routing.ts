@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Service } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import type { Shards } from "../../../engine/shards/shards.ts";
+import type { Shards } from "../../../sharding/shards.ts";
 import type { WaitEnd } from "../../clients.ts";
 import type { CommandRouter, NamedConsumption, RespClient, RespRouting } from "../command.ts";
 import { ReplySlab } from "../reply-writer.ts";

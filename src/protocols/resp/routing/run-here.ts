@@ -1,7 +1,7 @@
 /** Commands on the shard of this process, for its own clients and for guests. */
 import { must } from "../../../base/assert.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
-import type { Branch, KeyNeed } from "../../../engine/shards/branch.ts";
+import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { runQueued } from "../multi-queue.ts";
 import { errorText } from "../reply-error.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { seeds } from "../../../../test/support/torture.ts";
-import { moveSlots } from "../../../engine/shards/plan.ts";
+import { moveSlots } from "../../../sharding/placement/plan.ts";
 
 test("RENAME takes a hash and its expiry to another shard, and is told as ever", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });

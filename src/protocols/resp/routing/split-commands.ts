@@ -7,8 +7,8 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { onCopies } from "../../../engine/shards/on-copies.ts";
-import { byOwner, countOver, KeyPlan } from "../../../engine/shards/several-keys.ts";
+import { onCopies } from "../../../sharding/keys/on-copies.ts";
+import { byOwner, countOver, KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { Parts } from "./parts.ts";

@@ -10,9 +10,9 @@
  * Behind a change of the tree of namespaces, see foresee-namespaces.ts.
  */
 import { META } from "../../../cluster/slot-map.ts";
-import { notDone } from "../../../engine/shards/coordinator.ts";
-import { notRun, voided } from "../../../engine/shards/own-shard.ts";
-import { KeyPlan } from "../../../engine/shards/several-keys.ts";
+import { notDone } from "../../../sharding/transactions/coordinator.ts";
+import { notRun, voided } from "../../../sharding/links/own-shard.ts";
+import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
 import type { CountedCommand } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";

@@ -1,8 +1,8 @@
 /** The keys that a client watches: each on its shard, which EXEC asks. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { byOwner } from "../../../engine/shards/several-keys.ts";
-import type { KeyPlan } from "../../../engine/shards/several-keys.ts";
+import { byOwner } from "../../../sharding/keys/several-keys.ts";
+import type { KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
 import type { Parts } from "./parts.ts";
 import { firstError } from "./read-reply.ts";

@@ -1,0 +1,157 @@
+/**
+ * On the meta shard: brings topics, keys and ordered maps, then points, to the shards that the plan
+ * names. It stores only the plan and the maps, and goes on from them after a restart. For keys:
+ *
+ *   hold commands ─▶ store the map that moves ─▶ drain its sources ─▶ store the settled map
+ */
+import { toCronosError } from "../base/errors.ts";
+import type { Service } from "../cluster/links.ts";
+import type { SlotMap } from "../cluster/slot-map.ts";
+import { jsonValue } from "../models/events/topics/rows.ts";
+import type { TopicPlacer } from "./topics/topic-placer.ts";
+import type { PointMover } from "./points/point-mover.ts";
+import type { MapMover } from "./moves/map-mover.ts";
+import type { Mover } from "./moves/mover.ts";
+import { persist } from "./links/own-shard.ts";
+import type { OwnShard } from "./links/own-shard.ts";
+import { planIn } from "./placement/plan.ts";
+import type { Plan } from "./placement/plan.ts";
+import { hasReached, mapKey, planKey, reachedKey } from "../engine/layout/rows.ts";
+
+/** Tries after which the log says why slots do not move. */
+const QUIET_TRIES = 80;
+
+interface Calls {
+  ready(): void;
+  hold(): void;
+}
+
+interface Movers {
+  readonly keys: Mover;
+  readonly maps: MapMover;
+  readonly points: PointMover;
+  readonly topics: TopicPlacer | undefined;
+}
+
+export class Balancer {
+  /** Called when the plan has changed, and when it is reached. */
+  onChange: () => void = () => {};
+  /** Why slots do not move now, if so. */
+  problem: string | undefined;
+  /** Tries that have failed since the plan was last reached. */
+  failures = 0;
+  readonly #own: OwnShard;
+  readonly #keys: Mover;
+  readonly #maps: MapMover;
+  readonly #points: PointMover;
+  readonly #topics: Movers["topics"];
+  readonly #service: Service<Calls>;
+  #working: Promise<void> | undefined;
+
+  constructor(own: OwnShard, { keys, maps, points, topics }: Movers) {
+    this.#own = own;
+    this.#keys = keys;
+    this.#maps = maps;
+    this.#points = points;
+    this.#topics = topics;
+    this.#service = own.links.offer<Calls>("balancer", {
+      // A shard that is in the map must know after a crash whose it is.
+      ready: () => own.shard.tipDurable(),
+      hold: () => own.routes.hold(),
+    });
+  }
+
+  get plan(): Plan {
+    return planIn(this.#own.shard.durable);
+  }
+
+  /** The shards that have slots, and are to keep some. */
+  get owners(): readonly number[] {
+    const now = this.#own.routes.map.owners;
+    return this.plan.map.owners.filter((shard) => now.includes(shard));
+  }
+
+  get isMoving(): boolean {
+    const { map } = this.plan;
+    if (!this.#maps.isFinished) return true;
+    return !this.#own.routes.map.hasReached(map) || !this.#points.hasReached(map);
+  }
+
+  /** Resolves when the new plan is stored. */
+  async change(change: (plan: Plan) => Plan): Promise<void> {
+    await this.#own.shard.execute((tx) => {
+      const plan = planIn(tx);
+      const next = change(plan);
+      tx.useReserve();
+      if (next !== plan) tx.put(planKey, jsonValue(next));
+    });
+    this.onChange();
+    void this.reached();
+  }
+
+  /** Resolves when all is where it belongs, or the shard is closed. */
+  async reached(): Promise<void> {
+    while (this.isMoving && !this.#own.links.isClosed) await (this.#working ??= this.#work());
+    // Without the row, old reads only go to the leaders; the next start tries again.
+    await this.#noteReached().catch(() => {});
+  }
+
+  /** Each shard copies the row, so a follower that has it has all that was moved there before. */
+  async #noteReached(): Promise<void> {
+    const { shard, routes, links } = this.#own;
+    if (links.isClosed || hasReached(shard.tip, routes.map.version)) return;
+    await shard.execute((tx) => {
+      tx.useReserve();
+      if (!this.isMoving) tx.put(reachedKey, jsonValue(routes.map.version));
+    });
+  }
+
+  async #work(): Promise<void> {
+    await persist(this.#own, () => {
+      return this.#move(this.plan.map).catch((error: unknown) => {
+        this.problem = toCronosError(error).message;
+        const isTold = ++this.failures % QUIET_TRIES === 0;
+        if (isTold) this.#own.warn(`Slots cannot move now: ${this.problem}`);
+        throw error;
+      });
+    });
+    this.#working = this.problem = undefined;
+    this.failures = 0;
+    if (!this.#own.links.isClosed) this.onChange();
+  }
+
+  async #move(wanted: SlotMap): Promise<void> {
+    const { routes, links } = this.#own;
+    await this.#settle();
+    // First, so that topics are only on shards that the stored map has.
+    await this.#topics?.gatherOn(this.owners);
+    const next = routes.map.towards(wanted);
+    if (next !== routes.map) {
+      await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
+      this.problem = undefined;
+      await this.#maps.copyAhead(next);
+      const all = [links.own, ...links.others];
+      await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
+      await this.#store(next);
+      await this.#settle();
+    }
+    await this.#points.moveTo(wanted);
+  }
+
+  async #settle(): Promise<void> {
+    const { map } = this.#own.routes;
+    if (!map.isMoving) return this.#maps.finish();
+    const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
+    await Promise.allSettled(drains);
+    await Promise.all(drains);
+    await this.#store(map.settled());
+  }
+
+  /** All processes adopt it with the record: see meta-copy.ts. */
+  #store(map: SlotMap): Promise<void> {
+    return this.#own.shard.execute((tx) => {
+      tx.useReserve();
+      tx.put(mapKey, jsonValue(map));
+    });
+  }
+}

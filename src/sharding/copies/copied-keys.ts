@@ -1,0 +1,95 @@
+/** Old reads of keys and ordered maps, each from the copy that this node has of their shard. */
+import { keySlot } from "../../base/crc16.ts";
+import { CronosError } from "../../base/errors.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Links, Service } from "../../cluster/links.ts";
+import { followsError } from "../../shard/following-shard.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { KeysUse } from "../transactions/coordinator.ts";
+import { keyOperations } from "../transactions/key-operations.ts";
+import type { ArgumentsOf, KeyOperation, ResultOf } from "../transactions/key-operations.ts";
+import type { ShardParts } from "../links/own-shard.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+import { Trials } from "../transactions/prepared-writes.ts";
+import { mapKey, noBytes, placementIn } from "../../engine/layout/rows.ts";
+import type { KeyCalls } from "../keys/several-keys.ts";
+
+const trials = new Trials();
+
+interface Calls {
+  operate(
+    version: number,
+    namespace: string,
+    name: KeyOperation,
+    args: readonly unknown[],
+  ): unknown;
+}
+
+export class CopiedKeys implements KeyCalls {
+  readonly #parts: ShardParts & { readonly links: Links };
+  readonly #service: Service<Calls>;
+  #known = { row: noBytes as Uint8Array, map: placementIn(undefined) };
+
+  constructor(parts: ShardParts & { readonly links: Links }) {
+    this.#parts = parts;
+    const session = parts.openSession();
+    this.#service = parts.links.offer<Calls>("copied keys", {
+      operate: (...[, version, namespace, name, args]) => {
+        return this.readOwn(session, version, (): unknown => {
+          session.enterNamespace(namespace);
+          return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
+        });
+      },
+    });
+  }
+
+  /** As the copy of this process has it. */
+  get map(): Placement {
+    const row = this.#parts.shard.durable.get(mapKey);
+    if (row !== undefined && Buffer.compare(row, this.#known.row) !== 0) {
+      this.#known = { row: Buffer.from(row), map: placementIn(row) };
+    }
+    return this.#known.map;
+  }
+
+  ownerOf(key: Key): number {
+    return this.map.ownerOf(keySlot(keyToBytes(key)));
+  }
+
+  ownerOfMap(namespace: string): number {
+    const { namespaces, shard } = this.#parts;
+    return this.map.ownerOfMap(namespaces.find(shard.tip, namespace).id);
+  }
+
+  async operate<Name extends KeyOperation>(
+    { shard, namespace, isWrite }: KeysUse,
+    name: Name,
+    ...args: ArgumentsOf<Name>
+  ): Promise<ResultOf<Name>> {
+    if (isWrite) throw followsError();
+    const { version } = this.map;
+    return (await this.#service.call(shard, "operate", version, namespace, name, args)) as never;
+  }
+
+  fail(error: unknown): never {
+    throw error;
+  }
+
+  /**
+   * Lets a session read the copy of this process, for somebody who goes by that version of the map.
+   * That needs no lease, and takes no locks.
+   */
+  readOwn<T>(session: Session, version: number, read: () => T): T {
+    const { shard } = this.#parts;
+    if (this.map.version !== version || this.map.isMoving) throw notInCopy();
+    let result: T | undefined;
+    trials.run(shard.now, shard.durable, (tx) => void (result = session.within(tx, read)));
+    return result as T;
+  }
+}
+
+function notInCopy(): CronosError {
+  const text = "Slots are moving, so this node has no old data to answer with: send it again";
+  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+}

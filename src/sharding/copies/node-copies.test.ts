@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CopiedNode } from "../../../test/support/copied-node.ts";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import type { Engine } from "../../engine/engine.ts";
+
+function write(all: SimulatedShards, second: number): Promise<unknown> {
+  const lines = Array.from({ length: 30 }, (_, n) => `m,host=h${n} v=1 ${second}000000000`);
+  return all.until(all.engine(0).series("db").write(lines.join("\n")));
+}
+
+async function count(all: SimulatedShards, engine: Engine): Promise<unknown> {
+  const rows = await all.until(engine.series("db").query("SELECT count(v) FROM m"));
+  return Number(rows[0]?.rows[0]?.["count"]);
+}
+
+test("a query reads the copies of all shards, be they old or leading", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
+  await write(all, 1);
+  await all.time.advance(100);
+  const node = await CopiedNode.start(t, all, 1);
+  assert.ok(await node.show());
+  assert.equal(await count(all, node.engine), 30);
+  await write(all, 2);
+  await node.catchUp();
+  assert.ok(await node.show());
+  assert.equal(await count(all, node.engine), 60);
+
+  const { shard } = all.engine(1).shardParts;
+  t.mock.getter(shard, "isCurrent", () => false);
+  assert.equal(await count(all, node.engine), 60, "without a lease");
+  t.mock.restoreAll();
+  for (const statement of ["DELETE FROM m", "DROP SERIES FROM m", "DROP DATABASE db"]) {
+    await assert.rejects(all.until(node.engine.series("db").query(statement)), /This node follows/);
+  }
+  assert.equal(await count(all, all.engine(0)), 60);
+});
+
+test("the copies answer nothing unless each has what was moved to its shard", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3, spread: 2 });
+  await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
+  await write(all, 1);
+  await all.time.advance(100);
+  const node = await CopiedNode.start(t, all);
+  // Keys move first: the copy of shard 2 gets their last map, and none of the points.
+  const { spread } = all.engine(0).seriesModels;
+  const reach = spread.reach.bind(spread);
+  t.mock.method(spread, "reach", async (shards?: number[]) => {
+    t.mock.restoreAll();
+    await all.engine(2).shardParts.shard.tipDurable();
+    node.catchUpNow(2);
+    return reach(shards);
+  });
+  await all.spreadOver(3);
+  await node.catchUp(1);
+  assert.equal(await node.show(), false, "a source is ahead");
+  await node.catchUp(0);
+  assert.equal(await node.show(), false, "a new owner is behind");
+  await node.catchUp();
+  assert.ok(await node.show());
+  assert.equal(await count(all, node.engine), 30);
+});

@@ -1,0 +1,113 @@
+/**
+ * Old reads in a cluster of several shards. A node has a copy of each, in a process of its own that
+ * leads or follows. These have links among themselves, which need no NATS and carry only reads.
+ *
+ * Each copy is of another moment. That is harmless unless data has moved between them, so each says
+ * whether it has what the one who asks expects. If not, the leaders answer.
+ */
+import { defaultDeadlines } from "../../cluster/deadlines.ts";
+import { Links } from "../../cluster/links.ts";
+import type { LinksParts, Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import { followsError } from "../../shard/following-shard.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";
+import type { TopicShare } from "../topics/copied-topics.ts";
+import { servePoints } from "../points/serve-points.ts";
+import { AllKeys } from "../keys/all-keys.ts";
+import { routedKeys } from "../keys/routed-keys.ts";
+import type { WithCoordinator } from "../keys/routed-keys.ts";
+import { routedZMap } from "../keys/routed-zmap.ts";
+import { hasReached } from "../../engine/layout/rows.ts";
+import type { OtherShards } from "../../engine/other-shards.ts";
+import { CopiedKeys } from "./copied-keys.ts";
+
+const reads = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
+
+export type CopiesOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
+
+interface Calls {
+  /** Shows the newest state that it has, and says whether that fits. */
+  show(version: number, topics: readonly TopicShare[]): boolean;
+}
+
+export class NodeCopies {
+  readonly links: Links;
+  readonly keys: CopiedKeys;
+  readonly #engine: Engine;
+  readonly #topics: CopiedTopics;
+  readonly #service: Service<Calls>;
+
+  /** Others are not reached before start(): services can be offered until then. */
+  constructor(engine: Engine, options: CopiesOptions) {
+    const { series, topics, ...own } = engine.shardParts;
+    const refusal: LinksParts["refusal"] = (name, args) => {
+      return reads.test(name) || isReadOfTopics(name, args) ? undefined : followsError();
+    };
+    // Nothing is written because of what they hear.
+    const time = { now: 0, notBefore: () => {} };
+    const links = new Links({ ...options, clock: own.clock, time, refusal });
+    [this.#engine, this.links] = [engine, links];
+    this.keys = new CopiedKeys({ ...own, links });
+    this.#topics = new CopiedTopics({ ...own, ...topics, links, isCopy: true });
+    const points = servePoints({ ...own, ...series, links, isCopy: true });
+    this.#service = links.offer<Calls>("copy", {
+      show: (_from, version, shares) => {
+        engine.refresh();
+        const hasData = hasReached(series.shard.durable, version) && this.#topics.has(shares);
+        return hasData && this.keys.map.version === version;
+      },
+    });
+    if (links.own !== META || !engine.follows) return;
+    series.models.spread.readThrough({ links, service: points });
+    engine.shards = this.#asShards();
+  }
+
+  async start(): Promise<void> {
+    const { links } = this;
+    await links.listen();
+    for (let shard = META; shard < links.own; shard++) links.dial(shard);
+  }
+
+  /**
+   * On the meta shard, before its database is read. False: the copies cannot answer now, or have
+   * not answered within twice the timeout, and the leaders are asked instead.
+   */
+  async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
+    this.#engine.refresh();
+    const [{ version, shards }, shares] = [this.keys.map, this.#topics.shares];
+    const shown = shards.map((shard) => {
+      return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
+    });
+    const all = within(this.#engine.shardParts.clock, 2 * timeoutMs, Promise.all(shown));
+    return (await all.catch(() => undefined))?.every(Boolean) === true;
+  }
+
+  close(): void {
+    this.links.close();
+  }
+
+  #asShards(): OtherShards {
+    const run: WithCoordinator = async (work) => work(this.keys);
+    const keysOf = (namespace: string) => routedKeys(run, namespace);
+    const apart = () => Promise.reject(followsError());
+    const zmapOf = (namespace: string) => routedZMap({ run, apart }, namespace);
+    const { events, counts } = this.#topics.readAll();
+    const nothing = (): undefined => undefined;
+    const unused = { useOwn: nothing, claim: nothing, close: nothing };
+    return {
+      keysOf,
+      zmapOf,
+      allKeys: new AllKeys(run),
+      spread: (session) => ({ ...unused, transactions: session, keysOf, zmapOf }),
+      topics: {
+        events,
+        counts: () => this.show().then(counts),
+        claim: nothing,
+        isAway: () => false,
+      },
+      close: () => this.close(),
+    };
+  }
+}

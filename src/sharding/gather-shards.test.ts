@@ -1,0 +1,193 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { scenarioPause } from "../../test/support/scenario-pause.ts";
+import { until } from "../../test/support/until.ts";
+import { must } from "../base/assert.ts";
+import { LocalNetwork } from "../ports/local-network.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { RealDisk } from "../ports/real-disk.ts";
+import { RealRandom } from "../ports/real-random.ts";
+import type { Database } from "../engine/database-api.ts";
+import type { Engine } from "../engine/engine.ts";
+import { openEmbedded as open } from "./open-embedded.ts";
+import { openFileTree } from "../engine/open-file-tree.ts";
+import { open as openEngine, openDirectory } from "../engine/open.ts";
+import { shardDirectory } from "../engine/layout/directories.ts";
+import { gatherShards } from "./gather-shards.ts";
+import { Shards } from "./shards.ts";
+
+const keys = Array.from({ length: 600 }, (_, n) => `key:${n}`);
+const namespaces = ["a", "b", "c", "d", "e", "f"];
+const topics = ["moved", "divided"];
+const ids = Array.from({ length: 40 }, (_, n) => String(n));
+const unacknowledged = ids.filter((_, n) => n % 2 === 0);
+const quiet = { warn: (_message: string): void => {} };
+
+const folder = mkdtempSync(join(tmpdir(), "cronosdb-gather-"));
+const spread = join(folder, "spread");
+let copies = 0;
+before(() => fill(spread));
+after(() => rmSync(folder, { recursive: true }));
+
+function copy(): string {
+  const path = join(folder, String(++copies));
+  cpSync(spread, path, { recursive: true });
+  return path;
+}
+
+/** Runs three shards as a server does, and stops them in order. */
+async function run(
+  path: string,
+  work: (meta: Engine, shards: Shards) => Promise<void>,
+): Promise<void> {
+  const clock = new RealClock();
+  const [network, alive] = [new LocalNetwork(clock), clock.keepAlive()];
+  const [engines, all]: [Engine[], Shards[]] = [[], []];
+  for (const own of [0, 1, 2]) {
+    const engine = await openEngine(shardDirectory(path, own), { isShard: true });
+    engines.push(engine);
+    all.push(new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }));
+    await all[own]?.start();
+  }
+  try {
+    await work(must(engines[0]), must(all[0]));
+    for (const shards of all) await shards.tellEnd();
+  } finally {
+    await Promise.all(engines.map((engine) => engine.close()));
+    alive.cancel();
+  }
+}
+
+async function fill(path: string): Promise<void> {
+  const db = await open(path);
+  await Promise.all(keys.map((key) => db.keys.set(key, key)));
+  await Promise.all(keys.map((key) => db.keys.hash.set(`hash:${key}`, { field: key })));
+  for (const name of namespaces) {
+    await db.namespaces.create(name);
+    await db.zmap(name).set("entry", name);
+  }
+  await db.series("db").createDatabase();
+  const point = (key: string) => ({ measurement: "m", tags: { key }, fields: { v: 1 } });
+  await db.series("db").write(keys.map(point));
+  for (const topic of topics) {
+    await db.events.publishBatch(ids.map((id) => ({ topic, id, payload: id })));
+  }
+  await db.close();
+  await run(path, async (meta, shards) => {
+    await shards.spreadOver(3);
+    shards.moveTopic({ namespace: "global", topic: "moved", shard: 1 });
+    shards.moveTopic({ namespace: "global", topic: "divided", shard: 1, partitions: [2, 3, 4] });
+    shards.moveTopic({ namespace: "global", topic: "divided", shard: 2, partitions: [5, 6, 7] });
+    await until(() => !must(shards.topics.placer).isMoving);
+    assert.deepEqual(
+      (await shards.report()).map((each) => each.topics),
+      [1, 2, 1],
+    );
+    for (const topic of topics) await take(meta, topic, ({ id }) => !unacknowledged.includes(id));
+  });
+}
+
+/** Takes events until it has seen these ids; it acknowledges those that are done. */
+async function take(
+  { events }: Pick<Database, "events">,
+  topic: string,
+  isDone?: (event: { readonly id: string }) => boolean,
+): Promise<void> {
+  const wanted = new Set(isDone === undefined ? unacknowledged : ids);
+  for await (const event of events.subscribe({ topic, group: "group", from: "earliest" })) {
+    assert.ok(wanted.delete(event.id), `${event.id} of ${topic} has come again`);
+    if (isDone?.(event) !== false) await event.ack();
+    if (wanted.size === 0) return;
+  }
+}
+
+async function checkAll(path: string, warn = quiet.warn): Promise<void> {
+  const db = await open(path, { warn });
+  const alive = new RealClock().keepAlive();
+  try {
+    assert.ok(!existsSync(join(path, "shards")));
+    assert.deepEqual((await Promise.all(keys.map((key) => db.keys.get(key)))).map(String), keys);
+    const fields = await Promise.all(keys.map((key) => db.keys.hash.get(`hash:${key}`, "field")));
+    assert.deepEqual(fields.map(String), keys);
+    const entries = await db.transact((tx) => namespaces.map((name) => tx.zmap(name).get("entry")));
+    assert.deepEqual(entries.map(String), namespaces);
+    const [points] = await db.series("db").query<{ sum: number }>("SELECT sum(v) FROM m");
+    assert.equal(points?.rows[0]?.sum, keys.length);
+    for (const topic of topics) await take(db, topic);
+  } finally {
+    await db.close();
+    alive.cancel();
+  }
+}
+
+test("open() makes one shard of several with all their data, and says so once", async () => {
+  const [path, said] = [copy(), [] as string[]];
+  await checkAll(path, (message) => void said.push(message));
+  // What a kill leaves while the last directory is removed.
+  mkdirSync(join(path, "shards/2.drained/store"), { recursive: true });
+  await (await open(path, { warn: (message) => void said.push(message) })).close();
+  assert.ok(!existsSync(join(path, "shards")));
+  assert.equal(said.length, 1, String(said));
+  assert.match(must(said[0]), /has 3 shards.*`cronosdb serve --processes 3` spreads it again/);
+});
+
+test("open() goes on after kills, and keeps its process alive until it is done", async () => {
+  const path = copy();
+  const program = `
+    const { open } = await import(${JSON.stringify(import.meta.resolve("../../../lib/index.js"))});
+    await (await open(process.argv[1], { warn: console.log })).close();
+  `;
+  for (const afterMs of [20, 150, 300, undefined]) {
+    const args = ["--input-type=module", "-e", program, path];
+    const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+    child.stdout.once("data", () => {
+      if (afterMs !== undefined) void scenarioPause(afterMs).then(() => child.kill("SIGKILL"));
+    });
+    const [code] = (await once(child, "close")) as [number | null];
+    assert.ok(code === 0 || (code === null && afterMs !== undefined), `Status ${code}`);
+  }
+  await checkAll(path, assert.fail);
+});
+
+test("open() refuses shards that are missing, foreign, older or in use", async () => {
+  const [path, other] = [copy(), join(folder, "other")];
+  await run(path, async (meta) => void (await meta.keys.set("key:0", "key:0")));
+  await run(other, (_meta, shards) => shards.spreadOver(3));
+  const [own, away] = [join(path, "shards/2"), join(folder, "away")];
+  const holder = await openEngine(own, { isShard: true });
+  await assert.rejects(open(path, quiet), { code: "LOCKED" }).finally(() => holder.close());
+  renameSync(own, away);
+  const cases = [
+    [undefined, /shards\/2, which is missing/],
+    [other, /shards\/2 does not belong to the shard 0/],
+    [spread, /Shard 2 is an older copy/],
+  ] as const;
+  for (const [source, message] of cases) {
+    if (source !== undefined) cpSync(join(source, "shards/2"), own, { recursive: true });
+    await assert.rejects(open(path, quiet), { code: "CORRUPTION", message });
+    rmSync(own, { recursive: true, force: true });
+  }
+  renameSync(away, own);
+  renameSync(join(path, "records"), away);
+  await assert.rejects(open(path, quiet), /the log of shard 0 is missing/);
+  renameSync(away, join(path, "records"));
+  await checkAll(path);
+});
+
+test("gatherShards() gives up when the disk of shard 0 is full, and loses nothing", async () => {
+  const path = copy();
+  const gathered = gatherShards(path, quiet, (directory, options) => {
+    const disk = new RealDisk();
+    if (directory === path) disk.freeBytes = async () => 0;
+    const openBaseTree = (store: string) => openFileTree(disk, store, quiet);
+    const machine = { clock: new RealClock(), random: new RealRandom() };
+    return openDirectory(directory, { ...machine, disk, openBaseTree }, options);
+  });
+  await assert.rejects(gathered, { code: "DISK_FULL", message: /^Cannot make one shard of/ });
+  await checkAll(path);
+});

@@ -1,0 +1,56 @@
+/** The keys of all shards for operators: what the monitor lists, and its jobs delete. */
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { AllKeysApi, KeysPlace } from "../../engine/keys/all-keys-api.ts";
+import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
+import { shortened } from "../../models/keys/rows.ts";
+import type { WithCoordinator } from "./routed-keys.ts";
+import { countOver, sliceOver, together } from "./several-keys.ts";
+
+const SLICE_KEYS = 256;
+
+export class AllKeys implements AllKeysApi {
+  readonly #run: WithCoordinator;
+
+  constructor(run: WithCoordinator) {
+    this.#run = run;
+  }
+
+  async slice(
+    { namespace: name, prefix }: KeysPlace,
+    { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
+  ): Promise<KeySlice> {
+    const request = { prefix, from, limit: SLICE_KEYS };
+    const { keys, next } = await this.#run((each) => sliceOver(each, { name }, request));
+    let level: Key | undefined;
+    for (const [scanned, listed] of keys.entries()) {
+      if (level !== undefined && listed.key.startsWith(level)) continue;
+      const taking = take(listed);
+      if (taking === "stop") return { scanned, next: shortened(listed.key) };
+      level = taking === "taken" ? undefined : taking.level;
+    }
+    const isInLevel = level !== undefined && next?.startsWith(level) === true;
+    return { scanned: keys.length, next: isInLevel ? keyAfterPrefix(level as Key) : next };
+  }
+
+  neighbour(
+    { namespace, prefix }: KeysPlace,
+    { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
+  ): Promise<Key | undefined> {
+    return this.#run(async (coordinator) => {
+      const near = coordinator.map.shards.map((shard) => {
+        const use = { shard, namespace, keys: [], isWrite: false };
+        return coordinator.operate(use, "neighbours", prefix, reverse);
+      });
+      const keys = (await Promise.all(near)).flat().filter(isWanted).sort();
+      return keys.at(reverse ? -1 : 0);
+    });
+  }
+
+  async delete(namespace: string, keys: readonly Key[]): Promise<void> {
+    await this.#run((coordinator) => {
+      const work = () => countOver(coordinator, "delete", { namespace, keys });
+      return together(coordinator, { namespace, keys, isWrite: true }, work);
+    });
+  }
+}

@@ -1,0 +1,87 @@
+/** On the meta shard of a cluster: hands shards over to other nodes, one at a time, by the plan. */
+import { CronosError, toCronosError } from "../base/errors.ts";
+import { handOvers } from "../cluster/hand-overs.ts";
+import type { HandOver } from "../cluster/hand-overs.ts";
+import type { ReplicaProcess } from "../cluster/replica-process.ts";
+import { leaderAmong } from "../cluster/roster.ts";
+import type { ShardReplica } from "../cluster/roster.ts";
+import { META } from "../cluster/slot-map.ts";
+import { sleep } from "../log/jetstream/sleep.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Shards } from "./shards.ts";
+
+const LOOK_MS = 250;
+/** How long the next leader is waited for, and how long one that has failed is left alone. */
+const TAKE_OVER_MS_MAX = 30_000;
+const REST_MS = 10_000;
+
+export class LeaderKeeper {
+  /** Why a shard could not be handed over, if so. */
+  problem: string | undefined;
+  readonly #shards: Shards;
+  readonly #process: ReplicaProcess;
+  readonly #clock: Clock;
+  /** Monotonic ms, by shard and node. */
+  readonly #restsUntil = new Map<string, number>();
+  #isHandingOver = false;
+
+  /** It works until the shards are closed. */
+  constructor(shards: Shards, process: ReplicaProcess, clock: Clock) {
+    this.#shards = shards;
+    this.#process = process;
+    this.#clock = clock;
+    void this.#run();
+  }
+
+  get replicas(): readonly ShardReplica[] {
+    return this.#process.roster.replicas;
+  }
+
+  get isMoving(): boolean {
+    return this.#isHandingOver || this.#wanted().length > 0;
+  }
+
+  #wanted(): HandOver[] {
+    const { plan } = this.#shards.balancer;
+    return handOvers(this.replicas, { ...plan, busy: [META, ...plan.map.owners] });
+  }
+
+  async #run(): Promise<void> {
+    const clock = this.#clock;
+    for (;;) {
+      await sleep(clock, LOOK_MS);
+      if (this.#shards.links.isClosed) return;
+      const wanted = this.#wanted();
+      if (wanted.length === 0) this.problem = undefined;
+      const next = wanted.find((each) => {
+        return clock.monotonic() >= (this.#restsUntil.get(nameOf(each)) ?? -Infinity);
+      });
+      if (next === undefined) continue;
+      this.#isHandingOver = true;
+      await this.#handOver(next).catch((error: unknown) => {
+        const { message } = toCronosError(error);
+        this.problem = `Shard ${next.leader.shard} cannot go to node ${next.to}: ${message}`;
+        this.#restsUntil.set(nameOf(next), clock.monotonic() + REST_MS);
+      });
+      this.#isHandingOver = false;
+    }
+  }
+
+  async #handOver({ leader, to }: HandOver): Promise<void> {
+    const [clock, { links }] = [this.#clock, this.#shards];
+    const { shard, epoch } = leader;
+    await this.#process.transfer(leader, to);
+    const isOver = (): boolean => {
+      const isNew = (leaderAmong(this.replicas, shard)?.epoch ?? 0) > epoch;
+      return links.isClosed || (isNew && links.to(shard) !== undefined);
+    };
+    const until = clock.monotonic() + TAKE_OVER_MS_MAX;
+    while (!isOver() && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+    if (leaderAmong(this.replicas, shard)?.node !== to)
+      throw new CronosError("UNAVAILABLE", "It has not taken over");
+  }
+}
+
+function nameOf({ leader, to }: HandOver): string {
+  return `${leader.shard} ${to}`;
+}

@@ -1,0 +1,201 @@
+/**
+ * Notices a shard that is an older copy. Shards tell each other how far their logs are on disk,
+ * when a link comes up and at an orderly stop, and store what they hear. No link comes up with a
+ * shard whose log ends before what the other one remembers.
+ *
+ * A backup passes: with the record that remembers, it has the one that is remembered.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { keyU8 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Doorman, Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { databaseId } from "../../engine/database-id.ts";
+import type { OwnShard } from "./own-shard.ts";
+import { logEndKind, readIdentity } from "../../engine/layout/rows.ts";
+import type { Identity } from "../../engine/layout/rows.ts";
+
+/** How long a stop waits for a process that does not answer. */
+const TELL_MS_MAX = 2_000;
+
+interface LogEnd {
+  /** When the shard was made, or its loss accepted: what was heard of it before does not count. */
+  readonly since: number;
+  readonly index: number;
+}
+
+export interface OwnLog extends Pick<LogEnd, "since"> {
+  /** Who has refused it, and where it ended then: each start adds records. */
+  readonly refused?: readonly [by: number, index: number];
+}
+
+interface Greeting {
+  /** Both are undefined while the shard is being made. */
+  readonly identity: Identity | undefined;
+  readonly own: LogEnd | undefined;
+  readonly yours: LogEnd | undefined;
+  readonly isRefused: boolean;
+}
+
+interface Calls {
+  ended(end: LogEnd): void;
+}
+
+export class LogEnds implements Doorman {
+  /** Rejects when this shard or one that it has met is an older copy; never resolves. */
+  readonly failed: Promise<never>;
+  /** Set if it is this one. */
+  refusal: CronosError | undefined;
+  readonly #own: OwnShard;
+  readonly #service: Service<Calls>;
+  readonly #warned = new Set<string>();
+  /** The most that others may have been told by this process. */
+  #index = 0;
+  #fail: (error: CronosError) => void = () => {};
+
+  constructor(own: OwnShard) {
+    this.#own = own;
+    this.failed = new Promise((_, reject) => (this.#fail = reject));
+    this.failed.catch(() => {});
+    this.#service = own.links.offer<Calls>("ends", {
+      ended: (from, end) => this.#store(logEndKind + keyU8(from), end),
+    });
+    own.links.doorman = this;
+  }
+
+  /** Before there are links, and before the end is told. */
+  async sync(): Promise<void> {
+    const { durableIndex } = this.#own.shard;
+    // In fsync-mode periodic a power loss could take it back otherwise.
+    await this.#own.log.sync().catch(() => {});
+    this.#index = durableIndex;
+  }
+
+  /** At an orderly stop. What fails is made up for by the next start. */
+  async tellEnd(): Promise<void> {
+    const { links, clock } = this.#own;
+    await this.sync();
+    const calls = links.others.map(async (other) => {
+      const end = this.#endFor(other);
+      if (end !== undefined) await this.#service.call(other, "ended", end);
+    });
+    await within(clock, TELL_MS_MAX, Promise.allSettled(calls));
+  }
+
+  greeting(other: number): Greeting {
+    const isRefused = this.refusal !== undefined;
+    const ends = { own: this.#endFor(other), yours: this.#heardOf(other) };
+    return { ...ends, identity: this.#identity, isRefused };
+  }
+
+  admits(other: number, greeting: unknown): boolean {
+    const { links, shard } = this.#own;
+    const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
+    // meta-copy.ts refuses those. What they know is about other shards.
+    if (areStrangers([links.own, this.#identity], [other, identity])) return true;
+    const [own, heard] = [this.#endFor(other), this.#heardOf(other)];
+    if (own !== undefined && yours !== undefined && isBefore(own, yours)) {
+      return this.#refuseOwn(olderCopy([links.own, own], [other, yours]), other, own);
+    }
+    if (theirs !== undefined && heard !== undefined && isBefore(theirs, heard)) {
+      const error = olderCopy([other, theirs], [links.own, heard]);
+      this.#warn(error);
+      this.#fail(error);
+      return false;
+    }
+    if (isRefused || this.refusal !== undefined) return false;
+    // A shard of this number may have been removed before.
+    const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
+    if (own === undefined || ownLogIn(shard.tip).refused?.[0] === other) {
+      void this.#store(logEndKind, { since });
+    }
+    if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
+      void this.#store(logEndKind + keyU8(other), theirs);
+    }
+    return true;
+  }
+
+  #refuseOwn(error: CronosError, by: number, { since, index }: LogEnd): false {
+    if (this.refusal !== undefined) return false;
+    const { links } = this.#own;
+    this.refusal = error;
+    this.#warn(error);
+    for (const other of links.others) links.drop(other);
+    void this.#store(logEndKind, { since, refused: [by, index] }).then(() => this.#fail(error));
+    return false;
+  }
+
+  #warn({ message }: CronosError): void {
+    if (!this.#warned.has(message)) this.#own.warn(message);
+    this.#warned.add(message);
+  }
+
+  get #identity(): Identity | undefined {
+    const { links, shard } = this.#own;
+    if (links.own !== META) return readIdentity(shard.tip);
+    return { database: must(databaseId(shard.tip)), shard: META };
+  }
+
+  #endFor(other: number): LogEnd | undefined {
+    if (this.#identity === undefined) return undefined;
+    const { since, refused } = ownLogIn(this.#own.shard.tip);
+    return { since, index: refused?.[0] === other ? refused[1] : this.#index };
+  }
+
+  #heardOf(other: number): LogEnd | undefined {
+    const row = this.#own.shard.tip.get(logEndKind + keyU8(other));
+    return row && readJson<LogEnd>(row);
+  }
+
+  /** At once, ahead of what a link brings. */
+  async #store(key: Key, value: LogEnd | OwnLog): Promise<void> {
+    const { shard } = this.#own;
+    try {
+      shard.run((tx) => {
+        tx.useReserve();
+        tx.put(key, jsonValue(value));
+      });
+      await shard.tipDurable();
+    } catch {
+      // A shard that cannot write reports that itself, and must be read all the same.
+    }
+  }
+}
+
+export function ownLogIn(view: ReadView): OwnLog {
+  const row = view.get(logEndKind);
+  return row === undefined ? { since: 0 } : readJson<OwnLog>(row);
+}
+
+/** From now on the other shards take this one as it is. */
+export function acceptLogEnd(tx: Transaction): void {
+  tx.put(logEndKind, jsonValue({ since: Math.max(tx.now, ownLogIn(tx).since + 1) }));
+}
+
+function areStrangers(...both: (readonly [place: number, Identity | undefined])[]): boolean {
+  const databases = new Set(both.flatMap(([, identity]) => identity?.database ?? []));
+  return databases.size > 1 || both.some(([place, own]) => (own?.shard ?? place) !== place);
+}
+
+function isBefore(a: LogEnd, b: LogEnd): boolean {
+  return a.since === b.since ? a.index < b.index : a.since < b.since;
+}
+
+type OfShard = readonly [shard: number, end: LogEnd];
+
+function olderCopy([shard, end]: OfShard, [other, heard]: OfShard): CronosError {
+  const state =
+    end.since === heard.since
+      ? `its log ends at record ${end.index}, but shard ${other} has heard of record ${heard.index}`
+      : `shard ${other} has heard of one that was made or repaired later`;
+  const place = shard === META ? "the data directory" : `shards/${shard}`;
+  const way =
+    "Bring back the newest one, or restore a backup; " +
+    `\`cronosdb repair --yes\` on ${place} accepts the loss`;
+  return new CronosError("CORRUPTION", `Shard ${shard} is an older copy: ${state}. ${way}`);
+}

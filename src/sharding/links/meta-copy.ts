@@ -1,0 +1,254 @@
+/**
+ * What all processes need of the meta shard: users, limits, namespaces and the slot map. Each other
+ * shard has these rows among its own, so that its services read them as if it were the only one.
+ *
+ * A process gets all of them when its link to the meta shard begins, and then each change before
+ * anybody is told that it was made. So a client can use a new user on any connection at once.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { jsonValue } from "../../models/events/topics/rows.ts";
+import { removeAllKeys } from "../../models/keys/generic.ts";
+import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
+import { childKind, decodeNamespace, globalId, nextIdKey } from "../../models/namespaces/rows.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { AccessLogEntry } from "../../engine/auth/access-log.ts";
+import type { AccessState } from "../../engine/auth/access.ts";
+import { usersPrefix } from "../../engine/auth/users.ts";
+import type { Users } from "../../engine/auth/users.ts";
+import { databaseId } from "../../engine/database-id.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
+import { limitsPrefix } from "../../engine/limits/subjects.ts";
+import { persist, withoutQuotas } from "./own-shard.ts";
+import type { OwnShard } from "./own-shard.ts";
+import {
+  identityKey,
+  mapKey,
+  placementIn,
+  reachedKey,
+  readIdentity,
+  rowsOf,
+} from "../../engine/layout/rows.ts";
+import { countAllKeys } from "../../models/keys/keys.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
+import { dropPurgedMaps } from "../moves/drop-maps.ts";
+
+/** How long the meta shard waits for a process, and with it all its writes. */
+const COPY_MS_MAX = 10_000;
+const STEP_ROWS = 1_000;
+
+const prefixes: readonly Key[] = [
+  usersPrefix,
+  limitsPrefix,
+  nextIdKey,
+  childKind,
+  mapKey,
+  reachedKey,
+];
+const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
+
+/** A row, or that it is gone. */
+type Change = readonly [key: Key, value: Uint8Array | undefined];
+
+interface Calls {
+  all(database: string, rows: readonly Change[], given: AccessState | undefined): void;
+  changed(changes: readonly Change[]): void;
+  given(state: AccessState | undefined): void;
+  denied(entry: AccessLogEntry): void;
+}
+
+export interface MetaParts {
+  readonly users: Users;
+  readonly limits: Limits;
+}
+
+export class MetaCopy {
+  /** Resolves when this process has all rows. Rejects if its shard is not the one of its number. */
+  readonly ready: Promise<void>;
+  /** Why this process may not know the newest users, and must serve nobody. */
+  behind: CronosError | undefined;
+  readonly #own: OwnShard;
+  readonly #parts: MetaParts;
+  readonly #service: Service<Calls>;
+  /** On the meta shard: the rows as the others have them. */
+  readonly #rows = new Map<Key, Uint8Array>();
+  #settle: (error?: unknown) => void = () => {};
+
+  constructor(own: OwnShard, parts: MetaParts) {
+    this.#own = own;
+    this.#parts = parts;
+    const { links, shard } = own;
+    const { users } = parts;
+    this.ready = new Promise((resolve, reject) => {
+      this.#settle = (error) => (error === undefined ? resolve() : reject(error));
+    });
+    this.#service = links.offer<Calls>("meta", {
+      all: (...[, database, rows, given]) => this.#takeAll(database, rows, given),
+      changed: (_from, changes) => this.#take(changes),
+      given: (_from, state) => users.follow(state),
+      denied: (_from, entry) => users.denials.add(entry),
+    });
+    // A map may have arrived after its namespace was purged.
+    own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
+    if (links.own === META) this.#lead();
+    else {
+      users.denials.onEntry((entry) => this.#service.tell(META, "denied", entry));
+      // Writes were lost, and perhaps copies with them.
+      shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
+    }
+  }
+
+  /** See Spread.copying(). */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    if (this.#own.links.own !== META) return undefined;
+    let keys: Set<Key> | undefined;
+    const note = (key: Key): void => void (isCopied(key) && (keys ??= new Set()).add(key));
+    const deleteRange = (start: Key, end: Key | undefined): void => {
+      if (!isCopied(start)) return;
+      for (const [key] of this.#own.shard.tip.range(start, end)) note(key);
+    };
+    operation.peek({ put: note, delete: note, deleteRange });
+    if (keys === undefined) return undefined;
+    const changes = [...keys].map((key): Change => [key, copied(operation.get(key))]);
+    return () => this.#send(changes);
+  }
+
+  #lead(): void {
+    const { links, shard } = this.#own;
+    const { users } = this.#parts;
+    for (const [key, value] of rowsIn(shard.tip)) this.#rows.set(key, Buffer.from(value));
+    links.onUp((other) => {
+      const database = must(databaseId(shard.tip));
+      this.#service.tell(other, "all", database, [...this.#rows], users.givenDefault);
+    });
+    users.onChange(({ account }) => {
+      if (account !== users.default) return;
+      for (const other of links.others) this.#service.tell(other, "given", users.givenDefault);
+    });
+    this.#purgeMapsSoon();
+    this.#settle();
+  }
+
+  async #send(changes: readonly Change[]): Promise<void> {
+    const { links, clock, routes } = this.#own;
+    for (const [key, value] of changes) {
+      if (value === undefined) this.#rows.delete(key);
+      else this.#rows.set(key, value);
+      if (key === mapKey) routes.adopt(placementIn(value));
+    }
+    const calls = links.others.map(async (other) => {
+      const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
+      await this.#service.call(other, "changed", changes).finally(() => timer.cancel());
+    });
+    // Who has missed it gets everything with its next link.
+    await Promise.allSettled(calls);
+  }
+
+  #takeAll(database: string, rows: readonly Change[], given: AccessState | undefined): void {
+    const { shard, links } = this.#own;
+    const identity = { database, shard: links.own };
+    const known = readIdentity(shard.tip);
+    const { shards } = placementIn(rows.find(([key]) => key === mapKey)?.[1]);
+    const isInMap = shards.includes(links.own);
+    const isOther = known !== undefined && JSON.stringify(known) !== JSON.stringify(identity);
+    if (isOther || (!isInMap && countAllKeys(shard.tip) > 0)) {
+      return this.#refuse("does not belong to the shard 0 in the directory above");
+    }
+    if (known === undefined && isInMap) return this.#refuse("is empty, but should have keys");
+    const changes = new Map<Key, Uint8Array | undefined>(rows);
+    for (const [key, value] of rowsIn(shard.tip)) {
+      const wanted = changes.get(key);
+      if (wanted === undefined) changes.set(key, undefined);
+      else if (key !== mapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
+    }
+    if (known === undefined) changes.set(identityKey, jsonValue(identity));
+    this.#parts.users.follow(given);
+    this.behind = undefined;
+    this.#take([...changes]);
+    this.#purgeSoon();
+    this.#settle(this.behind);
+  }
+
+  #take(changes: readonly Change[]): void {
+    const { shard, routes, namespaces } = this.#own;
+    // One transaction can take a path away and give it to another namespace.
+    const isReplaced = changes.some(([key]) => key.startsWith(childKind) && shard.tip.get(key));
+    try {
+      for (let at = 0; at < changes.length; at += STEP_ROWS) {
+        withoutQuotas(shard, () =>
+          shard.run((tx) => {
+            tx.useReserve();
+            for (const [key, value] of changes.slice(at, at + STEP_ROWS)) {
+              if (value === undefined) tx.delete(key);
+              else tx.put(key, value);
+            }
+          }),
+        );
+      }
+    } catch (error) {
+      return this.#fallBehind(error);
+    }
+    const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
+    if (of(usersPrefix).length > 0) this.#parts.users.reload(shard.tip);
+    if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
+    for (const [, value] of of(mapKey)) routes.adopt(placementIn(value));
+    if (isReplaced) namespaces.reload();
+    if (of(childKind).some(([, value]) => value === undefined)) this.#purgeSoon();
+  }
+
+  #refuse(state: string): void {
+    const text = `Directory shards/${this.#own.links.own} ${state}`;
+    const way = "bring the right ones together, or restore a backup";
+    this.behind = new CronosError("CORRUPTION", `${text}: ${way}`);
+    this.#settle(this.behind);
+  }
+
+  #fallBehind(cause: unknown): void {
+    const { links, clock } = this.#own;
+    const reason = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
+    const text = `Shard ${links.own} cannot store the newest users and namespaces${reason}`;
+    const isNew = this.behind === undefined;
+    this.behind = new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+    if (isNew) clock.after(1_000, () => links.drop(META));
+  }
+
+  #purgeMapsSoon(): void {
+    void persist(this.#own, async () => this.behind ?? dropPurgedMaps(this.#own));
+  }
+
+  /** Removes the keys of namespaces that were purged. Their ids are never used again. */
+  #purgeSoon(): void {
+    const { shard } = this.#own;
+    this.#purgeMapsSoon();
+    void persist(this.#own, () => {
+      return shard.execute((tx) => {
+        const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
+        const nextId = nextNamespaceId(tx);
+        for (const [tail] of rowsOf(tx, countPrefix)) {
+          const id = readKeyU32(tail, 0);
+          // A transaction can bring the keys of a new one before its row is here.
+          if (id === globalId || id >= nextId || known.has(id)) continue;
+          if (this.behind !== undefined) return;
+          removeAllKeys(tx, new Keyspace(id));
+        }
+      });
+    });
+  }
+}
+
+function isCopied(key: Key): boolean {
+  return firstBytes.has(key.charCodeAt(0)) && prefixes.some((prefix) => key.startsWith(prefix));
+}
+
+function rowsIn(view: ReadView) {
+  return prefixes.flatMap((prefix) => [...view.range(prefix, keyAfterPrefix(prefix))]);
+}
+
+function copied(value: Uint8Array | undefined): Uint8Array | undefined {
+  return value && Buffer.from(value);
+}

@@ -1,0 +1,93 @@
+/** What the parts of this folder know of the shard of their process. */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Links } from "../../cluster/links.ts";
+import type { Log } from "../../log/log.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { KeysShared } from "../../engine/keys/keys-shared.ts";
+import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
+import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { KeyLocks } from "../transactions/key-locks.ts";
+import type { Routes } from "../placement/routes.ts";
+
+/** Of an open database. */
+export interface ShardParts {
+  readonly shard: Shard;
+  readonly log: Pick<Log, "sync">;
+  readonly clock: Clock;
+  readonly keys: KeysShared;
+  readonly namespaces: NamespacesService;
+  readonly zmapWatches: ZMapWatches;
+  readonly openSession: () => Session;
+  readonly warn: (message: string) => void;
+}
+
+export interface OwnShard extends ShardParts {
+  readonly links: Links;
+  readonly locks: KeyLocks;
+  readonly routes: Routes;
+}
+
+/** Between two tries of what must be done in the end. */
+const RETRY_MS = 250;
+
+/** Runs work until it succeeds, or the shard is closed. */
+export async function persist(own: OwnShard, work: () => Promise<unknown>): Promise<void> {
+  while (!own.links.isClosed) {
+    try {
+      await work();
+      return;
+    } catch {
+      // A process is down or a disk is full: both are reported where they are noticed.
+      await new Promise<void>((resolve) => own.clock.after(RETRY_MS, resolve));
+    }
+  }
+}
+
+/** Runs operations that no quota may refuse: they add nothing that was not allowed before. */
+export function withoutQuotas<T>(shard: Shard, run: () => T): T {
+  const { guard } = shard;
+  shard.guard = undefined;
+  try {
+    return run();
+  } finally {
+    shard.guard = guard;
+  }
+}
+
+/** The same for one operation, as Shard.execute() runs it. */
+export async function executeWithoutQuotas<T>(
+  shard: Shard,
+  operation: (tx: Transaction) => T,
+): Promise<T> {
+  await shard.room();
+  const run = async (): Promise<T> => {
+    const result = withoutQuotas(shard, () => shard.run(operation));
+    await shard.tipDurable();
+    return result;
+  };
+  return run().catch((error: unknown) => {
+    return error instanceof RowsLocked ? error.rerun(run) : Promise.reject(error);
+  });
+}
+
+/** A transaction that has ended through no fault of its own. */
+export function voided(reason: string): CronosError {
+  const text = `Transaction not committed: ${reason}. Run it again`;
+  return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
+}
+
+/** The same for a client that has not begun it, and expects no conflicts. */
+export function notRun(error: unknown): unknown {
+  const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
+  if (typeof why !== "string") return error;
+  const details = { wasRun: false, why };
+  return new CronosError("UNAVAILABLE", `Nothing was done, send it again: ${why}`, { details });
+}
+
+export const processGone = "a process of the database has ended or does not answer";
+export const slotsMoved = "slots were given to other shards";
+export const namespacesChanged = "namespaces were changed meanwhile";

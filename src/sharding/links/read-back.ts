@@ -1,0 +1,43 @@
+/** Has the other shards read all their rows, to find damage: see read-all-rows.ts. */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { readSlice } from "../../engine/read-all-rows.ts";
+import type { OwnShard } from "./own-shard.ts";
+import { storedShards } from "../../engine/layout/rows.ts";
+
+interface Calls {
+  slice(from: Key): Key | undefined;
+}
+
+export class ReadBack {
+  readonly #own: OwnShard;
+  readonly #service: Service<Calls>;
+
+  constructor(own: OwnShard) {
+    this.#own = own;
+    this.#service = own.links.offer<Calls>("rows", {
+      slice: (_from, from) => readSlice(own.shard.current, from),
+    });
+  }
+
+  /**
+   * On the meta shard. Resolves with false if `goesOn` said no before the end. Rejects with
+   * CORRUPTION, or UNAVAILABLE if a shard does not run.
+   */
+  async others(goesOn: () => boolean): Promise<boolean> {
+    const { links, shard: meta } = this.#own;
+    for (let shard = META + 1; shard < storedShards(meta.tip); shard++) {
+      for (let from: Key | undefined = ""; from !== undefined;) {
+        if (!goesOn()) return false;
+        await links.whenUp(shard);
+        from = await this.#service.call(shard, "slice", from).catch((error: unknown) => {
+          if (!isCronosError(error, "CORRUPTION")) throw error;
+          throw new CronosError("CORRUPTION", `Shard ${shard}: ${error.message}`, { cause: error });
+        });
+      }
+    }
+    return true;
+  }
+}

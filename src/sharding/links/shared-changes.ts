@@ -1,0 +1,61 @@
+/** CLIENT TRACKING over all processes: those that have trackers hear of every changed key. */
+import type { Links, Service } from "../../cluster/links.ts";
+import type { ChangedKey, KeyTracking, OtherTrackers } from "../../engine/keys/key-tracking.ts";
+import type { Branches } from "../transactions/branches.ts";
+
+interface Calls {
+  tracks(isOn: boolean): void;
+  /** `client`: who has changed it, if that is one of the process that is told. */
+  changed(change: Omit<ChangedKey, "by">, client: number | undefined): void;
+  allChanged(): void;
+}
+
+export class SharedChanges implements OtherTrackers {
+  readonly #links: Links;
+  readonly #tracking: KeyTracking;
+  readonly #branches: Branches;
+  readonly #service: Service<Calls>;
+  readonly #tracked = new Set<number>();
+
+  constructor(links: Links, tracking: KeyTracking, branches: Branches) {
+    this.#links = links;
+    this.#tracking = tracking;
+    this.#branches = branches;
+    this.#service = links.offer<Calls>("changes", {
+      tracks: (from, isOn) => void (isOn ? this.#tracked.add(from) : this.#tracked.delete(from)),
+      changed: (_from, change, client) => {
+        const own = client === undefined ? undefined : branches.find(links.own, client);
+        tracking.hear({ ...change, by: own?.session.keysContext ?? this });
+      },
+      allChanged: () => tracking.allChanged(),
+    });
+    tracking.others = this;
+    links.onUp(() => {
+      this.toggled();
+      // Changes were made that nobody here has heard of.
+      tracking.allChanged();
+    });
+    links.onDown((other) => this.#tracked.delete(other));
+  }
+
+  get isOn(): boolean {
+    return this.#tracked.size > 0;
+  }
+
+  toggled(): void {
+    const isOn = this.#tracking.trackerCount > 0;
+    for (const other of this.#links.others) this.#service.tell(other, "tracks", isOn);
+  }
+
+  changed({ by, ...change }: ChangedKey): void {
+    const [process, client] = this.#branches.clientOf(by) ?? [];
+    for (const other of this.#tracked) {
+      this.#service.tell(other, "changed", change, other === process ? client : undefined);
+    }
+  }
+
+  /** All keys of this shard alone were removed. */
+  allChanged(): void {
+    for (const other of this.#tracked) this.#service.tell(other, "allChanged");
+  }
+}

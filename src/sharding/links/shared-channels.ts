@@ -1,0 +1,74 @@
+/**
+ * Pub/sub over all processes. Each has a stand-in for every subscription of the others, so it
+ * counts and lists them like its own, and sends a message only where somebody listens.
+ */
+import type { Links, Service } from "../../cluster/links.ts";
+import { byProcess } from "../../cluster/links.ts";
+import type { PubSub, PubSubMessage } from "../../engine/keys/pubsub.ts";
+import type { Subscriber, SubscriptionKind } from "../../engine/keys/pubsub.ts";
+
+const kinds: readonly SubscriptionKind[] = ["channel", "pattern", "shard"];
+
+interface Calls {
+  subscribed(kind: SubscriptionKind, name: string, change: number): void;
+  message(message: PubSubMessage): void;
+}
+
+interface StandIns {
+  readonly kind: SubscriptionKind;
+  readonly name: string;
+  readonly all: Subscriber[];
+}
+
+export class SharedChannels {
+  readonly #pubsub: PubSub;
+  readonly #service: Service<Calls>;
+  /** By process, then by kind and name. */
+  readonly #standIns: Map<string, StandIns>[];
+
+  constructor(links: Links, pubsub: PubSub) {
+    this.#pubsub = pubsub;
+    this.#standIns = byProcess(() => new Map());
+    this.#service = links.offer<Calls>("channels", {
+      subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
+      message: (_from, message) => {
+        const { kind, pattern, channel } = message;
+        for (const subscriber of pubsub.own(kind, pattern ?? channel)) subscriber.receive(message);
+      },
+    });
+    pubsub.onChange = (kind, name, change) => {
+      for (const other of links.others) this.#service.tell(other, "subscribed", kind, name, change);
+    };
+    links.onUp((other) => {
+      for (const kind of kinds) {
+        for (const name of pubsub.names(kind)) {
+          this.#service.tell(other, "subscribed", kind, name, pubsub.own(kind, name).length);
+        }
+      }
+    });
+    links.onDown((other) => {
+      for (const each of this.#standIns[other]?.values() ?? []) {
+        this.#count(other, each, -each.all.length);
+      }
+    });
+  }
+
+  #count(from: number, { kind, name }: Omit<StandIns, "all">, change: number): void {
+    const known = this.#standIns[from];
+    const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as Subscriber[] };
+    for (let left = change; left > 0; left--) {
+      // One message is enough for all of them.
+      const send = (message: PubSubMessage): void => this.#service.tell(from, "message", message);
+      const standIn = { isRemote: true, receive: all.length === 0 ? send : ignore };
+      all.push(standIn);
+      this.#pubsub.subscribe(kind, name, standIn);
+    }
+    for (const standIn of change < 0 ? all.splice(change) : []) {
+      this.#pubsub.unsubscribe(kind, name, standIn);
+    }
+    if (all.length === 0) known?.delete(`${kind} ${name}`);
+    else known?.set(`${kind} ${name}`, { kind, name, all });
+  }
+}
+
+function ignore(): void {}

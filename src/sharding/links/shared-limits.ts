@@ -1,0 +1,124 @@
+/**
+ * Limits over all processes. Each admits requests by itself, and tells the others ten times a
+ * second what was used. So a limit can be overdrawn for that long; a rate makes up for it later.
+ */
+import type { Service } from "../../cluster/links.ts";
+import { byProcess } from "../../cluster/links.ts";
+import type { LimitName } from "../../engine/limits/limit-names.ts";
+import type { Limits } from "../../engine/limits/limits.ts";
+import type { Rate } from "../../engine/limits/rate.ts";
+import type { Subject } from "../../engine/limits/subject.ts";
+import type { OwnShard } from "./own-shard.ts";
+
+const TELL_MS = 100;
+
+type Held = Subject["elsewhere"];
+type Counts = readonly (readonly [LimitName, number])[];
+
+/** `taken` and `refused` are since the last one. */
+interface Use extends Held {
+  readonly subject: string;
+  readonly taken: Counts;
+  readonly refused: Counts;
+}
+
+interface Calls {
+  used(uses: readonly Use[]): void;
+}
+
+export class SharedLimits {
+  readonly #own: OwnShard;
+  readonly #limits: Limits;
+  readonly #service: Service<Calls>;
+  /** What the others know already, or have caused. */
+  readonly #taken = new WeakMap<Rate, number>();
+  readonly #refused = new WeakMap<Subject, Map<LimitName, number>>();
+  #told = new WeakMap<Subject, Held>();
+  /** By process and subject. */
+  readonly #held: Map<string, Held>[];
+  #isPlanned = false;
+
+  constructor(own: OwnShard, limits: Limits) {
+    this.#own = own;
+    this.#limits = limits;
+    const { links } = own;
+    this.#held = byProcess(() => new Map());
+    this.#service = links.offer<Calls>("limits", { used: (from, uses) => this.#hear(from, uses) });
+    links.onUp(() => void (this.#told = new WeakMap()));
+    links.onDown((other) => {
+      const held = this.#held[other];
+      for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
+      this.#hear(other, []);
+    });
+    // What moves to another shard is not counted on the way.
+    own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
+    limits.onChange(() => {
+      this.#told = new WeakMap();
+      this.#plan();
+    });
+    this.#plan();
+  }
+
+  #plan(): void {
+    if (this.#isPlanned || !this.#limits.isOn || this.#own.links.isClosed) return;
+    this.#isPlanned = true;
+    this.#own.clock.after(TELL_MS, () => {
+      this.#isPlanned = false;
+      if (!this.#own.links.isClosed) this.#tell();
+      this.#plan();
+    });
+  }
+
+  #tell(): void {
+    const uses: Use[] = [];
+    for (const subject of this.#limits.subjects) {
+      const storageBytes = this.#limits.storedHere(subject);
+      const held = { connections: subject.connections.size, storageBytes };
+      const taken = subject.rates.map(({ limit, rate }) => {
+        const before = this.#taken.get(rate) ?? 0;
+        this.#taken.set(rate, rate.total);
+        return [limit, rate.total - before] as const;
+      });
+      const before = this.#refused.get(subject);
+      const refused = [...subject.refused].map(([limit, count]) => {
+        return [limit, count - (before?.get(limit) ?? 0)] as const;
+      });
+      const told = this.#told.get(subject);
+      const isSame = told?.connections === held.connections && told.storageBytes === storageBytes;
+      if (isSame && [...taken, ...refused].every(([, count]) => count === 0)) continue;
+      this.#refused.set(subject, new Map(subject.refused));
+      this.#told.set(subject, held);
+      uses.push({ subject: nameOf(subject), ...held, taken, refused });
+    }
+    if (uses.length === 0) return;
+    for (const other of this.#own.links.others) this.#service.tell(other, "used", uses);
+  }
+
+  #hear(from: number, uses: readonly Use[]): void {
+    const now = this.#own.clock.monotonic();
+    const byName = new Map(uses.map((use) => [use.subject, use]));
+    for (const use of uses) this.#held[from]?.set(use.subject, use);
+    for (const subject of this.#limits.subjects) {
+      const name = nameOf(subject);
+      const sum = (what: keyof Held): number => {
+        return this.#held.reduce((total, held) => total + (held.get(name)?.[what] ?? 0), 0);
+      };
+      subject.elsewhere = { connections: sum("connections"), storageBytes: sum("storageBytes") };
+      const { taken = [], refused = [] } = byName.get(name) ?? {};
+      for (const [limit, amount] of taken) {
+        const rate = subject.rates.find((each) => each.limit === limit)?.rate;
+        rate?.take(amount, now);
+        if (rate !== undefined) this.#taken.set(rate, (this.#taken.get(rate) ?? 0) + amount);
+      }
+      const known = this.#refused.get(subject) ?? new Map<LimitName, number>();
+      for (const [limit, count] of refused) {
+        subject.countRefusal(limit, count);
+        this.#refused.set(subject, known.set(limit, (known.get(limit) ?? 0) + count));
+      }
+    }
+  }
+}
+
+function nameOf({ kind, name }: Subject): string {
+  return `${kind}:${name}`;
+}

@@ -1,0 +1,71 @@
+/**
+ * The fields of a large hash that come ahead of the transaction that moves it. Nobody sees them:
+ * the key is locked and has no header. A row marks them, so that they go if the header never comes.
+ */
+import { keyAfterPrefix, keyBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { FieldRow } from "../../models/keys/key-copies.ts";
+import { fieldKind, headerKind } from "../../models/keys/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Branch } from "../transactions/branch.ts";
+import { persist, voided, withoutQuotas } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import { arrivingKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
+
+export class ArrivingFields {
+  readonly #own: OwnShard;
+  /** Hashes of which something was stored for the branch. */
+  readonly #begun = new WeakMap<Branch, Key>();
+
+  /** After the locks of prepared transactions were taken: one of them may have the header. */
+  constructor(own: OwnShard) {
+    this.#own = own;
+    for (const [name] of rowsOf(own.shard.tip, arrivingKind)) this.#removeIfLeft(name);
+  }
+
+  /** `name` is the row of the header. Resolves when they are durable. */
+  async add(
+    branch: Branch,
+    { name, rows }: { readonly name: Key; readonly rows: readonly FieldRow[] },
+  ): Promise<void> {
+    const { shard } = this.#own;
+    await shard.room();
+    const prefix = fieldsOf(name);
+    const store = (tx: Transaction): void => {
+      if (tx.get(name) !== undefined) throw voided("the key has arrived already");
+      tx.put(arrivingKind + name, noBytes);
+      for (const [tail, value] of rows) tx.put(prefix + tail, value);
+    };
+    branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
+    if (this.#begun.get(branch) !== name) this.#removeIfLeft(name);
+    this.#begun.set(branch, name);
+    await shard.tipDurable();
+  }
+
+  /** In the transaction that stores the header. */
+  end(tx: Transaction, name: Key): void {
+    tx.delete(arrivingKind + name);
+  }
+
+  /** Behind who holds the key now, and before anybody else gets it. */
+  #removeIfLeft(name: Key): void {
+    const { shard, locks } = this.#own;
+    const lock = locks.take({ names: [name], isWrite: true });
+    const remove = (tx: Transaction): void => {
+      if (tx.get(arrivingKind + name) === undefined) return;
+      tx.delete(arrivingKind + name);
+      tx.deleteRange(fieldsOf(name), keyAfterPrefix(fieldsOf(name)));
+    };
+    const removed = persist(this.#own, async () => {
+      await lock.granted;
+      locks.as(lock, () => shard.run(remove));
+      await shard.tipDurable();
+    });
+    void removed.then(() => lock.release());
+  }
+}
+
+function fieldsOf(name: Key): Key {
+  const keyAt = headerKind.length + 4;
+  return fieldKind + name.slice(headerKind.length, keyAt) + keyBytes(name.slice(keyAt));
+}

@@ -1,0 +1,54 @@
+/** Removes whole ordered maps from this shard, in steps. */
+import type { Key } from "../../base/key.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
+import { childKind, decodeNamespace, globalId } from "../../models/namespaces/rows.ts";
+import { mapOfRow, mapRows, ZSpace } from "../../models/zmap/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { executeWithoutQuotas } from "../links/own-shard.ts";
+import type { ShardParts } from "../links/own-shard.ts";
+import { rowsOf } from "../../engine/layout/rows.ts";
+
+const STEP_MAPS = 256;
+
+type Parts = Pick<ShardParts, "shard" | "clock">;
+
+/** `isDropped` is asked in the operation that removes the map, and may throw to end it all. */
+export async function dropMaps(
+  { shard, clock }: Parts,
+  isDropped: (namespaceId: number) => boolean,
+): Promise<void> {
+  const step = (tx: Transaction, start: Key): Key | undefined => {
+    let from = start;
+    for (let left = STEP_MAPS; left > 0; left--) {
+      const id = firstMap(shard.tip, from);
+      if (id === undefined) return undefined;
+      const space = new ZSpace(id);
+      if (isDropped(id)) tx.deleteRange(space.start, space.end);
+      from = space.end;
+    }
+    return from;
+  };
+  for (let from: Key | undefined = mapRows.start; from !== undefined;) {
+    const start: Key = from;
+    from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
+    if (from !== undefined) await new Promise<void>((resolve) => clock.soon(resolve));
+  }
+}
+
+/** Those of namespaces that were purged. Their ids are never used again. */
+export async function dropPurgedMaps(parts: Parts): Promise<void> {
+  const { tip } = parts.shard;
+  if (firstMap(tip) === undefined) return;
+  const known = new Set(rowsOf(tip, childKind).map(([, row]) => decodeNamespace(row).id));
+  const nextId = nextNamespaceId(tip);
+  // Until then the purge may be undone.
+  await parts.shard.tipDurable();
+  await dropMaps(parts, (id) => id !== globalId && id < nextId && !known.has(id));
+}
+
+/** The id of the first namespace whose map has a row here. */
+export function firstMap(view: ReadView, from: Key = mapRows.start): number | undefined {
+  const [first] = view.range(from, mapRows.end, { limit: 1 });
+  return first && mapOfRow(first[0]);
+}

@@ -1,0 +1,210 @@
+/**
+ * Brings the keys of slots that move from their source to their owner, while clients work.
+ *
+ * From the change of the map on, all commands go to the owner. One that does not find its key there
+ * *fetches* it first, and the source *drains* itself in the background. Both move keys in a
+ * transaction over the two shards, so each key is on exactly one of them after any crash.
+ */
+import { keySlot } from "../../base/crc16.ts";
+import { keyToBytes, readKeyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { hashCount, headerKey, headerType, keyTypes } from "../../models/keys/header.ts";
+import { copyOf, fieldRows, replaceKey } from "../../models/keys/key-copies.ts";
+import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
+import { fieldKind, headerKind, Keyspace } from "../../models/keys/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ArrivingFields } from "./arriving-fields.ts";
+import { Coordinator, notDone } from "../transactions/coordinator.ts";
+import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import { notRun } from "../links/own-shard.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+
+/** Of one transaction: clients wait for its keys. */
+const STEP_KEYS = 256;
+const STEP_BYTES = 1024 * 1024;
+/** Rows that the drain looks at in one turn. */
+const SCAN_ROWS = 1024;
+
+type PlacedKey = readonly [namespaceId: number, key: Key];
+
+/** `isAhead`: the fields were sent before. */
+type Moved = readonly [PlacedKey, copy: KeyCopy, isAhead: boolean];
+
+interface Calls {
+  handOver(keys: readonly PlacedKey[], version: number): void;
+  drain(version: number): void;
+  fields(client: number, key: PlacedKey, rows: readonly FieldRow[]): void;
+  take(client: number, moved: readonly Moved[]): void;
+}
+
+export class Mover {
+  readonly #host: CoordinatorHost;
+  readonly #service: Service<Calls>;
+
+  constructor(host: CoordinatorHost, arriving: ArrivingFields) {
+    this.#host = host;
+    const { links, routes, branches } = host;
+    this.#service = links.offer<Calls>("mover", {
+      handOver: async (from, keys, version) => {
+        await routes.reached(version);
+        routes.check(version);
+        await this.#handOver(keys, from, routes.map);
+      },
+      drain: (_from, version) => this.#drain(version),
+      fields: (...[from, client, key, rows]) => {
+        return arriving.add(branches.of(from, client), { name: nameOf(key), rows });
+      },
+      take: (from, client, moved) => {
+        const branch = branches.of(from, client);
+        const take = (tx: Transaction): void => {
+          for (const [key, copy, isAhead] of moved) {
+            if (isAhead) arriving.end(tx, nameOf(key));
+            this.#replace(tx, key, copy);
+          }
+        };
+        branch.whileLocked(() => branch.session.write(take));
+      },
+    });
+  }
+
+  /** At the owner: what to wait for until these keys are here, if they exist. */
+  fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined {
+    const {
+      routes: { map },
+      shard,
+      links,
+    } = this.#host;
+    if (!map.isMoving) return undefined;
+    const bySource = new Map<number, PlacedKey[]>();
+    for (const key of keys) {
+      const source = map.sourceOf(keySlot(keyToBytes(key)));
+      if (source === undefined || shard.tip.get(nameOf([namespaceId, key])) !== undefined) continue;
+      bySource.set(source, bySource.get(source) ?? []);
+      bySource.get(source)?.push([namespaceId, key]);
+    }
+    if (bySource.size === 0) return undefined;
+    const calls = [...bySource].map(async ([source, absent]) => {
+      await links.whenUp(source);
+      await this.#service.call(source, "handOver", absent, map.version);
+    });
+    return Promise.all(calls).then(
+      () => {},
+      (error: unknown) => Promise.reject(notRun(notDone(error))),
+    );
+  }
+
+  /** Resolves when a source has no keys of other owners any more. */
+  drain(source: number): Promise<void> {
+    return this.#service.call(source, "drain", this.#host.routes.map.version);
+  }
+
+  async #drain(version: number): Promise<void> {
+    const { routes, locks, links, shard, clock } = this.#host;
+    await routes.reached(version);
+    routes.check(version);
+    // Transactions that were routed by the map before may still add keys.
+    await locks.inTurn({ names: undefined, isWrite: true }, () => {});
+    for (let from: Key | undefined = headerKind; from !== undefined;) {
+      routes.check(version);
+      const { map } = routes;
+      const byOwner = new Map<number, PlacedKey[]>();
+      const start: Key = from;
+      from = undefined;
+      let bytes = 0;
+      for (const [row, header] of shard.tip.range(start, fieldKind, { limit: SCAN_ROWS })) {
+        const key = headerKey(row.slice(headerKind.length + 4), header);
+        const owner = map.ownerOf(keySlot(keyToBytes(key)));
+        byOwner.set(owner, byOwner.get(owner) ?? []);
+        byOwner.get(owner)?.push([readKeyU32(row, headerKind.length), key]);
+        from = `${row}\0`;
+        if ((bytes += header.length) > STEP_BYTES) break;
+      }
+      byOwner.delete(links.own);
+      for (const [owner, keys] of byOwner) await this.#handOver(keys, owner, map);
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+    // Moves that others have asked for may not be finished.
+    await locks.inTurn({ names: undefined, isWrite: true }, () => shard.tipDurable());
+  }
+
+  async #handOver(all: readonly PlacedKey[], owner: number, map: Placement): Promise<void> {
+    const { shard, locks } = this.#host;
+    let keys = all.filter((key) => {
+      const name = nameOf(key);
+      return shard.tip.get(name) !== undefined || !locks.isFree({ names: [name], isWrite: false });
+    });
+    await shard.tipDurable();
+    while (keys.length > 0) {
+      keys = keys.slice(await this.#move(keys.slice(0, STEP_KEYS), owner, map));
+    }
+  }
+
+  /** One transaction. Resolves with how many of the keys it has dealt with. */
+  async #move(keys: readonly PlacedKey[], owner: number, map: Placement): Promise<number> {
+    const { links, shard, openSession } = this.#host;
+    const coordinator = new Coordinator(this.#host, openSession());
+    try {
+      const lock = { names: keys.map(nameOf), isWrite: true };
+      const locks = new Map([
+        [links.own, lock],
+        [owner, lock],
+      ]);
+      await coordinator.lock(locks, { map, purpose: "move" });
+      const moved: Moved[] = [];
+      let [count, bytes] = [0, 0];
+      for (const placed of keys) {
+        const header = shard.tip.get(nameOf(placed));
+        const each = header && (await this.#copy({ coordinator, owner }, placed, header));
+        // A value may be nearly as large as a transaction.
+        if (each !== undefined && count > 0 && each[1].header.length > STEP_BYTES) break;
+        count++;
+        if (each === undefined) continue;
+        moved.push(each);
+        if ((bytes += bytesOf(each[1])) > STEP_BYTES || each[2]) break;
+      }
+      coordinator.use(owner, true);
+      await this.#service.call(owner, "take", coordinator.client, moved);
+      const { session } = coordinator.branch;
+      coordinator.use(links.own, true);
+      session.write((tx) => moved.forEach(([key]) => this.#replace(tx, key, undefined)));
+      await coordinator.end();
+      return count;
+    } finally {
+      coordinator.close();
+    }
+  }
+
+  /** A hash may be larger than any transaction: then its fields go ahead. */
+  async #copy(
+    { coordinator, owner }: { readonly coordinator: Coordinator; readonly owner: number },
+    placed: PlacedKey,
+    header: Uint8Array,
+  ): Promise<Moved> {
+    const { tip } = this.#host.shard;
+    const [space, key] = [new Keyspace(placed[0]), placed[1]];
+    const copy = copyOf(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
+    const isHash = headerType(header) === keyTypes.hash;
+    if (!isHash || copy.fields.length >= hashCount(header)) return [placed, copy, false];
+    for (let rows = copy.fields; rows.length > 0;) {
+      coordinator.use(owner, true);
+      await this.#service.call(owner, "fields", coordinator.client, placed, rows);
+      const next = { after: rows.at(-1)?.[0], bytesMax: STEP_BYTES / 2 };
+      rows = fieldRows(tip, space.hashFields(key), next);
+    }
+    return [placed, { header: copy.header, fields: [] }, true];
+  }
+
+  #replace(tx: Transaction, [namespaceId, key]: PlacedKey, copy: KeyCopy | undefined): void {
+    const { clock, keys: watcher } = this.#host;
+    replaceKey(tx, { space: new Keyspace(namespaceId), now: clock.now(), watcher }, { key, copy });
+  }
+}
+
+function nameOf([namespaceId, key]: PlacedKey): Key {
+  return new Keyspace(namespaceId).header(key);
+}
+
+function bytesOf({ header, fields }: KeyCopy): number {
+  return fields.reduce((sum, [tail, value]) => sum + tail.length + value.length, header.length);
+}

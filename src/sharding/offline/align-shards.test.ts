@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StoppedNode } from "../../../test/support/stopped-shards.ts";
+import { must } from "../../base/assert.ts";
+import { logIndex } from "../../base/ids.ts";
+import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { copyBegins } from "../../cluster/copy-rows.ts";
+import { firstShards, SlotMap } from "../../cluster/slot-map.ts";
+import { jsonValue } from "../../models/events/topics/rows.ts";
+import { mapKey } from "../../engine/layout/rows.ts";
+
+test("alignShards() applies each log up to the cut, and no further", async () => {
+  const node = await StoppedNode.make();
+  await node.write(0, 1, 2, 3);
+  await node.write(1, 1, 2);
+  const connect = async (shard: number) => {
+    const connection = await node.connect(shard);
+    const follow = connection.log.follow.bind(connection.log);
+    // The leaders go on when the cut is found.
+    connection.log.follow = (sequence) => {
+      const [feed, written] = [follow(sequence), node.append(shard, 9)];
+      return { next: () => written.then(() => feed.next()), close: () => feed.close() };
+    };
+    return connection;
+  };
+  await node.align({ connect });
+  assert.deepEqual(
+    node.logs.map(({ head }) => head),
+    [4, 3],
+  );
+  assert.deepEqual(node.applied, [3, 2]);
+  assert.deepEqual((await node.file(0).read())?.cut, [3, 2]);
+});
+
+test("alignShards() leaves the recorded cut if it cannot begin", async () => {
+  const node = await StoppedNode.make();
+  await node.write(0, 1);
+  await node.write(1, 1);
+  await node.align();
+  await node.write(0, 2);
+  await node.write(1, 2, 3, 4, 5);
+  const silent = { connect: () => new Promise<never>(() => {}), patienceMs: 4_000 };
+  await assert.rejects(node.align(silent), /not read within 4000 ms/);
+  const other = async (shard: number) => ({ ...(await node.connect(shard)), logMadeAt: "later" });
+  await assert.rejects(node.align({ connect: other }), /have another log/);
+  await node.until(must(node.logs[1]).trim(logIndex(4)));
+  await assert.rejects(node.align(), /does not reach back to what is in data\/shards\/1/);
+  await copyPlaceFile(node.disk, "data/shards/1").write(copyBegins);
+  await assert.rejects(node.align(), /still copying the rows/);
+  assert.deepEqual(
+    [node.applied, (await node.file(0).read())?.cut],
+    [
+      [1, 1],
+      [1, 1],
+    ],
+  );
+});
+
+test("alignShards() records no cut that needs a shard which the directory lacks", async () => {
+  const node = await StoppedNode.make();
+  await node.write(0, 1);
+  const map = new SlotMap().evenlyOver(firstShards(3));
+  await node.store(0).write([{ kind: "put", key: mapKey, value: jsonValue(map) }], logIndex(1));
+  await assert.rejects(node.align(), /has no copy of shard 2/);
+  assert.equal((await node.file(0).read())?.cut, undefined);
+  await node.disk.makeDirectory("data/shards/3");
+  await assert.rejects(node.align(), /has no copy of shard 2/);
+});

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StoppedNode } from "../../../test/support/stopped-shards.ts";
+import { logIndex } from "../../base/ids.ts";
+import { detachShards } from "./detach-shards.ts";
+import type { DetachShardsOptions } from "./detach-shards.ts";
+import { shardsOfNode } from "../../engine/layout/directories.ts";
+import { refuseHalfDetached } from "../../engine/layout/own-directories.ts";
+
+const detached = [
+  "data/shards/1 is detached from its cluster, with all records up to 1",
+  "data is detached from its cluster, with all records up to 2",
+];
+
+async function written() {
+  const node = await StoppedNode.make();
+  await node.write(0, 1, 2);
+  await node.write(1, 1);
+  const detach = (options: Partial<DetachShardsOptions> = {}): Promise<void> => {
+    return node.until(detachShards("data", { ...node.parts, ...options }));
+  };
+  return { node, detach };
+}
+
+test("detachShards() needs the servers, or a cut at which all stores are", async () => {
+  const { node, detach } = await written();
+  const ways = /different moments\. Add --cluster.*`cronosdb repair --yes data`/;
+  await assert.rejects(detach(), ways);
+  await node.align();
+  await node.write(1, 3);
+  await node.store(1).write([], logIndex(2));
+  await assert.rejects(detach(), ways);
+  await node.align();
+  await detach();
+  assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
+  // Once more, by flags that were left in a script: nothing happens.
+  await detach({ connect: () => assert.fail() });
+  assert.equal(node.said.length, 2);
+});
+
+test("detachShards() goes on at the same cut wherever it was interrupted", async () => {
+  for (const last of detached) {
+    const { node, detach } = await written();
+    const { connect } = node;
+    const info = (message: string): void => {
+      node.said.push(message);
+      if (message === last) throw new Error("Killed");
+    };
+    await assert.rejects(detach({ connect, info }), /Killed/);
+    await assert.rejects(refuseHalfDetached(node.disk, "data"), /interrupted: run it again/);
+    await node.write(0, 3);
+    await node.write(1, 3);
+    await detach({ connect });
+    await refuseHalfDetached(node.disk, "data");
+    assert.deepEqual([node.said, node.applied], [detached, [2, 1]]);
+    assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
+  }
+});

@@ -1,0 +1,64 @@
+/**
+ * Makes the directory of a node with several shards one that stands alone, at a cut
+ * (align-shards.ts). Shard 0 comes last: until then it has the cut, and no server opens it. Once a
+ * shard stands alone it cannot follow to another cut, so an interrupted run goes on at that one.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
+import type { StoppedAt } from "../../cluster/node-file.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { beginOwnLog } from "../../engine/leave-cluster.ts";
+import type { DetachOptions } from "../../engine/leave-cluster.ts";
+import { alignShards } from "./align-shards.ts";
+import type { AlignParts } from "./align-shards.ts";
+import { shardsOfNode } from "../../engine/layout/directories.ts";
+import { withStoppedShards } from "./stopped-shards.ts";
+import type { StoppedShard } from "./stopped-shards.ts";
+
+export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
+  /** Absent: only what is in the directory counts. */
+  readonly connect?: AlignParts["connect"] | undefined;
+}
+
+/** One that stands alone already stays as it is. Throws INVALID_ARGUMENT without a cut. */
+export async function detachShards(dataDir: string, options: DetachShardsOptions): Promise<void> {
+  const { disk, connect } = options;
+  if ((await shardsOfNode(disk, dataDir)).length === 0) return;
+  await withStoppedShards(dataDir, options, async (shards) => {
+    const isBegun = shards.some(({ isAlone }) => isAlone);
+    const ends =
+      connect === undefined || isBegun
+        ? recordedEnds(shards)
+        : await alignShards(shards, { ...options, connect });
+    if (ends === undefined) throw notAligned(dataDir, isBegun);
+    const file = nodeFile(disk, dataDir);
+    const state = await file.read();
+    if (state !== undefined) await file.write({ ...state, isDetaching: true });
+    for (const [shard, { path, isAlone }] of [...shards.entries()].toReversed()) {
+      if (!isAlone) await beginOwnLog(path, must(ends[shard]), options);
+      await nodeFile(disk, path).remove();
+    }
+  });
+}
+
+/** Undefined unless all are at the recorded cut. Those that stand alone need no end. */
+function recordedEnds(shards: readonly StoppedShard[]): (StoppedAt | undefined)[] | undefined {
+  if (shards.every(({ isAlone }) => isAlone)) return [];
+  const cut = shards[META]?.state?.cut ?? [];
+  const isAtCut = ({ base, state, isAlone }: StoppedShard, shard: number): boolean =>
+    base.appliedIndex === cut[shard] && (isAlone || state?.stopped?.position.index === cut[shard]);
+  if (cut.length !== shards.length || !shards.every(isAtCut)) return undefined;
+  return shards.map(({ state }) => state?.stopped);
+}
+
+function notAligned(path: string, isBegun: boolean): CronosError {
+  const state = isBegun
+    ? `Some shards in ${path} stand alone, and the others are of another moment.`
+    : `The shards of the node in ${path} are of different moments. Add --cluster with its ` +
+      "servers to bring them to one. Without the servers,";
+  const way =
+    `\`cronosdb repair --yes ${path}\` goes on with what is on its disk, which after a kill ` +
+    "can be little or nothing: without --yes it says how much";
+  return new CronosError("INVALID_ARGUMENT", `${state} ${way}`, { details: { path } });
+}

@@ -1,0 +1,47 @@
+/** The directories of all shards of a node that does not run, locked and with open stores. */
+import { nodeFile } from "../../cluster/node-file.ts";
+import type { NodeState } from "../../cluster/node-file.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { findLogDirectory } from "../../log/segments/log-directory.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+import { inDirectory } from "../../engine/data-directory.ts";
+import { lacksShard } from "../../engine/leave-cluster.ts";
+import type { DetachOptions } from "../../engine/leave-cluster.ts";
+import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
+
+export type StoppedParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;
+
+export interface StoppedShard {
+  readonly path: string;
+  readonly base: BaseTree;
+  /** As it was when the directory was locked. */
+  readonly state: NodeState | undefined;
+  /** It has a log of its own. */
+  readonly isAlone: boolean;
+}
+
+/** `work` gets them by their numbers. Throws LOCKED, and INVALID_ARGUMENT for a gap among them. */
+export async function withStoppedShards(
+  dataDir: string,
+  { disk, clock, openStore, warn }: StoppedParts,
+  work: (shards: readonly StoppedShard[]) => Promise<void>,
+): Promise<void> {
+  const alive = clock.keepAlive();
+  const closers: (() => Promise<void>)[] = [];
+  try {
+    const shards: StoppedShard[] = [];
+    for (const shard of [META, ...(await furtherShards(disk, dataDir))]) {
+      if (shard !== shards.length) throw lacksShard(dataDir, shards.length);
+      const path = shardDirectory(dataDir, shard);
+      closers.push(await inDirectory(path, disk.lockDirectory(path, warn)));
+      const base = await openStore(`${path}/store`);
+      closers.push(() => base.close());
+      const isAlone = (await findLogDirectory(disk, path)) !== undefined;
+      shards.push({ path, base, isAlone, state: await nodeFile(disk, path).read() });
+    }
+    await work(shards);
+  } finally {
+    alive.cancel();
+    for (const close of closers.toReversed()) await close();
+  }
+}

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { Placement } from "../../engine/layout/placement.ts";
+import { Routes } from "./routes.ts";
+
+test("hold() waits for what is on its way, and holds the next until the new map", async () => {
+  const routes = new Routes(new Placement(), new SimulatedClock());
+  routes.enter();
+  const held = routes.hold();
+  const next = routes.pass(async () => routes.map.version);
+  routes.leave();
+  await held;
+  routes.adopt(routes.map.towards(routes.map.evenlyOver([0, 1])));
+  assert.equal(await next, 1);
+  assert.throws(() => routes.check(0), { code: "UNAVAILABLE", details: { wasRun: false } });
+});
+
+test("neither a slow command nor a map that never comes holds for long", async () => {
+  const clock = new SimulatedClock();
+  const routes = new Routes(new Placement(), clock);
+  routes.enter();
+  const all = Promise.all([routes.hold(), routes.pass(async () => "ran")]);
+  await clock.advance(2_000);
+  assert.deepEqual(await all, [undefined, "ran"]);
+});

@@ -1,0 +1,110 @@
+/**
+ * The slot map that this process goes by.
+ *
+ * Owners refuse what was routed by an older version, so safety never depends on when a process
+ * hears of a change. To keep clients from seeing that, all processes *hold* new commands shortly
+ * before it, until those on their way are done.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+
+/** How long commands on their way are waited for, and how long others wait for the new map. */
+const DRAIN_MS_MAX = 500;
+const HOLD_MS_MAX = 2_000;
+/** How long a request that was routed by a newer map waits for that. */
+const BEHIND_MS_MAX = 10_000;
+
+export class Routes {
+  map: Placement;
+  /** What new commands on keys must wait for. */
+  held: Promise<void> | undefined;
+  readonly #clock: Clock;
+  readonly #listeners = new Set<() => void>();
+  #onTheirWay = 0;
+  readonly #drained: (() => void)[] = [];
+
+  constructor(map: Placement, clock: Clock) {
+    this.map = map;
+    this.#clock = clock;
+  }
+
+  /** A command was routed; leave() is to be called when it is done. */
+  enter(): void {
+    this.#onTheirWay++;
+  }
+
+  readonly leave = (): void => {
+    if (--this.#onTheirWay > 0 || this.#drained.length === 0) return;
+    for (const done of this.#drained.splice(0)) done();
+  };
+
+  /** Runs work that goes by the map, when there is no hold. */
+  async pass<T>(work: () => Promise<T>): Promise<T> {
+    while (this.held !== undefined) await this.held;
+    this.enter();
+    return work().finally(this.leave);
+  }
+
+  /** Holds new commands until the next version; resolves when the others are done, or slow. */
+  hold(): Promise<void> {
+    const { version } = this.map;
+    this.#holdUntil(this.#until(() => this.map.version > version, HOLD_MS_MAX));
+    return this.#drain();
+  }
+
+  /** Holds new commands until the others are done, or slow, and then `change` has run. */
+  between(change: () => void): Promise<void> {
+    const changed = this.#drain().then(change);
+    this.#holdUntil(changed);
+    return changed;
+  }
+
+  #holdUntil(end: Promise<void>): void {
+    const held: Promise<void> = Promise.all([this.held, end]).then(() => {
+      if (this.held === held) this.held = undefined;
+    });
+    this.held = held;
+  }
+
+  async #drain(): Promise<void> {
+    if (this.#onTheirWay === 0) return;
+    await within(this.#clock, DRAIN_MS_MAX, new Promise<void>((done) => this.#drained.push(done)));
+  }
+
+  adopt(map: Placement): void {
+    this.map = map;
+    for (const listener of this.#listeners) listener();
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  /** What to wait for before a request that was routed by this version. */
+  reached(version: number): Promise<void> | undefined {
+    if (this.map.version >= version) return undefined;
+    return this.#until(() => this.map.version >= version, BEHIND_MS_MAX);
+  }
+
+  /** Throws UNAVAILABLE unless a request that was routed by this version may run. */
+  check(version: number): void {
+    if (version === this.map.version) return;
+    const text = "Slots were given to other shards meanwhile: nothing was done, send it again";
+    throw new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+  }
+
+  #until(isSo: () => boolean, msMax: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel();
+        this.#listeners.delete(look);
+        resolve();
+      };
+      const look = (): void => void (isSo() && end());
+      const timer = this.#clock.after(msMax, end);
+      this.#listeners.add(look);
+    });
+  }
+}

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  asWithOne,
+  large,
+  ofHosts,
+  SpreadSeries,
+  START,
+} from "../../../test/support/spread-series.ts";
+import { RESUME_MS } from "../../engine/series/standing/resume-hold.ts";
+
+const fields = 'v=1,s="a b",i=-7i,b=t';
+const body = large(ofHosts(fields, START));
+
+test("DirectWrites has every process read known lines, without the outbox", async (t) => {
+  const series = await SpreadSeries.start(t);
+  assert.ok(await series.warmUp(body));
+  for (let second = 1; second <= 6; second++) {
+    assert.equal(await series.usesOutbox(large(ofHosts(fields, START + second))), false);
+  }
+  assert.ok(await series.usesOutbox(ofHosts(fields, START + 7)), "A small body");
+  assert.deepEqual(await series.ask("SELECT count(v), last(s), max(i), last(b) FROM m"), [
+    "0 96 a b -7 true",
+  ]);
+  assert.deepEqual(await series.stored(), [32, 32, 32]);
+});
+
+test("DirectWrites gives the reports and points of one shard", async (t) => {
+  const lastLines = [
+    "",
+    "# a comment",
+    `m,host=h00 v=3i ${START + 1}`,
+    `m,host=h00 v=4 ${START - 7_200}`,
+    `m,host=h00 v=5 ${START + 700_000}`,
+    `m,host=new v=6 ${START}`,
+    `m,host=h00 w=7 ${START}`,
+    `m,host=h00 v="text" ${START}`,
+    "m,host=h00 v=",
+  ];
+  await asWithOne(t, async (series) => {
+    await series.ask("ALTER RETENTION POLICY autogen ON db DURATION 1h SHARD DURATION 1h");
+    const reports = [];
+    for (const line of lastLines) {
+      assert.ok(await series.warmUp(body));
+      const { message, read, stored, dropped } = await series.write(body + line);
+      reports.push({ message, read, stored, dropped });
+    }
+    return [reports, await series.ask("SELECT * FROM m")];
+  });
+});
+
+test("DirectWrites forgets series that are dropped", async (t) => {
+  const series = await SpreadSeries.start(t);
+  for (const drop of ["DROP SERIES FROM m", "DROP DATABASE db; CREATE DATABASE db"]) {
+    assert.ok(await series.warmUp(body));
+    await series.ask(drop);
+    await series.write(body);
+    assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 12"]);
+  }
+});
+
+test("DirectWrites overwrites what still waits in the outbox", async (t) => {
+  const series = await SpreadSeries.start(t);
+  assert.ok(await series.warmUp(body));
+  series.all.lives[2]?.clock.pause();
+  for (const value of [2, 3]) await series.write(ofHosts(`v=${value}`, START));
+  const written = series.post(large(ofHosts("v=4", START)));
+  assert.ok(await series.all.waits(written));
+  series.all.lives[2]?.clock.resume();
+  await series.all.until(written);
+  assert.deepEqual(await series.ask("SELECT min(v), max(v) FROM m"), ["0 4 4"]);
+});
+
+test("DirectWrites leaves points to a stream; one that was away gets a gap", async (t) => {
+  const series = await SpreadSeries.start(t);
+  const { all } = series;
+  const open = (token?: string) =>
+    series.engine.series("db").stream("SELECT v FROM m", token === undefined ? {} : { token });
+  assert.ok(await series.warmUp(body));
+  const first = await open();
+  await series.write(body);
+  const { value: item } = await all.until(first.next());
+  assert.ok(item?.kind === "rows" && item.rows.length === 12);
+  await first.return?.();
+  assert.equal(await series.warmUp(body), false, "It may come back");
+  await all.time.advance(RESUME_MS + 1);
+  assert.ok(await series.warmUp(body));
+  const second = await open(item.token);
+  await series.write(`m,host=h05 v=8 ${START}`);
+  assert.equal((await all.until(second.next())).value?.kind, "gap");
+  const { value: after } = await all.until(second.next());
+  assert.deepEqual(after?.kind === "rows" && after.rows, [{ time: START * 1_000, v: 8 }]);
+  await second.return?.();
+});
+
+test("DirectWrites leaves points to a subscription, which sends each once", async (t) => {
+  const sent: string[] = [];
+  const series = await SpreadSeries.start(t, {
+    count: 3,
+    sendPoints: async (_destination, { lines }) => void sent.push(...lines.trim().split("\n")),
+  });
+  assert.ok(await series.warmUp(body));
+  await series.ask("CREATE SUBSCRIPTION s ON db.autogen DESTINATIONS ALL 'http://127.0.0.1:9'");
+  const seconds = Array.from({ length: 40 }, (_, at) => START + at);
+  await series.write(seconds.map((second) => ofHosts("v=2", second)).join("\n"));
+  await series.all.time.advance(1_000);
+  assert.deepEqual([sent.length, new Set(sent).size], [480, 480]);
+});

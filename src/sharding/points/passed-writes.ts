@@ -1,0 +1,107 @@
+/**
+ * Line protocol that a client has sent to another process than that of the meta shard, which has
+ * the databases and decides about rights. A large body stays where it is if it can be read there.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Links, Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { SeriesAccess, SeriesCaller } from "../../engine/auth/series-access.ts";
+import type { Users } from "../../engine/auth/users.ts";
+import type { SeriesWriteService, WriteLines } from "../../engine/series/results/write-service.ts";
+import { DIRECT_BYTES_MIN } from "./direct-writes.ts";
+import type { DirectWrites } from "./direct-writes.ts";
+
+export interface WriteRights {
+  readonly users: Users;
+  readonly access: SeriesAccess;
+}
+
+/** The process that has got the request has checked the password. */
+export interface WriteSender {
+  readonly caller: SeriesCaller;
+  readonly client: string;
+}
+
+interface Sender {
+  /** Undefined: "nobody". */
+  readonly user: string | undefined;
+  readonly client: string;
+}
+
+interface Written {
+  /** See WriteReport. */
+  readonly message: string | undefined;
+}
+
+interface Calls {
+  write(sender: Sender, request: WriteLines): Written;
+  /** Without the lines. Undefined: nothing was stored, and they are to be sent. */
+  offer(sender: Sender, request: WriteLines, heldId: number): Written | undefined;
+}
+
+interface PassedParts {
+  readonly links: Links;
+  readonly writes: SeriesWriteService;
+  readonly direct: DirectWrites;
+  readonly rights: WriteRights;
+}
+
+const noLines = new Uint8Array(0);
+
+export class PassedWrites {
+  readonly #parts: PassedParts;
+  readonly #service: Service<Calls>;
+  readonly #running = new Set<Promise<unknown>>();
+
+  constructor(parts: PassedParts) {
+    const { links, writes, direct } = parts;
+    this.#parts = parts;
+    this.#service = links.offer<Calls>("passed writes", {
+      write: async (_from, sender, request) => {
+        this.#authorize(sender, request);
+        return { message: (await writes.write(request)).message };
+      },
+      offer: async (...[process, sender, request, id]) => {
+        const caller = this.#authorize(sender, request);
+        if (caller === "nobody" || caller.pattern !== undefined) return undefined;
+        const report = await writes.writeHeld(request, (to) =>
+          direct.writeHeld(to, { process, id }),
+        );
+        return report && { message: report.message };
+      },
+    });
+  }
+
+  /** As SeriesWriteService.write(), for users without an API key or limits. */
+  async write(request: WriteLines, { caller, client }: WriteSender): Promise<Written> {
+    const { links } = this.#parts;
+    const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
+    await links.whenUp(META);
+    const written = this.#write(sender, request);
+    this.#running.add(written);
+    return written.finally(() => this.#running.delete(written));
+  }
+
+  /** Resolves when those are answered that are on their way now. */
+  done(): Promise<unknown> {
+    return Promise.allSettled(this.#running);
+  }
+
+  async #write(sender: Sender, request: WriteLines): Promise<Written> {
+    const offer = (id: number) => {
+      return this.#service.call(META, "offer", sender, { ...request, lines: noLines }, id);
+    };
+    const isLarge = request.lines.length >= DIRECT_BYTES_MIN;
+    const written = isLarge ? await this.#parts.direct.holding(request.lines, offer) : undefined;
+    return written ?? this.#service.call(META, "write", sender, request);
+  }
+
+  #authorize({ user, client }: Sender, { database, lines }: WriteLines): SeriesCaller {
+    const { users, access } = this.#parts.rights;
+    const account = user === undefined ? undefined : users.find(user);
+    const caller = user === undefined ? "nobody" : account && access.principalOf(account);
+    if (caller === undefined) throw new CronosError("UNAUTHENTICATED", "authorization failed");
+    access.authorizeWrite(caller, { database, lines, client });
+    return caller;
+  }
+}

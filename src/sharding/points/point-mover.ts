@@ -1,0 +1,171 @@
+/**
+ * On the meta shard: brings the points to the owners that a map names, while clients work.
+ *
+ *   the map that moves ─▶ its slots' points are copied ─▶ the settled map ─▶ sources drop them
+ *
+ * New points go to both shards meanwhile. A piece is read and stored in its turn with them, so it
+ * never overwrites a newer value. Copying twice does no harm: after a restart it begins again.
+ */
+import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
+import type { SlotMap } from "../../cluster/slot-map.ts";
+import type { Measurement } from "../../models/series/catalog/measurement.ts";
+import type { RetentionPolicy } from "../../models/series/catalog/retention-policy.ts";
+import { TIME_MIN } from "../../models/series/catalog/series-time.ts";
+import { intersectIds } from "../../models/series/index/series-ids.ts";
+import { splitBatch } from "../../models/series/lines/split-batch.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { leftBehindKey, mapIn } from "../../engine/layout/rows.ts";
+import type { SeriesModels } from "../../engine/series/state/series-models.ts";
+import { allEnded, seriesSlot } from "../../engine/series/points/point-calls.ts";
+
+/** Series that one piece is about. */
+const PIECE_SERIES = 1_024;
+
+interface Copied {
+  readonly source: number;
+  readonly measurement: Measurement;
+  readonly policy: RetentionPolicy;
+  /** Ascending. Undefined: all series, each piece in its turn with deletes. */
+  readonly only: Uint32Array | undefined;
+}
+
+export class PointMover {
+  readonly #shard: Shard;
+  readonly #models: SeriesModels;
+
+  constructor(shard: Shard, models: SeriesModels) {
+    this.#shard = shard;
+    this.#models = models;
+    models.spread.copyNow = async (measurementId, seriesIds) => {
+      const measurement = models.catalog.measurementById(measurementId);
+      await this.#earlierWork();
+      if (measurement !== undefined) await this.#copyMeasurement(measurement, seriesIds);
+    };
+  }
+
+  hasReached(wanted: SlotMap): boolean {
+    const { points, spread } = this.#models;
+    const isClean = this.#shard.tip.get(leftBehindKey) === undefined;
+    // A database of one shard is opened without anybody who would deliver the outbox.
+    return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
+  }
+
+  /** Goes on with a move that was begun, and then moves the rest. */
+  async moveTo(wanted: SlotMap): Promise<void> {
+    const { spread } = this.#models;
+    await this.#finish();
+    const next = spread.map.towards(wanted);
+    if (next.isMoving) await this.#begin(next);
+    await this.#finish();
+    await spread.outbox.inTurn(() => this.#shard.tipDurable());
+  }
+
+  async #begin(next: SlotMap): Promise<void> {
+    const { spread, catalog, storage } = this.#models;
+    await spread.reach(next.shards);
+    await spread.outbox.inTurn(() => {
+      return this.#shard.execute((tx) => {
+        // Points from before there were shard groups get theirs while all windows are here.
+        catalog.beginGroups(tx, () => storage.windows());
+        spread.setMap(tx, next);
+      });
+    });
+  }
+
+  async #finish(): Promise<void> {
+    const { spread, catalog } = this.#models;
+    const { map } = spread;
+    if (map.isMoving) {
+      await this.#earlierWork();
+      for (const database of catalog.databases) {
+        for (const each of catalog.measurements(database)) await this.#copyMeasurement(each);
+      }
+      await spread.outbox.inTurn(() => this.#shard.execute((tx) => this.#settle(tx, map)));
+    }
+    await this.#dropLeftBehind();
+  }
+
+  /** What began before a move does not know of the new owners; a DELETE ends before a seal. */
+  #earlierWork(): Promise<unknown> {
+    const { spread, own } = this.#models;
+    return Promise.all([spread.directWritesDone(), own.seal()]);
+  }
+
+  #settle(tx: Transaction, map: SlotMap): void {
+    this.#models.spread.setMap(tx, map.settled());
+    tx.put(leftBehindKey, jsonBytes(map));
+  }
+
+  async #copyMeasurement(measurement: Measurement, only?: Uint32Array): Promise<void> {
+    const { spread, catalog } = this.#models;
+    for (const policy of catalog.databaseById(measurement.databaseId)?.policies ?? []) {
+      const { sources } = spread.map;
+      await allEnded(sources.map((source) => this.#copy({ source, measurement, policy, only })));
+    }
+  }
+
+  async #copy(what: Copied): Promise<void> {
+    const { spread, index } = this.#models;
+    let ids: Uint32Array = new Uint32Array();
+    let [generation, next, from] = [-1, 0, TIME_MIN];
+    const piece = async (): Promise<boolean> => {
+      // Series that are dropped must not be copied: nothing would remove their points.
+      if (generation !== index.generation) {
+        ids = this.#movingIds(what).filter((id) => id >= next);
+        generation = index.generation;
+      }
+      // The move may end during a copy for a DELETE; the source gets no new points after that.
+      if (ids.length === 0 || !this.#isThere(what) || !spread.map.isMoving) return false;
+      const seriesIds = ids.subarray(0, PIECE_SERIES);
+      const reached = await this.#copyPiece(what, seriesIds, ids[0] === next ? from : TIME_MIN);
+      ids = ids.subarray(reached.done);
+      [next, from] = [ids[0] ?? Infinity, reached.from];
+      return ids.length > 0;
+    };
+    const inTurn = (): Promise<boolean> => spread.outbox.inTurn(piece);
+    while (await (what.only === undefined ? spread.alone.run(inTurn) : inTurn()));
+  }
+
+  async #copyPiece({ source, measurement, policy }: Copied, seriesIds: Uint32Array, from: bigint) {
+    const { spread } = this.#models;
+    const service = await spread.reach();
+    const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
+    const piece = await service.call(source, "export", { ...of, seriesIds, from });
+    const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesSlot(id)));
+    await allEnded(Array.from(parts, ([owner, batch]) => service.call(owner, "store", [batch])));
+    return piece;
+  }
+
+  /** A series may come back only when its old points are gone, so this is done to the end. */
+  async #dropLeftBehind(): Promise<void> {
+    const row = this.#shard.tip.get(leftBehindKey);
+    if (row === undefined) return;
+    const { spread } = this.#models;
+    const map = mapIn(row);
+    await this.#shard.tipDurable();
+    for (const source of map.sources) {
+      const service = await spread.reach([source]);
+      await spread.alone.run(() => service.call(source, "keepOnly", spread.map.toJSON()));
+    }
+    // Without the row one shard opens as a plain database, in which nobody delivers the outbox.
+    while (spread.map.shards.length === 1 && spread.isInUse) await spread.outbox.inTurn(() => {});
+    await this.#shard.execute((tx) => {
+      tx.useReserve();
+      tx.delete(leftBehindKey);
+    });
+  }
+
+  #movingIds({ measurement, source, only }: Copied): Uint32Array {
+    const { index, spread } = this.#models;
+    const all = index.seriesOf(this.#shard.tip, measurement.id);
+    const wanted = only === undefined ? all : intersectIds(all, only);
+    return wanted.filter((seriesId) => spread.map.sourceOf(seriesSlot(seriesId)) === source);
+  }
+
+  #isThere({ measurement, policy }: Copied): boolean {
+    const { catalog } = this.#models;
+    const { policies = [] } = catalog.databaseById(measurement.databaseId) ?? {};
+    return policies.some(({ id }) => id === policy.id);
+  }
+}

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ofHosts, SpreadSeries } from "../../../test/support/spread-series.ts";
+
+test("servePoints() lets no call of a link that has ended overwrite newer points", async (t) => {
+  const series = await SpreadSeries.start(t);
+  const { all } = series;
+  const gate = { open: (): void => {} };
+  const room = new Promise<void>((resolve) => (gate.open = resolve));
+  t.mock.method(all.engine(1).seriesModels.own, "room", () => room, { times: 1 });
+  await series.write(ofHosts("v=1", 10));
+  await all.settle();
+  all.lives[1]?.host.cut();
+  await series.write(ofHosts("v=2", 10));
+  await all.time.advance(1_000);
+  gate.open();
+  await all.settle();
+  assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), ["0 12 2"]);
+});
+
+test("servePoints() fails a query whose view has ended with its process", async (t) => {
+  const { all, engine } = await SpreadSeries.start(t);
+  const pace = { signal: new AbortController().signal, pause: async () => {}, clock: () => 0 };
+  const views = await all.until(engine.seriesModels.points.views(pace));
+  await all.restart(1);
+  await assert.rejects(all.until(views.ask(1, "windowStarts", 1)), /Shard 1 has started again/);
+  views.release();
+});

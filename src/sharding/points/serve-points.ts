@@ -1,0 +1,211 @@
+/** What each shard does with its own points when it is asked: see PointCalls. */
+import { CronosError } from "../../base/errors.ts";
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Links, Service } from "../../cluster/links.ts";
+import { META, SlotMap } from "../../cluster/slot-map.ts";
+import { HeldPart } from "../../influxql/held-memory.ts";
+import type { HeldMemory } from "../../influxql/held-memory.ts";
+import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
+import { deliveredKey } from "../../models/series/catalog/rows.ts";
+import { noSeries, uniteIds } from "../../models/series/index/series-ids.ts";
+import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
+import { exportPoints } from "../../models/series/points/export-points.ts";
+import type { ExportedPiece, ExportRequest } from "../../models/series/points/export-points.ts";
+import { noteBrought } from "../../models/series/points/outbox-entry.ts";
+import type { Removal } from "../../models/series/points/removal-note.ts";
+import type { StorageView } from "../../models/series/points/view.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { PointBytes } from "../../engine/limits/point-bytes.ts";
+import { answerOf } from "../../engine/series/points/point-views.ts";
+import type { SinglePoints, ViewQuestion } from "../../engine/series/points/point-views.ts";
+import type { SeriesModels } from "../../engine/series/state/series-models.ts";
+import { InOrder } from "../../engine/series/points/in-order.ts";
+import type { Delivery, PointCalls } from "../../engine/series/points/point-calls.ts";
+import { seriesSlot } from "../../engine/series/points/point-calls.ts";
+
+/** How often a write waits until others made room, before it may be refused. */
+const WAITS_MAX = 64;
+
+export interface PointParts {
+  readonly links: Links;
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly models: SeriesModels;
+  /** Shared with the queries of this process. */
+  readonly memory: HeldMemory;
+  /** The links are those between the copies of a node. */
+  readonly isCopy?: boolean;
+}
+
+interface OpenView {
+  readonly view: StorageView;
+  readonly abort: AbortController;
+}
+
+export function servePoints(parts: PointParts): Service<PointCalls> {
+  const { links, shard, models } = parts;
+  const { own } = models;
+  const views = new OpenViews(parts);
+  const bytes = new PointBytes(parts);
+  const durably = async <T>(answer: T | Promise<T>): Promise<T> => {
+    await shard.tipDurable();
+    return answer;
+  };
+  // A call goes on when its link has ended. It must not be overtaken by those of the next link.
+  const [changes, cleanings] = [new InOrder(), new InOrder()];
+  return links.offer<PointCalls>("points", {
+    apply: async (_from, deliveries, end) => {
+      await Promise.all(await changes.run(() => apply(deliveries, end, parts)));
+      return shard.cause?.message;
+    },
+    store: async (_from, batches) => {
+      await Promise.all(await changes.run(() => store(batches, parts)));
+    },
+    delete: async (_from, what) => {
+      await Promise.all(await changes.run(() => [own.delete(what)]));
+    },
+    seal: () => own.seal(),
+    windows: (_from, policyId) => own.windows(policyId),
+    seriesIn: (_from, at) => own.seriesIn(at),
+    empty: (_from, what) => durably(own.emptyOf(what)),
+    export: (_from, request) => exported(request, models),
+    keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), parts)),
+    bytes: () => bytes.measure(paceOn(parts.clock).pause),
+    open: (_from, view) => views.open(view),
+    ask: (...[, view, name, asked]) => views.ask(view, name, asked),
+    release: (_from, view) => views.release(view),
+  });
+}
+
+/** Resolves when all have run, with the promises that they are durable. So does store(). */
+async function apply(deliveries: readonly Delivery[], end: Key, parts: PointParts) {
+  const { shard, models } = parts;
+  const applied = (): Key => {
+    const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
+    // The log of the meta shard was cut by a repair: its keys begin again.
+    return key < end ? key : "";
+  };
+  let before: Key = "";
+  const durable: Promise<void>[] = [];
+  for (const [key, entry] of deliveries) {
+    if (entry.kind === "removals" && key > applied()) {
+      await models.own.takeBack(pointsOf(entry.removals), true);
+    }
+    const operation = (tx: Transaction): void => {
+      if (applied() < before) throw new CronosError("UNAVAILABLE", "A write of points was lost");
+      if (key <= applied()) return;
+      // They are committed, and hold up the drops that would free space.
+      tx.useReserve();
+      tx.put(deliveredKey, keyToBytes(key));
+      if (entry.kind === "points") write(tx, entry.batch, parts);
+      if (entry.kind === "drop") models.own.drop(tx, entry.dropped);
+    };
+    durable.push((await run(operation, parts)).durable);
+    before = key;
+  }
+  return durable;
+}
+
+async function store(batches: readonly WriteBatch[], parts: PointParts) {
+  const written = [];
+  for (const batch of batches) written.push(await run((tx) => write(tx, batch, parts), parts));
+  return written.map(({ durable }) => durable);
+}
+
+/** Runs an operation in a turn in which there is room. */
+async function run(operation: (tx: Transaction) => void, { shard, models }: PointParts) {
+  for (let waits = 0; waits < WAITS_MAX; waits++) {
+    const room = shard.room() ?? models.own.room();
+    if (room === undefined) break;
+    await room;
+  }
+  shard.run(operation);
+  const durable = shard.tipDurable();
+  // A failure is reported when it is awaited.
+  durable.catch(() => {});
+  return { durable };
+}
+
+function write(tx: Transaction, batch: WriteBatch, { links, models }: PointParts): void {
+  if (links.own === META) noteBrought(tx);
+  models.own.write(tx, batch);
+}
+
+function exported(request: ExportRequest, { storage }: SeriesModels): ExportedPiece {
+  const view = storage.view();
+  try {
+    return exportPoints(view, request);
+  } finally {
+    view.release();
+  }
+}
+
+async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointParts) {
+  // Only blocks are searched for series.
+  await own.seal();
+  const others = new Map<number, Uint32Array>();
+  for (const window of await own.windows()) {
+    const all = await own.seriesIn(window);
+    const ids = all.filter((id) => map.ownerOf(seriesSlot(id)) !== links.own);
+    others.set(window.policyId, uniteIds([ids, others.get(window.policyId) ?? noSeries]));
+  }
+  for (const [policyId, seriesIds] of others) {
+    await shard.execute((tx) => {
+      tx.useReserve();
+      own.drop(tx, { policyIds: [policyId], seriesIds });
+    });
+  }
+  await own.seal();
+}
+
+function pointsOf(removals: readonly Removal[]): SinglePoints {
+  const times = new Map<number, Set<bigint>>();
+  for (const { time, seriesIds } of removals) {
+    for (const id of seriesIds) times.set(id, (times.get(id) ?? new Set<bigint>()).add(time));
+  }
+  const { policyId = 0, measurementId = 0 } = removals[0] ?? {};
+  return { policyId, measurementId, times };
+}
+
+/** Those that the meta shard has opened here. */
+class OpenViews {
+  readonly #parts: PointParts;
+  readonly #open = new Map<number, OpenView>();
+
+  constructor(parts: PointParts) {
+    this.#parts = parts;
+    parts.links.onDown((shard) => {
+      if (shard === META) for (const view of this.#open.keys()) this.release(view);
+    });
+  }
+
+  open(number: number): void {
+    this.#open.set(number, {
+      view: this.#parts.models.storage.view(this.#parts.isCopy),
+      abort: new AbortController(),
+    });
+  }
+
+  async ask(number: number, name: ViewQuestion, asked: unknown): Promise<unknown> {
+    const open = this.#open.get(number);
+    if (open === undefined) throw this.#ended();
+    const pacer = new Pacer(paceOn(this.#parts.clock, open.abort.signal));
+    const memory = new HeldPart(this.#parts.memory);
+    return answerOf(name, asked, { view: open.view, pacer, memory }).finally(() => memory.end());
+  }
+
+  release(number: number): void {
+    const open = this.#open.get(number);
+    this.#open.delete(number);
+    open?.abort.abort(this.#ended());
+    open?.view.release();
+  }
+
+  #ended(): CronosError {
+    const text = `Shard ${this.#parts.links.own} has started again during the query: send it again`;
+    return new CronosError("UNAVAILABLE", text);
+  }
+}

@@ -1,0 +1,27 @@
+/** Makes the time series of a process part of those of all shards. */
+import { META } from "../../cluster/slot-map.ts";
+import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
+import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
+import { DirectWrites } from "./direct-writes.ts";
+import { PassedWrites } from "./passed-writes.ts";
+import type { WriteRights } from "./passed-writes.ts";
+import { servePoints } from "./serve-points.ts";
+import type { PointParts } from "./serve-points.ts";
+
+export interface SeriesParts extends Pick<PointParts, "shard" | "models" | "memory"> {
+  readonly writes: SeriesWriteService;
+  readonly bypass: FeedBypass;
+  readonly rights: WriteRights;
+}
+
+export function shareSeries(parts: PointParts & SeriesParts): PassedWrites {
+  const { links, writes, models } = parts;
+  const { spread } = models;
+  const service = servePoints(parts);
+  const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
+  if (links.own === META) {
+    spread.link({ links, service });
+    writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
+  }
+  return new PassedWrites({ ...parts, direct });
+}

@@ -1,0 +1,282 @@
+/**
+ * Makes the open database of this process one shard of several. It has the keys, ordered maps and
+ * points of some slots, and some topics; the meta shard has the rest. See docs/design/shards.md.
+ */
+import type { CronosError } from "../base/errors.ts";
+import { Links } from "../cluster/links.ts";
+import type { LinksParts, Service } from "../cluster/links.ts";
+import { firstShards, META } from "../cluster/slot-map.ts";
+import { within } from "../log/jetstream/sleep.ts";
+import { topicRef } from "../models/events/messages/topic-ref.ts";
+import { countAllKeys } from "../models/keys/keys.ts";
+import type { Random } from "../ports/random.ts";
+import { SpreadTopics } from "./topics/spread-topics.ts";
+import type { EventParts } from "./topics/topic-parts.ts";
+import type { KeysApi } from "../engine/keys/keys-api.ts";
+import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
+import type { PubSub } from "../engine/keys/pubsub.ts";
+import type { ZMapApi } from "../engine/keys/zmap-api.ts";
+import type { StatsSource } from "../engine/metrics.ts";
+import type { OtherShards } from "../engine/other-shards.ts";
+import type { PassedWrites } from "./points/passed-writes.ts";
+import { PointMover } from "./points/point-mover.ts";
+import { shareSeries } from "./points/share-series.ts";
+import type { SeriesParts } from "./points/share-series.ts";
+import type { SpreadSession } from "../engine/sessions/conversation.ts";
+import type { Session } from "../engine/sessions/session.ts";
+import { AllKeys } from "./keys/all-keys.ts";
+import { ArrivingFields } from "./moves/arriving-fields.ts";
+import { Balancer } from "./balancer.ts";
+import type { Branch } from "./transactions/branch.ts";
+import { Branches } from "./transactions/branches.ts";
+import { Coordinator } from "./transactions/coordinator.ts";
+import type { CoordinatorHost } from "./transactions/coordinator.ts";
+import { Decisions } from "./transactions/decisions.ts";
+import { KeyLocks } from "./transactions/key-locks.ts";
+import { LogEnds } from "./links/log-ends.ts";
+import { MapMover } from "./moves/map-mover.ts";
+import { MetaCopy } from "./links/meta-copy.ts";
+import type { MetaParts } from "./links/meta-copy.ts";
+import { Mover } from "./moves/mover.ts";
+import type { OwnShard, ShardParts } from "./links/own-shard.ts";
+import { persist } from "./links/own-shard.ts";
+import { processesNeeded, spreadOver } from "./placement/plan.ts";
+import { Prepared } from "./transactions/prepared.ts";
+import { ReadBack } from "./links/read-back.ts";
+import { routedKeys } from "./keys/routed-keys.ts";
+import type { WithCoordinator } from "./keys/routed-keys.ts";
+import { routedZMap } from "./keys/routed-zmap.ts";
+import { Routes } from "./placement/routes.ts";
+import { mapKey, placementIn } from "../engine/layout/rows.ts";
+import { ShardHealth } from "./links/shard-health.ts";
+import { SharedChanges } from "./links/shared-changes.ts";
+import { SharedChannels } from "./links/shared-channels.ts";
+import { SharedLimits } from "./links/shared-limits.ts";
+
+/** How long a report waits for a process. */
+const REPORT_MS_MAX = 2_000;
+const LEAVE_MS_MAX = 2_000;
+
+/** What is needed of the open database. */
+export interface ShardEngine extends MetaParts, StatsSource {
+  readonly shardParts: ShardParts & {
+    readonly random: Random;
+    readonly series: SeriesParts;
+    readonly topics: EventParts;
+  };
+  readonly pubsub: PubSub;
+  readonly keyspaceEvents: KeyspaceEvents;
+  shards: OtherShards | undefined;
+}
+
+export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
+  /** In a cluster, whose logs are not in the directories of the shards. */
+  readonly isNode?: boolean;
+}
+
+export interface ShardFigures {
+  readonly keys: number;
+  readonly diskBytes: number;
+  /** Transactions that wait for the decision of another shard. */
+  readonly prepared: number;
+  /** Why it cannot write, if so. */
+  readonly notWritable: string | undefined;
+}
+
+export interface ShardReport {
+  readonly shard: number;
+  readonly slots: number;
+  readonly topics: number;
+  /** Undefined: its process does not answer. */
+  readonly figures: ShardFigures | undefined;
+}
+
+export interface TopicMove {
+  readonly shard: number;
+  readonly namespace: string;
+  readonly topic: string;
+  /** Absent: all. */
+  readonly partitions?: readonly number[] | undefined;
+}
+
+interface Calls {
+  figures(): ShardFigures;
+  leaving(): void;
+}
+
+export class Shards implements OtherShards {
+  readonly links: Links;
+  readonly routes: Routes;
+  readonly branches: Branches;
+  readonly changes: SharedChanges;
+  readonly allKeys: AllKeys;
+  readonly topics: SpreadTopics;
+  /** For the clients of a process other than that of the meta shard. */
+  readonly writes: PassedWrites;
+  readonly health: ShardHealth;
+  /** Of use on the meta shard. */
+  readonly balancer: Balancer;
+  readonly readBack: ReadBack;
+  readonly #own: OwnShard;
+  readonly #host: CoordinatorHost;
+  readonly #meta: MetaCopy;
+  readonly #ends: LogEnds | undefined;
+  readonly #service: Service<Calls>;
+
+  /** Others are not reached before start(): services can be offered until then. */
+  constructor(engine: ShardEngine, options: ShardsOptions) {
+    const { shard, clock, random, series } = engine.shardParts;
+    const links = new Links({ ...options, clock, time: shard });
+    const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
+    const locks = new KeyLocks();
+    const own: OwnShard = { ...engine.shardParts, links, routes, locks };
+    const open = new Map<string, Branch>();
+    const abort = (id: string): void => open.get(id)?.rollback();
+    const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
+    const prepared: Prepared = new Prepared(own, decisions);
+    const fetch: Mover["fetch"] = (namespaceId, keys) => mover.fetch(namespaceId, keys);
+    const maps = new MapMover(own);
+    const branches = new Branches({ ...own, open, decisions, prepared, fetch, maps });
+    const run = Buffer.from(random.bytes(9)).toString("base64");
+    let [lastId, lastClient] = [0, 0];
+    const newId = (): string => run + (++lastId).toString(36);
+    this.#host = { ...own, branches, newId, newClient: () => ++lastClient };
+    const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
+    [this.#own, this.links, this.routes, this.branches] = [own, links, routes, branches];
+    this.writes = shareSeries({ ...own, ...series });
+    const owners = (): readonly number[] => this.balancer.owners;
+    const checkCurrent = (): void => {
+      if (this.behind !== undefined) throw this.behind;
+    };
+    const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent };
+    const topics = new SpreadTopics({ ...own, ...ofTopics });
+    const points = new PointMover(shard, series.models);
+    this.balancer = new Balancer(own, { keys: mover, maps, points, topics: topics.placer });
+    this.topics = topics;
+    const meta = (this.#meta = new MetaCopy(own, engine));
+    this.#ends = options.isNode === true ? undefined : new LogEnds(own);
+    this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);
+    void new SharedChannels(links, engine.pubsub);
+    void new SharedLimits(own, engine.limits);
+    this.health = new ShardHealth(own);
+    this.readBack = new ReadBack(own);
+    this.allKeys = new AllKeys(this.#alone);
+    this.#service = links.offer<Calls>("report", {
+      leaving: async (from) => {
+        await routes.between(() => links.awaitNext(from));
+        const writes = [series.models.spread.directWritesDone(), this.writes.done()];
+        await Promise.all([...writes, topics.callsDone()]);
+      },
+      figures: async () => {
+        const { logBytes, storeBytesOnDisk } = await engine.stats();
+        const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
+        const notWritable = (meta.behind ?? shard.cause)?.message;
+        return { ...sizes, prepared: prepared.ids.length, notWritable };
+      },
+    });
+    shard.spread = {
+      check: (operation) => {
+        locks.check(operation);
+        topics.copies.see(operation);
+      },
+      copying: (operation) => meta.copying(operation),
+    };
+    engine.shards = this;
+  }
+
+  /** Why this process must serve no commands now, if so. */
+  get behind(): CronosError | undefined {
+    return this.#ends?.refusal ?? this.#meta.behind;
+  }
+
+  /** Resolves when this process can serve. Rejects if its shard is not the right one. */
+  async start(): Promise<void> {
+    const { links } = this;
+    await this.#ends?.sync();
+    if (links.own !== META) links.dial(META);
+    await Promise.race([this.#meta.ready, this.#ends?.failed ?? this.#meta.ready]);
+    await links.listen();
+    for (let shard = META + 1; shard < links.own; shard++) links.dial(shard);
+  }
+
+  /** On the meta shard: see balancer.ts. */
+  async spreadOver(count: number): Promise<void> {
+    await persist(this.#own, () => this.balancer.change((plan) => spreadOver(plan, count)));
+    await this.balancer.reached();
+  }
+
+  /** On the meta shard: see TopicPlacer.place(). */
+  moveTopic(wanted: TopicMove): void {
+    const { id } = this.#own.namespaces.find(this.#own.shard.tip, wanted.namespace);
+    this.topics.place(topicRef(id, wanted.topic), wanted.shard, wanted.partitions);
+  }
+
+  /** For a client with this session; to be closed. */
+  coordinate(session: Session): Coordinator {
+    return new Coordinator(this.#host, session);
+  }
+
+  /** The library's keys, each call by itself. */
+  keysOf(namespace: string): KeysApi {
+    return routedKeys(this.#alone, namespace);
+  }
+
+  zmapOf(namespace: string, run = this.#alone): ZMapApi {
+    const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));
+    return routedZMap({ run, apart }, namespace);
+  }
+
+  /** For the library's transactions in a session of the meta shard. */
+  spread(session: Session): SpreadSession {
+    const coordinator = this.coordinate(session);
+    return {
+      transactions: coordinator,
+      keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
+      zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
+      useOwn: () => coordinator.use(META, false),
+      claim: (what) => this.topics.claim(what),
+      close: () => coordinator.close(),
+    };
+  }
+
+  /** On the meta shard. */
+  report(): Promise<ShardReport[]> {
+    const { map } = this.routes;
+    return Promise.all(
+      firstShards(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
+        const asked = this.#service.call(shard, "figures").catch(() => undefined);
+        const figures = await within(this.#own.clock, REPORT_MS_MAX, asked);
+        const topics = this.topics.countOn(shard);
+        return { shard, slots: map.slotCountOf(shard), topics, figures };
+      }),
+    );
+  }
+
+  /** Before another node leads this shard: the others finish what they do here, and then wait. */
+  async leave(): Promise<void> {
+    const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));
+    await within(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
+  }
+
+  /** At an orderly stop, while the others are open: see log-ends.ts. */
+  async tellEnd(): Promise<void> {
+    await this.#ends?.tellEnd();
+  }
+
+  close(): void {
+    this.health.close();
+    this.topics.close();
+    this.links.close();
+  }
+
+  readonly #alone: WithCoordinator = (work) => {
+    return this.routes.pass(async () => {
+      const coordinator = this.coordinate(this.#own.openSession());
+      try {
+        return await work(coordinator);
+      } finally {
+        coordinator.close();
+      }
+    });
+  };
+}

@@ -1,0 +1,198 @@
+/**
+ * On the meta shard: keeps ids unique in a divided topic whose events have partition keys. An id
+ * can then be on any of its shards, so all are asked first.
+ *
+ *   wait for parcels with the same ids ─▶ ask the shards ─▶ send, in the order of arrival
+ *
+ * An event whose id is known goes to the shard that knows it, which answers as for any duplicate.
+ * What needs the whole topic on one shard waits for that: a priority, or replacing by id.
+ */
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { eventError } from "../../models/events/messages/event-error.ts";
+import type { EventList } from "../../models/events/messages/event-list.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { eventsOf, joinShares, sharesOf } from "./parcel.ts";
+import type { Parcel, Receipt } from "./parcel.ts";
+import { packIds } from "./part-calls.ts";
+import type { PartCalls } from "./part-calls.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import type { TopicCalls } from "./topic-calls.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
+
+export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"> {
+  readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
+  readonly calls: TopicCalls;
+  readonly topicParts: Service<PartCalls>;
+  /** See TopicPlacer. */
+  readonly claim: (topic: Topic) => Promise<void> | undefined;
+}
+
+/** The parcels of one topic. */
+interface Lane {
+  parcels: number;
+  /** Of the newest parcel. Neither rejects. */
+  admitted: Promise<unknown>;
+  sent: Promise<unknown>;
+  /** By the hash of an id: the parcel with it that has no answer yet. */
+  readonly busy: Map<number, Promise<unknown>>;
+}
+
+/** An event that is valid. */
+interface Item {
+  readonly at: number;
+  readonly id: Buffer;
+  readonly hash: number;
+  readonly placement: number;
+}
+
+interface Job {
+  readonly topic: TopicPlace;
+  readonly parcel: Parcel;
+  readonly lane: Lane;
+  readonly items: readonly Item[];
+  readonly needsWhole: boolean;
+  readonly allowsDuplicates: boolean;
+}
+
+type Step = { readonly before: () => Promise<unknown> } | { readonly receipt: Promise<Receipt> };
+
+export class CheckedPublishes {
+  readonly #parts: CheckParts;
+  readonly #lanes = new Map<number, Lane>();
+
+  constructor(parts: CheckParts) {
+    this.#parts = parts;
+  }
+
+  /** All valid events of the parcel are of this topic. */
+  async publish(topic: TopicPlace, parcel: Parcel): Promise<Receipt> {
+    const events = eventsOf(parcel, this.#parts.clock.now());
+    const [items, none] = [itemsOf(events), Promise.resolve()];
+    const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
+    const lane = this.#lanes.get(topic.id) ?? {
+      parcels: 0,
+      admitted: none,
+      sent: none,
+      busy: new Map(),
+    };
+    const job = { topic, parcel, lane, items, needsWhole, allowsDuplicates: events.allowDuplicate };
+    this.#lanes.set(topic.id, lane);
+    lane.parcels++;
+    const admitted = lane.admitted.then(() => this.#admit(job));
+    lane.admitted = admitted.catch(() => {});
+    try {
+      const { receipt } = await admitted;
+      return await receipt;
+    } finally {
+      if (--lane.parcels === 0) this.#lanes.delete(topic.id);
+    }
+  }
+
+  async #admit(job: Job): Promise<{ readonly receipt: Promise<Receipt> }> {
+    const { routes, model } = this.#parts;
+    const find = () => model.catalog.find(topicRef(job.topic.namespaceId, job.topic.name));
+    for (;;) {
+      const step = await new Promise<Step>((resolve, reject) => {
+        const work = async (): Promise<void> => {
+          const next = this.#step(find(), job);
+          resolve(next);
+          if ("receipt" in next) await next.receipt;
+        };
+        routes.run({ topics: () => [find()], isPublish: true }, work).catch(reject);
+      });
+      if ("receipt" in step) return step;
+      await step.before();
+    }
+  }
+
+  #step(topic: Topic | undefined, job: Job): Step {
+    const { lane, items } = job;
+    if (topic?.homes !== undefined) {
+      if (job.needsWhole) return { before: async () => this.#parts.claim(topic) };
+      if (topic.isKeyless) return { before: () => this.#endKeyless(topic) };
+      const same = items.find(({ hash }) => lane.busy.has(hash));
+      if (same !== undefined) return { before: async () => lane.busy.get(same.hash) };
+    }
+    const sending = Promise.all([this.#shardsFor(topic, job), lane.sent]).then(([shards]) => {
+      return this.#send(job, shards ?? shardOf(topic));
+    });
+    lane.sent = Promise.allSettled([lane.sent, sending]).then(() => {});
+    const receipt = sending.then(({ joined }) => joined);
+    const free = (): void => items.forEach(({ hash }) => lane.busy.delete(hash));
+    const over = receipt.then(free, free);
+    for (const { hash } of items) lane.busy.set(hash, over);
+    return { receipt };
+  }
+
+  /** Until now each process has sent events straight to the partitions of their ids. */
+  async #endKeyless(topic: Topic): Promise<void> {
+    const { shard, model, places } = this.#parts;
+    await shard.execute((tx) => {
+      const now = model.catalog.byId(topic.id);
+      if (now?.isKeyless === true) model.catalog.setKeyed(tx, now);
+    });
+    places.changed(topic.id);
+    await places.drained(topic.id);
+  }
+
+  /** By the position of the event; undefined: the topic is on one shard. */
+  async #shardsFor(topic: Topic | undefined, job: Job): Promise<Map<number, number> | undefined> {
+    const [homes, { items }] = [topic?.homes, job];
+    if (topic === undefined || homes === undefined) return undefined;
+    const homeOf = ({ placement }: Item): number => homes[placement % homes.length] ?? META;
+    const shards = new Map(items.map((item) => [item.at, homeOf(item)]));
+    if (job.allowsDuplicates) return shards;
+    const answers = shardsOf(topic).map(async (shard) => {
+      const asked = items.filter((item) => homeOf(item) !== shard);
+      const ids = packIds(asked.map(({ id }) => id));
+      const known = await this.#parts.topicParts.call(shard, "known", topic.id, ids);
+      for (const at of known ?? []) shards.set((asked[at] as Item).at, shard);
+      return known;
+    });
+    if ((await Promise.all(answers)).includes(undefined)) return shards;
+    for (const [repeated, first] of repeatsIn(items))
+      shards.set(repeated, shards.get(first) ?? META);
+    return shards;
+  }
+
+  #send({ topic, parcel }: Job, shards: ReadonlyMap<number, number> | number) {
+    const { calls, clock } = this.#parts;
+    const send = (shard: number, { call, args }: Parcel): Promise<Receipt> => {
+      return calls.call({ shard, namespaceId: topic.namespaceId }, call, args);
+    };
+    if (typeof shards === "number") return { joined: send(shards, parcel) };
+    const events = eventsOf(parcel, clock.now());
+    const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META);
+    const shares = sharesOf(parcel, events, targets);
+    const sent = shares.map((share) => send(share.target, share.parcel));
+    return { joined: joinShares(shares, sent) };
+  }
+}
+
+function itemsOf(events: EventList): Item[] {
+  const { bytes, idStart, idEnd, hash1, placement } = events;
+  const items: Item[] = [];
+  for (let at = 0; at < events.count; at++) {
+    if (events.error[at] !== eventError.none) continue;
+    const id = Buffer.from(bytes.subarray(idStart[at], idEnd[at]));
+    items.push({ at, id, hash: hash1[at] as number, placement: placement[at] as number });
+  }
+  return items;
+}
+
+/** The positions of events whose id an earlier one has, each with that of the first. */
+function* repeatsIn(items: readonly Item[]): Generator<readonly [number, number]> {
+  const firsts = new Map<string, number>();
+  for (const { at, id } of items) {
+    const text = id.toString("latin1");
+    const first = firsts.get(text);
+    if (first === undefined) firsts.set(text, at);
+    else yield [at, first];
+  }
+}

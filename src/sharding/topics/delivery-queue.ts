@@ -1,0 +1,223 @@
+/** Passes what the legs of a routed subscription deliver on to its subscriber, as that has room. */
+import { Fifo } from "../../base/fifo.ts";
+import { joinResumeIds } from "../../models/events/groups/resume-id.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type {
+  EncodedDelivery,
+  EncodedSubscribeOptions,
+} from "../../engine/events/encoded-events.ts";
+import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
+import { bytesOf } from "./hosted-streams.ts";
+import type { News, Order } from "./hosted-streams.ts";
+import { SharedWindow } from "./shared-window.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+/** So much is read before the shard is told. */
+const READ_BYTES = 256 * 1024;
+/** With several legs: how soon they hear whose deliveries the handlers have. */
+const SHARE_MS = 20;
+/** A delivery that waits so long for credits goes back, for other consumers. */
+const CREDITS_MS_MAX = 500;
+
+/** A subscription on one shard. */
+export interface Leg {
+  readonly id: number;
+  readonly shard: number;
+  isOpen: boolean;
+  unreadBytes: number;
+  /** What it was told last. */
+  occupied: number;
+  readonly forget: () => void;
+  /** Nothing happens before it is open. */
+  readonly tell: (order: Order) => void;
+}
+
+export interface QueueParts extends Pick<TopicParts, "model" | "clock"> {
+  readonly options: EncodedSubscribeOptions;
+  readonly subscriber: EncodedSubscriber;
+  readonly legs: ReadonlyMap<number, Leg>;
+  /** Some legs are missing. */
+  readonly isJoining: () => boolean;
+}
+
+interface Queued {
+  readonly delivery: EncodedDelivery;
+  readonly resumeId: string | undefined;
+  readonly from: Leg;
+  readonly since: number;
+  isRevoked: boolean;
+}
+
+export class DeliveryQueue {
+  /** The resume id behind all that the subscriber has got. */
+  passedId: string | undefined;
+  readonly #parts: QueueParts;
+  readonly #queue = new Fifo<Queued>();
+  /** The same by their ids. */
+  readonly #queued = new Map<string, Queued>();
+  /** While there are several legs. */
+  #window: SharedWindow | undefined;
+  #hadWindow = false;
+  #timer: Timer | undefined;
+  #occupied: number;
+  /** Until whoever has asked for the subscription has it. */
+  #isBlocked = true;
+  /** The legs send nothing until the subscriber has credits again. */
+  #hasGivenBack = false;
+  #isClosed = false;
+
+  constructor(parts: QueueParts) {
+    this.#parts = parts;
+    this.#occupied = parts.options.occupied ?? 0;
+  }
+
+  /** A leg is open, and begins there. */
+  began(resumeId: string | undefined): void {
+    if (this.#window !== undefined || this.passedId === undefined) this.#passed(resumeId);
+  }
+
+  hear(from: Leg, news: News): void {
+    if (this.#isClosed) return;
+    if (news[0] === "deliver") this.#add(from, news[1], news[2]);
+    else if (news[0] === "revoked") this.#revoke(news[1], news[2]);
+    else if (news[0] === "dropped") this.#window?.remove(news[1]);
+    else if (news[0] === "holds") {
+      this.#window?.keep(from.shard, news[1]);
+      for (const id of news[1]) this.#hold(id, from.shard);
+    }
+    this.#pass();
+  }
+
+  resume(): void {
+    this.#isBlocked = false;
+    this.#pass();
+  }
+
+  /** See EncodedSubscription.occupied(). */
+  occupy(handlers: number): void {
+    this.#occupied = handlers;
+    this.shareHandlers();
+  }
+
+  occupiedFor(shard: number): number {
+    return this.#window?.occupiedFor(shard, this.#occupied) ?? this.#occupied;
+  }
+
+  shareHandlers(): void {
+    for (const leg of this.#parts.legs.values()) {
+      const occupied = this.occupiedFor(leg.shard);
+      if (leg.isOpen && occupied !== leg.occupied)
+        leg.tell(["occupied", (leg.occupied = occupied)]);
+    }
+  }
+
+  /**
+   * Before legs are added that are to hold these deliveries. `homeOf` is undefined if there will be
+   * one leg. Returns the ids in the order in which the subscriber gets them.
+   */
+  rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
+    const [{ group, credits, handlers = 1 }, held] = [this.#parts.options, new Set(heldIds)];
+    const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
+      held.has(id),
+    );
+    // A private subscriber may never answer: see Member.isWatching.
+    const bound = group && credits ? credits : Infinity;
+    this.#window = homeOf && (this.#window ?? new SharedWindow({ credits: bound, handlers }));
+    this.#hadWindow ||= homeOf !== undefined;
+    for (const id of ordered) this.#hold(id, homeOf?.(id) ?? 0);
+    this.#pass();
+    return ordered;
+  }
+
+  /** Forgets all that legs have sent. */
+  clear(): void {
+    this.#queue.clear();
+    this.#queued.clear();
+    this.#window = undefined;
+  }
+
+  close(): void {
+    // What fails or stays with a consumer that leaves is what its handlers have.
+    this.shareHandlers();
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.clear();
+  }
+
+  #add(from: Leg, delivery: EncodedDelivery, resumeId: string | undefined): void {
+    const since = this.#parts.clock.monotonic();
+    const queued = { delivery, resumeId, from, since, isRevoked: false };
+    this.#queue.push(queued);
+    this.#queued.set(delivery.deliveryId, queued);
+    this.#window?.add(delivery.deliveryId, from.shard, delivery.events.length);
+  }
+
+  #hold(id: string, shard: number): void {
+    this.#window?.add(id, shard, 1);
+    if (!this.#queued.has(id)) this.#window?.pass(id, { isForced: true });
+  }
+
+  #revoke(deliveryId: string, reason: string): void {
+    const queued = this.#queued.get(deliveryId);
+    if (queued !== undefined) queued.isRevoked = true;
+    else {
+      const delivery = { deliveryId, attempt: 0, ackTimeoutMs: 0, events: [] };
+      this.#parts.subscriber.revoked?.(delivery, reason);
+    }
+  }
+
+  #pass(): void {
+    for (let next = this.#queue.peek(); next && !this.#isBlocked; next = this.#queue.peek()) {
+      const { delivery, resumeId, from, isRevoked } = next;
+      if (!isRevoked && this.#window?.pass(delivery.deliveryId) === false) break;
+      this.#queue.shift();
+      this.#queued.delete(delivery.deliveryId);
+      this.#passed(resumeId);
+      if (!isRevoked) this.#isBlocked = !this.#parts.subscriber.deliver(delivery);
+      from.unreadBytes += bytesOf(delivery);
+      if (from.unreadBytes >= READ_BYTES) readOn(from);
+    }
+    if (this.#hasGivenBack && this.#window?.isFull !== true) {
+      this.#hasGivenBack = false;
+      for (const leg of this.#parts.legs.values()) readOn(leg);
+    }
+    if (this.#window !== undefined) this.#lookSoon();
+  }
+
+  /** Ids of legs that have moved since know only some partitions, as do those of several legs. */
+  #passed(resumeId: string | undefined): void {
+    if (resumeId === undefined) return;
+    const [before, { key }] = [this.passedId, this.#parts.model.dispatcher.open];
+    const isJoined = before !== undefined && this.#hadWindow;
+    this.passedId = isJoined ? joinResumeIds(key, before, resumeId) : resumeId;
+  }
+
+  #lookSoon(): void {
+    this.#timer ??= this.#parts.clock.after(SHARE_MS, () => {
+      this.#timer = undefined;
+      this.shareHandlers();
+      const first = this.#queue.peek();
+      if (first === undefined || this.#isBlocked || this.#window === undefined) return;
+      if (first.since + CREDITS_MS_MAX <= this.#parts.clock.monotonic()) this.#giveBack();
+      else this.#lookSoon();
+    });
+  }
+
+  #giveBack(): void {
+    const waiting = [...this.#queued].filter(([, { isRevoked }]) => !isRevoked);
+    const ids = waiting.map(([id]) => id);
+    if (this.#parts.isJoining()) return this.#lookSoon();
+    for (const leg of this.#parts.legs.values()) leg.tell(["giveBack", ids]);
+    for (const [id, queued] of waiting) {
+      queued.isRevoked = true;
+      this.#window?.remove(id);
+    }
+    this.#hasGivenBack = true;
+    return this.#pass();
+  }
+}
+
+function readOn(leg: Leg): void {
+  leg.tell(["read", leg.unreadBytes]);
+  leg.unreadBytes = 0;
+}

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+
+test("deliveries of any size are answered in another process than their own", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("t", [0, 1, 2]);
+  await world.publish("t", 30);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g", credits: 99, batchSize: 9 }, 1);
+  assert.equal(new Set(inbox.ids).size, 30);
+  const other = world.eventsAt(2);
+  for (const { deliveryId } of inbox.deliveries) {
+    assert.deepEqual(other.topicOfDelivery(deliveryId), { topic: "t", namespace: "global" });
+    assert.equal(await world.done(other.extendEncoded(deliveryId, 5_000)), 5_000);
+    await world.done(other.settleEncoded(deliveryId, { ok: true }));
+  }
+  const [group] = await world.done(world.events.getGroup("g"));
+  assert.deepEqual([...(group?.lag.values() ?? [])], [0, 0, 0]);
+  assert.equal((await world.done(world.all.engine(0).stats())).subscriptions, 1);
+  const real = inbox.deliveries[0]?.deliveryId ?? "";
+  for (const id of ["", "no id", "A".repeat(48), `${real.slice(0, 20)}${"A".repeat(12)}`]) {
+    await assert.rejects(world.done(other.settleEncoded(id, { ok: true })), { code: "NOT_FOUND" });
+  }
+});
+
+test("a subscriber there hears of a mistyped topic, unless rights hide some", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.publish("orders", 1);
+  const { subscription, inbox } = await world.subscribe({ topic: "ordres" }, 1);
+  assert.match(subscription.warning ?? "", /did you mean orders/);
+  const limited = world.eventsAt(1).withTopics(() => false);
+  const opened = await world.done(limited.subscribeEncoded({ topic: "ordres" }, inbox));
+  assert.equal(opened.warning, undefined);
+});

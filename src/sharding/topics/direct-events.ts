@@ -1,0 +1,134 @@
+/** What each process of several sends straight to the shard of a partition: events, and answers. */
+import { META } from "../../cluster/slot-map.ts";
+import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { movedAway } from "../../models/events/topics/topic.ts";
+import { activeTrace } from "../../ports/trace-context.ts";
+import type { DeliveryTopic, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
+import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
+import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
+import { EventsService } from "../../engine/events/events-service.ts";
+import type { ServiceScope } from "../../engine/events/events-service.ts";
+import type { Parcel, Receipt } from "./parcel.ts";
+import type { PublishRouter } from "./publish-router.ts";
+import { RoutedSubscription } from "./routed-subscription.ts";
+import type { StreamParts } from "./routed-subscription.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import type { ArgumentsOf, CallName, ResultOf, TopicCalls } from "./topic-calls.ts";
+import { shardOf } from "./topic-place.ts";
+
+export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
+  readonly calls: TopicCalls;
+  readonly places: SharedPlaces;
+  readonly router: PublishRouter;
+  /** Throws if this process may not know the newest users. */
+  readonly checkCurrent: () => void;
+}
+
+/** Beside these it can subscribe, through the meta shard. Other calls are about its own shard. */
+export class DirectEvents extends EventsService {
+  readonly #parts: DirectParts;
+
+  constructor(
+    parts: DirectParts,
+    scope: ServiceScope,
+    create = (other: ServiceScope): EventsService => new DirectEvents(parts, other),
+  ) {
+    super({ ...scope, create });
+    this.#parts = parts;
+  }
+
+  override async publish(...[event, options]: ArgumentsOf<"publish">) {
+    const traced = { ...options, trace: activeTrace() };
+    return this.#publish<PublishReceipt>({ call: "publish", args: [event, traced] });
+  }
+
+  override async publishEncoded(...[event, options]: ArgumentsOf<"publishEncoded">) {
+    const traced = { ...options, trace: activeTrace() };
+    return this.#publish<PublishReceipt>({ call: "publishEncoded", args: [event, traced] });
+  }
+
+  override async publishBatch(...[events, options]: ArgumentsOf<"publishBatch">) {
+    const traced = { ...options, trace: activeTrace() };
+    return this.#publish<BatchReceipt>({ call: "publishBatch", args: [events, traced] });
+  }
+
+  override async publishBatchEncoded(...[batch, options]: ArgumentsOf<"publishBatchEncoded">) {
+    return this.#publish<BatchReceipt>({
+      call: "publishBatchEncoded",
+      args: [batch, { ...options, trace: activeTrace() }],
+    });
+  }
+
+  override settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
+    return this.#ofDelivery("settleEncoded", args);
+  }
+
+  override extendEncoded(...args: ArgumentsOf<"extendEncoded">) {
+    return this.#ofDelivery("extendEncoded", args);
+  }
+
+  override async subscribeEncoded(
+    options: EncodedSubscribeOptions,
+    subscriber: EncodedSubscriber,
+  ): Promise<EncodedSubscription> {
+    const { isVisible } = this.scope;
+    this.#parts.checkCurrent();
+    // Its hint names another topic, which only the meta shard could choose by rights.
+    const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
+    return RoutedSubscription.open(this.streamParts, wanted);
+  }
+
+  override topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
+    if (this.#parts.links.own === META) return super.topicOfDelivery(deliveryId);
+    const topic = this.#parts.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
+    if (topic === undefined) return undefined;
+    const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
+    return { topic: topic.name, namespace };
+  }
+
+  protected get streamParts(): StreamParts {
+    return { ...this.#parts, namespaceId: this.scope.namespaceId() };
+  }
+
+  protected async on<Name extends CallName>(
+    shard: number,
+    name: Name,
+    args: ArgumentsOf<Name>,
+  ): Promise<ResultOf<Name>> {
+    const { links, calls } = this.#parts;
+    if (shard === links.own) return Reflect.apply(EventsService.prototype[name], this, args);
+    return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
+  }
+
+  #publish<Kind extends Receipt>(parcel: Parcel): Promise<Kind> {
+    this.#parts.checkCurrent();
+    const send = (shard: number, { call, args }: Parcel) => this.on(shard, call, args);
+    const sender = { namespaceId: this.scope.namespaceId(), send };
+    return this.#parts.router.publish(parcel, sender) as Promise<Kind>;
+  }
+
+  async #ofDelivery<Name extends "settleEncoded" | "extendEncoded">(
+    name: Name,
+    args: ArgumentsOf<Name>,
+  ): Promise<number> {
+    const { routes, places, links, checkCurrent } = this.#parts;
+    checkCurrent();
+    const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
+    if (links.own !== META && places.byId(topicId) === undefined) return this.#unknown(topicId);
+    return routes.at(
+      () => places.byId(topicId),
+      (topic) => this.on(shardOf(topic, partition), name, args) as Promise<number>,
+    );
+  }
+
+  /** It is not passed on: the user's rights for its topic could not be checked. */
+  async #unknown(topicId: number): Promise<never> {
+    const { places, links } = this.#parts;
+    await links.whenUp(META);
+    await places.catchUp();
+    const topic = places.byId(topicId);
+    if (topic !== undefined) throw movedAway(topic.name);
+    throw notFound();
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * On the meta shard: makes a group the same on all shards of a divided topic, so that its rows and
+ * the ids of its deliveries stay valid when partitions move. Those shards make none themselves.
+ */
+import { checkWellFormed } from "../../base/well-formed.ts";
+import type { Service } from "../../cluster/links.ts";
+import { checkGroupName, checkReached } from "../../models/events/groups/groups.ts";
+import { newName } from "../../models/events/groups/new-name.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
+import { subscribeRequest } from "../../engine/events/events-service.ts";
+import type { GroupIdentity, PartCalls } from "./part-calls.ts";
+import type { TopicCalls } from "./topic-calls.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { shardsOf } from "./topic-place.ts";
+
+export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random"> {
+  readonly calls: TopicCalls;
+  readonly topicParts: Service<PartCalls>;
+}
+
+/** All calls are to be made while the topic stays where it is. */
+export class DividedGroups {
+  readonly #parts: GroupParts;
+  /** Names of the groups that all shards are known to have. */
+  readonly #agreed = new WeakMap<Topic, Set<string>>();
+  /** The newest change, by topic. It does not reject. */
+  readonly #last = new WeakMap<Topic, Promise<unknown>>();
+
+  constructor(parts: GroupParts) {
+    this.#parts = parts;
+  }
+
+  /** Creates the group where it is missing. `ifNew` may refuse one that no shard has. */
+  async ensure(topic: Topic, name: string, ifNew?: () => Promise<void>): Promise<void> {
+    checkWellFormed("Group", name);
+    checkGroupName(name);
+    if (this.#agreed.get(topic)?.has(name) === true) return;
+    await this.#inTurn(topic, async () => {
+      const found = await this.#find(topic, name);
+      if (found.length === 0) await ifNew?.();
+      const id = found[0]?.id ?? (await this.#newId());
+      const group = { id, moves: Math.max(0, ...found.map(({ moves }) => moves)) };
+      const put = shardsOf(topic).map((shard) => {
+        return this.#parts.topicParts.call(shard, "putGroup", topic.id, name, group);
+      });
+      await Promise.allSettled(put);
+      await Promise.all(put);
+      this.#agreed.set(topic, (this.#agreed.get(topic) ?? new Set()).add(name));
+    });
+  }
+
+  /** After a seek, which each shard counts for its own partitions. */
+  moved(topic: Topic, name: string): Promise<void> {
+    this.#agreed.get(topic)?.delete(name);
+    return this.ensure(topic, name);
+  }
+
+  remove<T>(topic: Topic, name: string, removeAll: () => Promise<T>): Promise<T> {
+    return this.#inTurn(topic, () => {
+      this.#agreed.get(topic)?.delete(name);
+      return removeAll();
+    });
+  }
+
+  /** What the subscriptions on all shards need beside their options. Throws as they would. */
+  async prepare(
+    topic: Topic,
+    options: EncodedSubscribeOptions,
+  ): Promise<Pick<EncodedSubscribeOptions, "privateGroup">> {
+    const { group, from, partition, replay } = subscribeRequest({ ...options, topic: topic.ref });
+    const check = async (): Promise<void> => {
+      const isOffset = typeof from === "object" && "offset" in from;
+      if (isOffset && partition === undefined) await this.checkReached(topic, from.offset);
+    };
+    if (replay || (group === undefined && options.resumeId === undefined)) await check();
+    if (group !== undefined) return this.ensure(topic, group, check).then(() => ({}));
+    const name = newName(this.#parts.random, "ephemeral");
+    return { privateGroup: { name, id: await this.#newId() } };
+  }
+
+  /** Throws OUT_OF_RANGE unless a partition has got so far. */
+  async checkReached(topic: Topic, offset: number): Promise<void> {
+    const { name, namespaceId } = topic;
+    const asked = shardsOf(topic).map((shard) => {
+      return this.#parts.calls.call({ shard, namespaceId }, "listPartitions", [name]);
+    });
+    const ends = (await Promise.all(asked)).flat().map(({ partition, highWatermark }) => {
+      return { topic, number: partition, nextOffset: highWatermark };
+    });
+    checkReached({ offset }, ends);
+  }
+
+  async #find(topic: Topic, name: string): Promise<GroupIdentity[]> {
+    const { topicParts } = this.#parts;
+    const asked = shardsOf(topic).map((shard) => topicParts.call(shard, "groups", topic.id));
+    return (await Promise.all(asked)).flatMap((groups) => groups.get(name) ?? []);
+  }
+
+  #newId(): Promise<number> {
+    const { shard, model } = this.#parts;
+    return shard.execute((tx) => {
+      tx.useReserve();
+      return model.catalog.nextGroupId(tx);
+    });
+  }
+
+  #inTurn<T>(topic: Topic, change: () => Promise<T>): Promise<T> {
+    const done = (this.#last.get(topic) ?? Promise.resolve()).then(change);
+    this.#last.set(
+      topic,
+      done.catch(() => {}),
+    );
+    return done;
+  }
+}

@@ -1,0 +1,256 @@
+/** The calls of the events interface about a topic that is divided among shards. */
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { isUnfinished } from "../../models/events/changes/event-state.ts";
+import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
+import { hashId1 } from "../../models/events/messages/event-list.ts";
+import { answerBytes } from "../../models/events/topics/page-size.ts";
+import { deadLetterKey } from "../../models/events/topics/rows.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { refuseToJoin } from "../../engine/events/bound-groups.ts";
+import { letterBytes } from "../../engine/events/dead-letter-admin.ts";
+import { encodeToken } from "../../engine/events/event-queries.ts";
+import type {
+  ChangedEvents,
+  EventSelector,
+  GroupInfo,
+  Page,
+  StoredEvent,
+} from "../../engine/events/events-api.ts";
+import type { DividedGroups } from "./divided-groups.ts";
+import { addedUp, joinGroups, joinTopics, joinedBy } from "./join-parts.ts";
+import { mergePages } from "./merge-pages.ts";
+import { packIds } from "./part-calls.ts";
+import type { PartCalls } from "./part-calls.ts";
+import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
+import { shardOf, shardsOf } from "./topic-place.ts";
+
+const changes = [
+  "changed",
+  "pending",
+  "ready",
+  "retrying",
+  "running",
+  "finished",
+  "unknown",
+] as const;
+
+export interface DividedParts {
+  readonly groups: DividedGroups;
+  readonly topicParts: Service<PartCalls>;
+  on<Name extends CallName>(
+    shard: number,
+    name: Name,
+    args: ArgumentsOf<Name>,
+  ): Promise<ResultOf<Name>>;
+}
+
+/** For one call, during which the topic stays where it is. */
+export class DividedTopic {
+  readonly #topic: Topic;
+  readonly #parts: DividedParts;
+
+  constructor(topic: Topic, parts: DividedParts) {
+    [this.#topic, this.#parts] = [topic, parts];
+  }
+
+  cancelEvents(...[selector]: ArgumentsOf<"cancelEvents">) {
+    return this.#change(selector, (shard, own) => this.#parts.on(shard, "cancelEvents", [own]));
+  }
+
+  rescheduleEvents(...[selector, at]: ArgumentsOf<"rescheduleEvents">) {
+    const { on } = this.#parts;
+    return this.#change(selector, (shard, own) => on(shard, "rescheduleEvents", [own, at]));
+  }
+
+  async eventState(...args: ArgumentsOf<"eventState">) {
+    return this.#parts.on(await this.#shardOfEvent(args), "eventState", args);
+  }
+
+  async get(...args: ArgumentsOf<"get">) {
+    return this.#parts.on(await this.#shardOfEvent(args), "get", args);
+  }
+
+  async listPending(...args: ArgumentsOf<"listPending">) {
+    const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
+      return encodeToken({ due, partition, offset });
+    };
+    const pages = await this.#all("listPending", args);
+    return merged(pages, { limit: args[0].limit, bytesOf: answerBytes, tokenOf });
+  }
+
+  async listDeadLetters(...args: ArgumentsOf<"listDeadLetters">) {
+    const { id } = this.#topic;
+    const pages = await this.#all("listDeadLetters", args);
+    const groups = await this.#parts.topicParts.call(shardOf(this.#topic), "groups", id);
+    return merged(pages, {
+      limit: args[0].limit,
+      bytesOf: letterBytes,
+      tokenOf: (letter) => {
+        const key = deadLetterKey(id, groups.get(letter.group)?.id ?? 0, letter);
+        return keyToBytes(key).toString("base64url");
+      },
+    });
+  }
+
+  async redriveDeadLetters(...args: ArgumentsOf<"redriveDeadLetters">) {
+    return (await this.#all("redriveDeadLetters", args)).reduce((sum, count) => sum + count);
+  }
+
+  async purgeDeadLetters(...args: ArgumentsOf<"purgeDeadLetters">) {
+    return (await this.#all("purgeDeadLetters", args)).reduce((sum, count) => sum + count);
+  }
+
+  async configureTopic(...args: ArgumentsOf<"configureTopic">) {
+    return (await this.#all("configureTopic", args)).reduce(joinTopics);
+  }
+
+  async pauseTopic(...args: ArgumentsOf<"pauseTopic">) {
+    return (await this.#all("pauseTopic", args)).reduce(joinTopics);
+  }
+
+  async createGroup(...args: ArgumentsOf<"createGroup">) {
+    refuseToJoin(args[0], this.#topic.ref);
+    await this.#parts.groups.ensure(this.#topic, args[0]);
+    return (await this.#all("createGroup", args)).reduce(joinGroups);
+  }
+
+  async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
+    const removeAll = () => this.#all("deleteGroup", args);
+    return (await this.#parts.groups.remove(this.#topic, args[0], removeAll)).includes(true);
+  }
+
+  async pauseGroup(...args: ArgumentsOf<"pauseGroup">) {
+    await this.#ensureMeant(args[0]);
+    return (await this.#all("pauseGroup", args)).reduce(joinGroups);
+  }
+
+  /** Without limits: with some, the topic is on one shard by now. */
+  async limitGroup(...args: ArgumentsOf<"limitGroup">) {
+    await this.#ensureMeant(args[0]);
+    return (await this.#all("limitGroup", args)).reduce(joinGroups);
+  }
+
+  async seekGroup(...args: ArgumentsOf<"seekGroup">): Promise<GroupInfo> {
+    const [[name, , { partition, position }], { groups, topicParts }] = [args, this.#parts];
+    const offset: unknown = Reflect.get(Object(position), "offset");
+    if (partition === undefined && Number.isSafeInteger(offset)) {
+      const known = await topicParts.call(shardOf(this.#topic), "groups", this.#topic.id);
+      if (known.has(name)) await groups.checkReached(this.#topic, offset as number);
+    }
+    const sought = await this.#all("seekGroup", args, partition);
+    await groups.moved(this.#topic, name);
+    const all = await this.listGroups(this.#topic.name);
+    return all.find(({ group }) => group === name) ?? sought.reduce(joinGroups);
+  }
+
+  async listGroups(...args: ArgumentsOf<"listGroups">) {
+    return joinedBy((await this.#all("listGroups", args)).flat(), ({ group }) => group, joinGroups);
+  }
+
+  async listPartitions(...args: ArgumentsOf<"listPartitions">) {
+    const all = (await this.#all("listPartitions", args)).flat();
+    return all.sort((a, b) => a.partition - b.partition);
+  }
+
+  async runRetention(...args: ArgumentsOf<"runRetention">) {
+    const results = await this.#all("runRetention", args, args[0]?.partition);
+    const none = { eventsRemoved: 0, bytesFreed: 0, eventsHeldBack: 0 };
+    return addedUp(none, results, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
+  }
+
+  /** It fails only when all have ended. */
+  async #all<Name extends CallName>(name: Name, args: ArgumentsOf<Name>, partition?: number) {
+    const asked = shardsOf(this.#topic, partition).map((each) => this.#parts.on(each, name, args));
+    await Promise.allSettled(asked);
+    return Promise.all(asked);
+  }
+
+  #ensureMeant(name: string): Promise<void> {
+    const [topic, { groups, topicParts }] = [this.#topic, this.#parts];
+    return groups.ensure(topic, name, () => {
+      return topicParts.call(shardOf(topic), "refuseMistyped", topic.id, name);
+    });
+  }
+
+  async #change(
+    selector: EventSelector,
+    change: (shard: number, own: EventSelector) => Promise<ChangedEvents>,
+  ): Promise<ChangedEvents> {
+    const { ids } = selector;
+    const isByIds = Array.isArray(ids) && ids.length > 0 && ids.every(isText);
+    const distinct = isByIds && ids.length <= SELECTED_IDS_MAX ? [...new Set(ids)] : undefined;
+    const places = distinct && (await this.#locate(distinct));
+    const asked = [...(places?.keys() ?? shardsOf(this.#topic))].map((shard) => {
+      const own = places?.get(shard);
+      return change(shard, own === undefined ? selector : { ...selector, ids: own });
+    });
+    await Promise.allSettled(asked);
+    const sums = (await Promise.all(asked)).reduce((sum, each) => addedUp(sum, [each], changes));
+    // An id that was looked for on several shards is unknown to all of them but one.
+    const repeats = [...(places?.values() ?? [])].flat().length - (distinct?.length ?? 0);
+    return { ...sums, unknown: Math.max(0, sums.unknown - repeats) };
+  }
+
+  /** Of several events with the id, the newest that is not done counts. */
+  async #shardOfEvent(args: ArgumentsOf<"get">): Promise<number> {
+    const { on } = this.#parts;
+    const shards = isText(args[1]) ? [...(await this.#locate([args[1]])).keys()] : [];
+    if (shards.length <= 1) return shards[0] ?? shardOf(this.#topic);
+    const found = shards.map(async (shard) => {
+      const event = await on(shard, "get", args);
+      const state = event && (await on(shard, "eventState", args));
+      const isOpen = state !== undefined && isUnfinished(state);
+      return { shard, isOpen: Number(isOpen), createdAt: event?.createdAt ?? -1 };
+    });
+    const ranked = (await Promise.all(found)).sort((a, b) => {
+      return b.isOpen - a.isOpen || b.createdAt - a.createdAt;
+    });
+    return ranked[0]?.shard ?? shardOf(this.#topic);
+  }
+
+  /** Which ids each shard is to look for: one that it does not remember costs it a scan. */
+  async #locate(ids: readonly string[]): Promise<Map<number, string[]>> {
+    const topic = this.#topic;
+    const bytes = ids.map((id) => Buffer.from(id));
+    const shards = bytes.map((id) => {
+      const partition = hashId1(id, 0, id.length) % topic.settings.partitions;
+      return topic.isKeyless ? [shardOf(topic, partition)] : [];
+    });
+    const asked = (topic.isKeyless ? [] : shardsOf(topic)).map(async (shard) => {
+      const known = await this.#parts.topicParts.call(shard, "known", topic.id, packIds(bytes));
+      for (const at of known ?? []) shards[at]?.push(shard);
+    });
+    await Promise.all(asked);
+    const places = new Map<number, string[]>();
+    for (const [at, id] of ids.entries()) {
+      for (const shard of shards[at]?.length ? shards[at] : shardsOf(topic)) {
+        const own = places.get(shard) ?? [];
+        places.set(shard, own);
+        own.push(id);
+      }
+    }
+    return places;
+  }
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === "string";
+}
+
+/** Of listings whose tokens are in their order, as bytes. */
+function merged<Item>(
+  pages: readonly Page<Item>[],
+  how: Parameters<typeof mergePages<Item, never>>[1] & { tokenOf(item: Item): string },
+): Page<Item> {
+  const placeOf = (token: string) => ({
+    token,
+    rank: keyFromBytes(Buffer.from(token, "base64url")),
+  });
+  const ranked = pages.map(({ items, next }) => {
+    const places = items.map((item) => placeOf(how.tokenOf(item)));
+    return { items, places, end: next === undefined ? undefined : placeOf(next) };
+  });
+  const { items, end } = mergePages(ranked, how);
+  return end === undefined ? { items } : { items, next: end.token };
+}

@@ -1,0 +1,257 @@
+/**
+ * What lasts longer than a call, on the shard that has its topic: subscriptions, takes, replays and
+ * watches. Each has a number from the process that asks, and ends with the link to that. The meta
+ * shard asks for all; it also has the subscriptions of the clients of other processes.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import type { MovedMember } from "../../models/events/groups/group.ts";
+import type { Notice } from "../../models/events/history/topic-watchers.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type {
+  EncodedDelivery,
+  EncodedEvent,
+  EncodedSubscribeOptions,
+  EncodedSubscriber,
+  EncodedSubscription,
+} from "../../engine/events/encoded-events.ts";
+import type { TakeOptions } from "../../engine/events/event-take.ts";
+import type { ReplayOptions } from "../../engine/events/events-api.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+/** Of a subscription: bytes of events on their way to its subscriber. */
+const WINDOW_BYTES = 1024 * 1024;
+const REPLAY_PAGE = { events: 1_000, bytes: 512 * 1024 } as const;
+
+export interface StreamPlace {
+  readonly id: number;
+  readonly namespaceId: number;
+}
+
+/** What a subscriber says to its subscription. */
+export type Order =
+  | readonly ["allow" | "occupied" | "read", count: number]
+  | readonly ["close", error: string | undefined, heldIds?: readonly string[] | undefined]
+  | readonly ["brokeOn", deliveryId: string, error: string]
+  | readonly ["giveBack", deliveryIds: readonly string[]]
+  | readonly ["release"];
+
+/** What the process that has asked hears of a stream. */
+export type News =
+  | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
+  | readonly ["revoked", deliveryId: string, reason: string]
+  /** These two only if the subscription is shared: what it begins with, and has no more. */
+  | readonly ["holds", deliveryIds: readonly string[]]
+  | readonly ["dropped", deliveryId: string]
+  | readonly ["moved", member: MovedMember]
+  | readonly ["notice", notice: Notice]
+  | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
+
+export interface StreamCalls {
+  subscribe(
+    place: StreamPlace & Pick<EncodedSubscriber, "origin"> & { readonly isShared: boolean },
+    options: EncodedSubscribeOptions,
+  ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
+  order(id: number, order: Order): void;
+  /** Undefined: the topic was closed before anything came. */
+  take(place: StreamPlace, options: TakeOptions): readonly EncodedDelivery[] | undefined;
+  /** The next events; none at the end. The first call has the options. */
+  replay(place: StreamPlace, options?: ReplayOptions): readonly EncodedEvent[];
+  watch(id: number, topicId: number): void;
+  end(id: number): void;
+  news(id: number, news: News): void;
+}
+
+interface Hosted {
+  end(): void;
+  order?(order: Order): Promise<void> | void;
+  page?(): Promise<readonly EncodedEvent[]>;
+}
+
+export class HostedStreams {
+  readonly service: Service<StreamCalls>;
+  /** On the meta shard: the events of all shards, for other processes. */
+  routed: EventsService | undefined;
+  /** Who listens to each stream, and where that is. */
+  readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
+  readonly #hosted = new Map<number, Hosted>();
+  readonly #parts: TopicParts;
+  #lastId = 0;
+
+  constructor(parts: TopicParts) {
+    const { links } = parts;
+    this.#parts = parts;
+    this.service = links.offer<StreamCalls>("topic streams", {
+      subscribe: (from, place, options) => this.#subscribe(from, place, options),
+      order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
+      take: (_from, place, options) => this.#take(place, options),
+      replay: (_from, place, options) => this.#replay(place, options),
+      watch: (_from, id, topicId) => this.#watch(id, topicId),
+      end: (_from, id) => this.#end(id),
+      news: (_from, id, news) => this.#listeners.get(id)?.hear(news),
+    });
+    links.onDown((shard) => {
+      for (const id of this.#hosted.keys()) if (askerOf(id) === shard) this.#end(id);
+      for (const listener of Array.from(this.#listeners.values())) {
+        if (listener.shard === shard) listener.hear();
+      }
+    });
+  }
+
+  newId(): number {
+    return ++this.#lastId * SHARDS_MAX + this.#parts.links.own;
+  }
+
+  /** `hear` is called without news when the link has ended. The result ends it. */
+  listen(id: number, shard: number, hear: (news?: News) => void): () => void {
+    this.#listeners.set(id, { shard, hear });
+    return () => void this.#listeners.delete(id);
+  }
+
+  #end(id: number): void {
+    this.#hosted.get(id)?.end();
+    this.#hosted.delete(id);
+  }
+
+  #tell(id: number, ...news: News): void {
+    this.service.tell(askerOf(id), "news", id, news);
+  }
+
+  #eventsOf({ namespaceId }: StreamPlace, topic: string): EventsService {
+    this.#parts.model.catalog.findOpen(topicRef(namespaceId, topic));
+    return this.#parts.events.inNamespace(() => namespaceId);
+  }
+
+  async #subscribe(from: number, ...[place, options]: Parameters<StreamCalls["subscribe"]>) {
+    const { id, origin, isShared, namespaceId } = place;
+    let subscription: EncodedSubscription | undefined;
+    let [unreadBytes, isGivingBack] = [0, false];
+    const over = (...news: News): void => {
+      if (this.#hosted.delete(id)) this.#tell(id, ...news);
+    };
+    const hosted: Hosted = {
+      end: () => void subscription?.release().catch(() => {}),
+      order: (order) => {
+        if (order[0] === "read") unreadBytes -= order[1];
+        isGivingBack = order[0] === "giveBack";
+        const done = subscription && obey(subscription, order);
+        isGivingBack = false;
+        if (done !== undefined) this.#hosted.delete(id);
+        return done;
+      },
+    };
+    this.#hosted.set(id, hosted);
+    const subscriber: EncodedSubscriber = {
+      origin,
+      deliver: (delivery) => {
+        this.#tell(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
+        return (unreadBytes += bytesOf(delivery)) < WINDOW_BYTES;
+      },
+      revoked: ({ deliveryId }, why) => isGivingBack || this.#tell(id, "revoked", deliveryId, why),
+      dropped: (delivery) => isShared && this.#tell(id, "dropped", delivery.deliveryId),
+      moved: (member) => over("moved", member),
+      ended: (reason, how) => over("ended", reason, how),
+    };
+    try {
+      const routed = from === META ? undefined : this.routed?.inNamespace(() => namespaceId);
+      const events = routed ?? this.#eventsOf(place, options.topic);
+      subscription = await events.subscribeEncoded(options, subscriber);
+    } finally {
+      if (this.#hosted.get(id) !== hosted) hosted.end();
+      else if (subscription === undefined) this.#hosted.delete(id);
+    }
+    const { subscriptionId, warning, heldIds = [] } = subscription;
+    if (isShared) this.#tell(id, "holds", heldIds);
+    return { subscriptionId, warning, resumeId: subscription.resumeId() };
+  }
+
+  async #take(place: StreamPlace, options: TakeOptions) {
+    const { catalog } = this.#parts.model;
+    const ref = topicRef(place.namespaceId, options.topic);
+    const take = this.#eventsOf(place, options.topic).takeEncoded(options);
+    const isClosed = (): boolean => catalog.find(ref)?.away !== undefined;
+    const hosted = { end: () => take.cancel() };
+    this.#hosted.set(place.id, hosted);
+    try {
+      const taken = await take.taken;
+      return taken.length === 0 && isClosed() ? undefined : taken.map(plain);
+    } catch (error) {
+      if (isClosed()) return undefined;
+      throw error;
+    } finally {
+      if (this.#hosted.get(place.id) === hosted) this.#hosted.delete(place.id);
+    }
+  }
+
+  #replay(place: StreamPlace, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
+    if (options !== undefined) {
+      const events = this.#eventsOf(place, options.topic).replayEncoded(options);
+      const iterator = events[Symbol.asyncIterator]();
+      // At a speed each event has its time.
+      const countMax = (options.speed ?? 0) > 0 ? 1 : REPLAY_PAGE.events;
+      const end = (): void => void iterator.return?.().catch(() => {});
+      this.#hosted.set(place.id, { end, page: () => replayPage(iterator, countMax) });
+    }
+    const page = this.#hosted.get(place.id)?.page?.();
+    if (page !== undefined) return page;
+    throw new CronosError("UNAVAILABLE", "Replay ended: the process of its shard has ended");
+  }
+
+  #watch(id: number, topicId: number): void {
+    const { catalog, history } = this.#parts.model;
+    const topic = catalog.byId(topicId);
+    const ended = (): void => this.#tell(id, "ended", "");
+    if (topic === undefined || topic.away !== undefined) return ended();
+    const notice = (each: Notice): void => this.#tell(id, "notice", each);
+    this.#hosted.set(id, { end: history.watchers.add(topic, { notice, ended }) });
+  }
+}
+
+/** Each process has numbers of its own. */
+function askerOf(id: number): number {
+  return id % SHARDS_MAX;
+}
+
+/** Returns what to wait for if the order ends the subscription. */
+function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
+  switch (order[0]) {
+    case "close":
+      return subscription.close(order[1], order[2]);
+    case "brokeOn":
+      return subscription.brokeOn(order[1], order[2]);
+    case "giveBack":
+      return void subscription.giveBack?.(order[1]);
+    case "release":
+      return subscription.release();
+    case "read":
+      return void subscription.resume();
+    default:
+      return void subscription[order[0]](order[1]);
+  }
+}
+
+async function replayPage(events: AsyncIterator<EncodedEvent>, countMax: number) {
+  const page: EncodedEvent[] = [];
+  for (let bytes = 0; page.length < countMax && bytes < REPLAY_PAGE.bytes;) {
+    const step = await events.next();
+    if (step.done === true) break;
+    page.push(plainEvent(step.value));
+    bytes += step.value.bytes.length;
+  }
+  return page;
+}
+
+export function bytesOf({ events }: EncodedDelivery): number {
+  return events.reduce((sum, { bytes }) => sum + bytes.length, 0);
+}
+
+function plain(delivery: EncodedDelivery): EncodedDelivery {
+  const { deliveryId, attempt, ackTimeoutMs, isLastAttempt, events } = delivery;
+  return { deliveryId, attempt, ackTimeoutMs, isLastAttempt, events: events.map(plainEvent) };
+}
+
+function plainEvent({ bytes, partition, offset, createdAt }: EncodedEvent): EncodedEvent {
+  return { bytes, partition, offset, createdAt };
+}

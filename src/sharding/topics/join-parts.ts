@@ -1,0 +1,111 @@
+/** What the shards say of their parts of divided topics, put together. */
+import { earliest } from "../../models/events/monitor/backlog.ts";
+import type { Backlog } from "../../models/events/monitor/backlog.ts";
+import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
+import type { GroupInfo, TopicInfo } from "../../engine/events/events-api.ts";
+import type { DeadError } from "../../engine/events/monitor/search-dead-letters.ts";
+import { MEMBERS_MAX } from "../../engine/events/monitor/standings.ts";
+import type {
+  GroupStanding,
+  MemberStanding,
+  TopicStanding,
+} from "../../engine/events/monitor/standings.ts";
+
+/** One item for each key, in the order in which they first come. */
+export function joinedBy<Item>(
+  items: readonly Item[],
+  keyOf: (item: Item) => unknown,
+  join: (one: Item, other: Item) => Item,
+): Item[] {
+  const joined = new Map<string, Item>();
+  for (const item of items) {
+    const key = JSON.stringify(keyOf(item));
+    const before = joined.get(key);
+    joined.set(key, before === undefined ? item : join(before, item));
+  }
+  return [...joined.values()];
+}
+
+export function addedUp<Name extends string, Figures extends Record<Name, number>>(
+  own: Figures,
+  others: readonly Record<Name, number>[],
+  names: readonly Name[],
+): Figures {
+  const sumOf = (name: Name): number =>
+    others.reduce<number>((sum, each) => sum + each[name], own[name]);
+  return { ...own, ...Object.fromEntries(names.map((name) => [name, sumOf(name)])) };
+}
+
+export function joinTopics(one: TopicInfo, other: TopicInfo): TopicInfo {
+  return addedUp(one, [other], ["pending"]);
+}
+
+export function joinGroups(one: GroupInfo, other: GroupInfo): GroupInfo {
+  const both = (name: "committedOffsets" | "lag") => {
+    return new Map([...one[name], ...other[name]].sort(([a], [b]) => a - b));
+  };
+  const memberOffsets = new Map(one.memberOffsets);
+  for (const [id, offset] of other.memberOffsets) {
+    memberOffsets.set(id, Math.max(offset, memberOffsets.get(id) ?? 0));
+  }
+  return {
+    ...one,
+    partitions: [...one.partitions, ...other.partitions].sort((a, b) => a - b),
+    committedOffsets: both("committedOffsets"),
+    memberOffsets,
+    lastRebalanceAt: Math.max(one.lastRebalanceAt, other.lastRebalanceAt),
+    lag: both("lag"),
+  };
+}
+
+export function joinTopicStandings(one: TopicStanding, other: TopicStanding): TopicStanding {
+  return {
+    ...addedUp(joinBacklogs(one, other), [other], ["published", "fired"]),
+    nextDueAt: earliest([one.nextDueAt, other.nextDueAt]),
+    groups: Math.max(one.groups, other.groups),
+  };
+}
+
+export function joinGroupStandings(one: GroupStanding, other: GroupStanding): GroupStanding {
+  const members = joinedBy([...one.members, ...other.members], ({ id }) => id, joinMembers);
+  return {
+    ...joinBacklogs(one, other),
+    oldestDueAts: { ...one.oldestDueAts, ...other.oldestDueAts },
+    totals: addedUp(one.totals, [other.totals], ["acknowledged", "failed", "died"]),
+    lastAckAt: latest(one.lastAckAt, other.lastAckAt),
+    nextStartAt: latest(one.nextStartAt, other.nextStartAt),
+    memberCount: Math.max(members.length, one.memberCount, other.memberCount),
+    members: members.slice(0, MEMBERS_MAX),
+  };
+}
+
+export function joinTimelines<Line extends TopicTimeline>(one: Line, other: Line): Line {
+  const sums = (["due", "waiting", "done", "dead"] as const).map((name) => {
+    return [name, one[name].map((count, bin) => count + (other[name][bin] ?? 0))];
+  });
+  return { ...one, ...Object.fromEntries(sums), exact: one.exact && other.exact };
+}
+
+export function joinDeadErrors(one: DeadError, other: DeadError): DeadError {
+  const newer = other.lastAt > one.lastAt ? other : one;
+  return {
+    ...newer,
+    count: one.count + other.count,
+    firstAt: Math.min(one.firstAt, other.firstAt),
+  };
+}
+
+function joinBacklogs<Standing extends Backlog>(one: Standing, other: Standing): Standing {
+  const sums = addedUp(one, [other], ["waiting", "retrying", "out", "dead"]);
+  return { ...sums, oldestDueAt: earliest([one.oldestDueAt, other.oldestDueAt]) };
+}
+
+function joinMembers(one: MemberStanding, other: MemberStanding): MemberStanding {
+  const credits = Math.min(one.credits, other.credits);
+  const lastAckAt = latest(one.lastAckAt, other.lastAckAt);
+  return { ...addedUp(one, [other], ["out"]), credits, lastAckAt };
+}
+
+function latest(one: number | undefined, other: number | undefined): number | undefined {
+  return one === undefined ? other : Math.max(one, other ?? one);
+}

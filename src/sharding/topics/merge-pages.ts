@@ -1,0 +1,41 @@
+/** One page of a listing from those of several shards, which all began at the same place. */
+import { PageRoom } from "../../models/events/topics/page-size.ts";
+import { pageLimit } from "../../engine/page.ts";
+
+/** Ranks are in the order of the listing, as texts. */
+export interface Ranked {
+  readonly rank: string;
+}
+
+export interface RankedPage<Item, Place extends Ranked> {
+  readonly items: readonly Item[];
+  /** Behind each item. */
+  readonly places: readonly Place[];
+  /** Undefined: nothing follows. */
+  readonly end: Place | undefined;
+}
+
+/** It ends where the first of them does, or when it is full. */
+export function mergePages<Item, Place extends Ranked>(
+  pages: readonly RankedPage<Item, Place>[],
+  size: { readonly limit: number | undefined; readonly bytesOf: (item: Item) => number },
+): RankedPage<Item, Place> & { readonly isFull: boolean } {
+  const [end] = pages.flatMap((page) => page.end ?? []).sort(byRank);
+  const found = pages
+    .flatMap(({ items, places }) => items.map((item, at) => ({ item, place: places[at] as Place })))
+    .filter(({ place }) => end === undefined || place.rank <= end.rank)
+    .sort((a, b) => byRank(a.place, b.place));
+  const [room, limit] = [new PageRoom(), pageLimit(size.limit)];
+  const count = found.findIndex(({ item }, at) => at >= limit || !room.take(size.bytesOf(item)));
+  const taken = count < 0 ? found : found.slice(0, count);
+  return {
+    items: taken.map(({ item }) => item),
+    places: taken.map(({ place }) => place),
+    end: count < 0 ? end : taken.at(-1)?.place,
+    isFull: count >= 0,
+  };
+}
+
+function byRank(a: Ranked, b: Ranked): number {
+  return a.rank < b.rank ? -1 : Number(a.rank > b.rank);
+}

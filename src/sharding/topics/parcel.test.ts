@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bytesField } from "../../base/protobuf.ts";
+import { eventsOf, joinShares, sharesOf, topicsOf } from "./parcel.ts";
+import type { Parcel } from "./parcel.ts";
+
+const topics = ["a", "a", "b", undefined, "a", "ab"];
+const events = topics.map((topic, at) => {
+  if (topic === undefined) return Buffer.from([0xff]);
+  return Buffer.concat([bytesField(4, topic), bytesField(3, "x".repeat(70 * at))]);
+});
+const batchOf = (own: readonly Buffer[]): Parcel => {
+  const bytes = Buffer.concat([Buffer.from([0x10, 1]), ...own.map((each) => bytesField(1, each))]);
+  return { call: "publishBatchEncoded", args: [bytes, undefined] };
+};
+
+test("the topics of a parcel are found in events and in their bytes", () => {
+  assert.deepEqual(topicsOf(batchOf(events)), ["a", "b", "", "ab"]);
+  const objects = ["a", "b", "a"].map((topic) => ({ topic, id: "1", payload: "x" }));
+  assert.deepEqual(topicsOf({ call: "publishBatch", args: [objects] }), ["a", "b"]);
+  assert.deepEqual(topicsOf({ call: "publishEncoded", args: [bytesField(4, "ä")] }), ["ä"]);
+  assert.throws(() => topicsOf({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }));
+});
+
+test("shares have their events in order, and the options of the whole", () => {
+  const parcel = batchOf(events);
+  const shares = sharesOf(parcel, eventsOf(parcel, 0), [1, 1, 2, 0, 1, 2]);
+  assert.deepEqual(
+    shares.map(({ target, positions }) => [target, ...positions].join(" ")),
+    ["1 0 1 4", "2 2 5", "0 3"],
+  );
+  for (const { positions, parcel: own } of shares) {
+    assert.deepEqual(own, batchOf(events.filter((_, at) => positions.includes(at))));
+  }
+});
+
+test("errors get their positions in the whole batch, and a failure fails it", async () => {
+  const receipt = (index: number) => {
+    const errors = [{ index, code: "INVALID_ARGUMENT", message: "" } as const];
+    return Promise.resolve({ published: 1, duplicates: 0, errors, firstOffset: 3, lastOffset: 3 });
+  };
+  const shares = [{ positions: [0, 3] }, { positions: [1, 2] }];
+  const joined = await joinShares(shares, [receipt(1), receipt(0)]);
+  assert.ok("errors" in joined);
+  assert.deepEqual([joined.published, ...joined.errors.map(({ index }) => index)], [2, 1, 3]);
+  await assert.rejects(joinShares(shares, [Promise.reject(new Error("no")), receipt(0)]), /no/);
+});

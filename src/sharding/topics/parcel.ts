@@ -1,0 +1,146 @@
+/** A publish as plain data, whatever its form, and how it is divided among shards. */
+import { EventList } from "../../models/events/messages/event-list.ts";
+import { FieldReader } from "../../models/events/messages/field-reader.ts";
+import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { asBuffer } from "../../models/keys/header.ts";
+import { joinReceipts } from "../../engine/events/batch-parts.ts";
+import type {
+  BatchReceipt,
+  PublishOptions,
+  PublishReceipt,
+} from "../../engine/events/events-api.ts";
+import type { ArgumentsOf } from "./topic-calls.ts";
+
+const EVENTS = 1;
+const TOPIC = 4;
+const EVENT_TAG = 0x0a;
+const [allowDuplicateField, replaceField] = [
+  [0x10, 1],
+  [0x20, 1],
+] as const;
+
+type PublishName = "publish" | "publishEncoded" | "publishBatch" | "publishBatchEncoded";
+
+export type Parcel = {
+  [Name in PublishName]: { readonly call: Name; readonly args: ArgumentsOf<Name> };
+}[PublishName];
+
+export type Receipt = PublishReceipt | BatchReceipt;
+
+/** Events of a parcel that go to one place. */
+export interface Share<Target> {
+  readonly target: Target;
+  /** In the whole parcel. */
+  readonly positions: readonly number[];
+  readonly parcel: Parcel;
+}
+
+const list = new EventList();
+
+/** Each once; what is no name is among them. Throws INVALID_ARGUMENT. */
+export function topicsOf({ call, args }: Parcel): readonly unknown[] {
+  if (call === "publish") return [args[0]?.topic];
+  if (call === "publishBatch") {
+    return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
+  }
+  const [bytes, event] = [asBuffer(args[0]), new FieldReader()];
+  if (call === "publishEncoded") {
+    return [bytes.toString("utf8", ...topicIn(event.over(bytes, 0, bytes.length)))];
+  }
+  const [reader, names] = [new FieldReader().over(bytes, 0, bytes.length), new Set<string>()];
+  let [lastStart, lastEnd] = [0, -1];
+  while (reader.next()) {
+    if (reader.field !== EVENTS || reader.wireType !== 2) continue;
+    const [from, to] = topicIn(event.over(bytes, reader.start, reader.end));
+    let isSame = to - from === lastEnd - lastStart;
+    for (let k = 0; isSame && from + k < to; k++) isSame = bytes[from + k] === bytes[lastStart + k];
+    [lastStart, lastEnd] = [from, to];
+    if (!isSame) names.add(bytes.toString("utf8", from, to));
+  }
+  return [...names];
+}
+
+function topicIn(event: FieldReader): readonly [start: number, end: number] {
+  let [start, end] = [0, 0];
+  try {
+    while (event.next()) {
+      if (event.field === TOPIC && event.wireType === 2) [start, end] = [event.start, event.end];
+    }
+  } catch {
+    // Whichever shard gets it says what is wrong with it.
+  }
+  return [start, end];
+}
+
+/** Its events, until the next call. Throws as the publish would. */
+export function eventsOf({ call, args }: Parcel, now: number): EventList {
+  if (call === "publish") list.encodeAll([args[0]], now);
+  else if (call === "publishBatch") list.encodeAll(args[0], now);
+  else if (call === "publishBatchEncoded") list.scanBatch(args[0]);
+  else list.scanOne(args[1]?.delayMs === undefined ? args[0] : withScheduleTime(args[0], now));
+  if (call !== "publishBatchEncoded") {
+    const options: PublishOptions = args[1] ?? {};
+    list.allowDuplicate = options.allowDuplicate === true;
+    list.replace = options.replace === true;
+  }
+  return list;
+}
+
+/** `events` are those of the parcel, and `targets` has an entry for each. */
+export function sharesOf<Target>(
+  parcel: Parcel,
+  events: EventList,
+  targets: readonly Target[],
+): Share<Target>[] {
+  const all = new Map<Target, number[]>();
+  for (const [at, target] of targets.entries()) {
+    const positions = all.get(target);
+    if (positions === undefined) all.set(target, [at]);
+    else positions.push(at);
+  }
+  return Array.from(all, ([target, positions]) => {
+    return { target, positions, parcel: all.size === 1 ? parcel : cut(parcel, events, positions) };
+  });
+}
+
+function cut(parcel: Parcel, events: EventList, positions: readonly number[]): Parcel {
+  const { call, args } = parcel;
+  if (call === "publishBatchEncoded") return { call, args: [batchOf(events, positions), args[1]] };
+  if (call !== "publishBatch") return parcel;
+  const some = positions.map((at) => args[0][at] as (typeof args)[0][number]);
+  return { call, args: [some, args[1]] };
+}
+
+function batchOf(events: EventList, positions: readonly number[]): Buffer {
+  const { bytes, start, end, allowDuplicate, replace } = events;
+  const options = [
+    ...(allowDuplicate ? allowDuplicateField : []),
+    ...(replace ? replaceField : []),
+  ];
+  const sizeOf = (at: number): number => (end[at] as number) - (start[at] as number);
+  // A tag, and a length of up to five bytes.
+  const sizeMax = positions.reduce((sum, at) => sum + 6 + sizeOf(at), options.length);
+  const batch = Buffer.allocUnsafe(sizeMax);
+  batch.set(options);
+  let length = options.length;
+  for (const at of positions) {
+    batch[length++] = EVENT_TAG;
+    let rest = sizeOf(at);
+    for (; rest >= 0x80; rest >>>= 7) batch[length++] = rest | 0x80;
+    batch[length++] = rest;
+    length += bytes.copy(batch, length, start[at], end[at]);
+  }
+  return batch.subarray(0, length);
+}
+
+/** The outcome of the whole parcel, once all shares have ended. */
+export async function joinShares(
+  shares: readonly Pick<Share<unknown>, "positions">[],
+  sent: readonly Promise<Receipt>[],
+): Promise<Receipt> {
+  const [only, other] = sent;
+  if (only !== undefined && other === undefined) return only;
+  await Promise.allSettled(sent);
+  const receipts = (await Promise.all(sent)) as BatchReceipt[];
+  return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
+}

@@ -1,0 +1,69 @@
+/** What the meta shard asks of the shards that have parts of a divided topic. */
+import type { Service } from "../../cluster/links.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import { movedAway } from "../../models/events/topics/topic.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+/** Ids of events, as UTF-8 one after the other. */
+export interface PackedIds {
+  readonly bytes: Buffer;
+  readonly ends: Uint32Array;
+}
+
+/** What must be the same on all shards, because ids of deliveries have it. */
+export type GroupIdentity = Pick<Group, "id" | "moves">;
+
+export interface PartCalls {
+  /** The positions of the ids that would be duplicates. Undefined: the topic remembers none. */
+  known(topicId: number, ids: PackedIds): readonly number[] | undefined;
+  /** Those that are not private, by name. */
+  groups(topicId: number): ReadonlyMap<string, GroupIdentity>;
+  /** Creates it if need be, without positions. */
+  putGroup(topicId: number, name: string, group: GroupIdentity): void;
+  /** See GroupAdmin.refuseMistyped(). */
+  refuseMistyped(topicId: number, name: string): void;
+}
+
+export function offerParts({ links, model, shard, events }: TopicParts): Service<PartCalls> {
+  const open = (topicId: number): Topic => {
+    const topic = model.catalog.byId(topicId);
+    if (topic === undefined || topic.away !== undefined) throw movedAway(topic?.name ?? "");
+    return topic;
+  };
+  return links.offer<PartCalls>("topic parts", {
+    known: async (_from, topicId, { bytes, ends }) => {
+      // Behind publishes that wait for the same.
+      const room = shard.room();
+      if (room !== undefined) await room;
+      const { ref, settings } = open(topicId);
+      if (settings.dedupTtlMs === 0) return undefined;
+      const known: number[] = [];
+      for (let at = 0; at < ends.length; at++) {
+        if (model.changes.isKnown(ref, bytes.subarray(ends[at - 1] ?? 0, ends[at]))) known.push(at);
+      }
+      return known;
+    },
+    groups: (_from, topicId) => {
+      const shared = [...model.groups.of(open(topicId)).values()].filter((each) => !each.ephemeral);
+      return new Map(shared.map(({ name, id, moves }) => [name, { id, moves }]));
+    },
+    putGroup: (...[, topicId, name, { id, moves }]) => {
+      return shard.execute((tx) => {
+        const group = model.groups.ensure(tx, open(topicId), { name, id, ephemeral: false });
+        if (group.moves < moves) model.groups.setMoves(tx, group, moves);
+      });
+    },
+    refuseMistyped: (_from, topicId, name) => {
+      events.scope.parts.groups.refuseMistyped(name, open(topicId).ref);
+    },
+  });
+}
+
+export function packIds(ids: readonly Uint8Array[]): PackedIds {
+  let end = 0;
+  return {
+    bytes: Buffer.concat(ids),
+    ends: Uint32Array.from(ids, ({ length }) => (end += length)),
+  };
+}

@@ -1,0 +1,113 @@
+/**
+ * In each process: sends events to the shards of their partitions. Those of a divided topic go
+ * through the meta shard if their ids could be on another shard: see checked-publishes.ts.
+ */
+import { META } from "../../cluster/slot-map.ts";
+import { eventError } from "../../models/events/messages/event-error.ts";
+import type { EventList } from "../../models/events/messages/event-list.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { eventsOf, joinShares, sharesOf, topicsOf } from "./parcel.ts";
+import type { Parcel, Receipt, Share } from "./parcel.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import { shardOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
+
+/** A shard, or a topic whose events the meta shard is to check. */
+type Target = number | TopicPlace;
+
+export interface RouterParts {
+  readonly clock: Clock;
+  readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
+  readonly check: (topic: TopicPlace, parcel: Parcel) => Promise<Receipt>;
+}
+
+export interface Sender {
+  readonly namespaceId: number;
+  readonly send: (shard: number, parcel: Parcel) => Promise<Receipt>;
+}
+
+export class PublishRouter {
+  readonly #parts: RouterParts;
+  /** By topic: parcels that are being checked. Later ones must not overtake them. */
+  readonly #checking = new Map<number, number>();
+
+  constructor(parts: RouterParts) {
+    this.#parts = parts;
+  }
+
+  async publish(parcel: Parcel, { namespaceId, send }: Sender): Promise<Receipt> {
+    const { routes, places } = this.#parts;
+    if (routes.isCalm && this.#checking.size === 0 && routes.isReady) {
+      return routes.run({ topics: () => undefined }, () => send(META, parcel));
+    }
+    const names = topicsOf(parcel);
+    const topics = () => names.map((name) => places.find(namespaceId, name));
+    let receipt: Promise<Receipt> | undefined;
+    await routes.run({ topics, isPublish: true }, () => {
+      const shares = this.#divide(parcel, topics());
+      const sent = shares.map(({ target, parcel: own }) => {
+        return typeof target === "number" ? send(target, own) : this.#check(target, own);
+      });
+      (receipt = joinShares(shares, sent)).catch(() => {});
+      // A check may need a move, which waits for the calls that run.
+      return Promise.allSettled(sent.filter((_, at) => typeof shares[at]?.target === "number"));
+    });
+    return receipt as Promise<Receipt>;
+  }
+
+  #divide(parcel: Parcel, topics: readonly (TopicPlace | undefined)[]): Share<Target>[] {
+    const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
+    const [only] = wholes.size === 0 ? [META] : wholes;
+    if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], parcel }];
+    const events = eventsOf(parcel, this.#parts.clock.now());
+    const own = topicsOfEvents(events, topics);
+    const checked = new Set<TopicPlace>();
+    for (const [at, topic] of own.entries()) {
+      const isPlain = events.priority[at] === 0 && events.placement[at] === events.hash1[at];
+      if (topic?.homes !== undefined && !isPlain) checked.add(topic);
+    }
+    const targets = own.map((topic, at): Target => {
+      if (topic === undefined) return META;
+      if (checked.has(topic)) return topic;
+      const partition = (events.placement[at] as number) % (topic.homes?.length ?? 1);
+      return this.#targetOf(topic) ?? shardOf(topic, partition);
+    });
+    return sharesOf(parcel, events, targets);
+  }
+
+  /** Undefined: it depends on the event. */
+  #targetOf(topic: TopicPlace | undefined): Target | undefined {
+    if (topic !== undefined && this.#checking.has(topic.id)) return topic;
+    if (topic?.homes === undefined) return shardOf(topic);
+    return topic.isKeyless ? undefined : topic;
+  }
+
+  async #check(topic: TopicPlace, parcel: Parcel): Promise<Receipt> {
+    const count = (by: number): void => {
+      const open = (this.#checking.get(topic.id) ?? 0) + by;
+      if (open === 0) this.#checking.delete(topic.id);
+      else this.#checking.set(topic.id, open);
+    };
+    count(1);
+    try {
+      return await this.#parts.check(topic, parcel);
+    } finally {
+      count(-1);
+    }
+  }
+}
+
+/** The topic of each event. Undefined: it is new, or the event is not valid. */
+function topicsOfEvents(events: EventList, topics: readonly (TopicPlace | undefined)[]) {
+  const { bytes, count, error, topicStart, topicEnd } = events;
+  const byName = new Map(topics.map((topic) => [topic?.name, topic]));
+  const own: (TopicPlace | undefined)[] = [];
+  for (let at = 0; at < count; at++) {
+    if (error[at] !== eventError.none) own.push(undefined);
+    else if (topics.length === 1) own.push(topics[0]);
+    else own.push(byName.get(bytes.toString("utf8", topicStart[at], topicEnd[at])));
+  }
+  return own;
+}

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { bytesField, varintField } from "../../base/protobuf.ts";
+
+test("a batch of bytes is divided among the shards, with its options", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("a", 1);
+  await world.create("b", 2);
+  const event = (topic: string, id: string): Buffer => {
+    const fields = [
+      bytesField(1, id),
+      varintField(2, 4e12),
+      bytesField(3, "x"),
+      bytesField(4, topic),
+    ];
+    return bytesField(1, Buffer.concat(fields));
+  };
+  const batch = [
+    event("a", "1"),
+    event("new", "1"),
+    event("b", ""),
+    event("b", "1"),
+    event("a", "1"),
+  ];
+  const first = await world.done(world.events.publishBatchEncoded(Buffer.concat(batch)));
+  assert.deepEqual(
+    [first.published, first.duplicates, first.errors.map(({ index }) => index)],
+    [3, 1, [2]],
+  );
+  const again = world.events.publishBatchEncoded(Buffer.concat([...batch, varintField(2, 1)]));
+  assert.equal((await world.done(again)).published, 4);
+  assert.deepEqual(world.blockCounts(), [2, 2, 2]);
+
+  const mixed = Buffer.concat([event("b", "2"), event("a", ""), event("a", "1"), event("b", "3")]);
+  const each = await world.done(world.events.publishBatchEncoded(mixed, { withReceipts: true }));
+  assert.deepEqual(each.receipts?.map(({ index, duplicate }) => [index, duplicate]).toSorted(), [
+    [0, false],
+    [2, true],
+    [3, false],
+  ]);
+});
+
+test("lists and figures have only the topics of the namespace that may be seen", async (t) => {
+  const world = await TopicShards.start(t);
+  const engine = world.all.engine(0);
+  await world.done(engine.namespaces.create("shop"));
+  const shop = engine.eventsOf("shop");
+  for (const topic of ["open", "secret"]) {
+    await world.create(topic, 1);
+    await world.publish(topic, 1, { in: 60_000 });
+  }
+  await world.done(shop.publish({ topic: "open", id: "1", payload: "x" }));
+  await world.move("open", 1, "shop");
+  const seen = world.events.withTopics((topic) => topic !== "secret");
+  const shown = await world.done(seen.listTopics());
+  assert.deepEqual(
+    shown.map(({ topic, pending }) => [topic, pending]),
+    [["open", 1]],
+  );
+  const counts = await world.done(Promise.resolve(seen.countsOfTopics()));
+  assert.deepEqual([counts.topics, counts.eventsPending, counts.eventsReady], [1, 1, 0]);
+  assert.equal((await world.done(shop.schedulerStatus())).ready, 1);
+  await world.done(engine.namespaces.remove("shop"));
+  await world.done(engine.namespaces.purge("shop"));
+  await world.all.settle();
+  assert.deepEqual(world.blockCounts(), [0, 2, 0]);
+});

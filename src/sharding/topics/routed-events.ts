@@ -1,0 +1,251 @@
+/** The events interface on the meta shard of several: each call runs where its topic is. */
+import { META } from "../../cluster/slot-map.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { EncodedEvent, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
+import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
+import type { EventCounts } from "../../engine/events/event-counts.ts";
+import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
+import type { ReplayOptions } from "../../engine/events/events-api.ts";
+import type { ServiceScope } from "../../engine/events/events-service.ts";
+import { DirectEvents } from "./direct-events.ts";
+import type { DirectParts } from "./direct-events.ts";
+import { DividedTopic } from "./divided-topic.ts";
+import type { DividedParts } from "./divided-topic.ts";
+import { addedUp, joinedBy, joinGroups, joinTopics } from "./join-parts.ts";
+import { RoutedReplay } from "./routed-replay.ts";
+import { routedTake } from "./routed-take.ts";
+import { RoutedSubscription } from "./routed-subscription.ts";
+import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
+import { byShard, shardOf } from "./topic-place.ts";
+
+export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
+  /** See TopicPlacer. */
+  readonly claim: (topic: Topic) => Promise<void> | undefined;
+}
+
+type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
+
+export class RoutedEvents extends DirectEvents {
+  readonly #parts: RoutingParts;
+
+  constructor(parts: RoutingParts, scope: ServiceScope) {
+    super(parts, scope, (other) => new RoutedEvents(parts, other));
+    this.#parts = parts;
+  }
+
+  override async cancelEvents(...args: ArgumentsOf<"cancelEvents">) {
+    return this.#at(args[0].topic, "cancelEvents", args);
+  }
+
+  override async rescheduleEvents(...args: ArgumentsOf<"rescheduleEvents">) {
+    return this.#at(args[0].topic, "rescheduleEvents", args);
+  }
+
+  override async eventState(...args: ArgumentsOf<"eventState">) {
+    return this.#at(args[0], "eventState", args);
+  }
+
+  override async get(...args: ArgumentsOf<"get">) {
+    return this.#at(args[0], "get", args);
+  }
+
+  override async listPending(...args: ArgumentsOf<"listPending">) {
+    return this.#at(args[0].topic, "listPending", args);
+  }
+
+  override async listDeadLetters(...args: ArgumentsOf<"listDeadLetters">) {
+    return this.#at(args[0].topic, "listDeadLetters", args);
+  }
+
+  override async redriveDeadLetters(...args: ArgumentsOf<"redriveDeadLetters">) {
+    return this.#at(args[0].topic, "redriveDeadLetters", args);
+  }
+
+  override async purgeDeadLetters(...args: ArgumentsOf<"purgeDeadLetters">) {
+    return this.#at(args[0].topic, "purgeDeadLetters", args);
+  }
+
+  override async configureTopic(...args: ArgumentsOf<"configureTopic">) {
+    return this.#at(args[0], "configureTopic", args);
+  }
+
+  override async pauseTopic(...args: ArgumentsOf<"pauseTopic">) {
+    return this.#at(args[0], "pauseTopic", args);
+  }
+
+  override async deleteTopic(name: string) {
+    const isElsewhere = this.#parts.routes.placed.has(this.#find(name)?.id ?? 0);
+    const wasThere = await super.deleteTopic(name);
+    // No process may send the events of its successor to its shards.
+    if (isElsewhere) await this.#parts.links.heard();
+    return wasThere;
+  }
+
+  override async createGroup(...args: ArgumentsOf<"createGroup">) {
+    return this.#at(args[1], "createGroup", args);
+  }
+
+  override async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
+    return this.#at(args[1], "deleteGroup", args);
+  }
+
+  override async pauseGroup(...args: ArgumentsOf<"pauseGroup">) {
+    return this.#at(args[1], "pauseGroup", args);
+  }
+
+  override async limitGroup(...args: ArgumentsOf<"limitGroup">) {
+    const topic = this.#find(args[1]);
+    // Limits are for all partitions together.
+    const isLimited = Object.keys(args[2] ?? {}).length > 0;
+    if (topic?.homes !== undefined && isLimited) await this.#parts.claim(topic);
+    return this.#at(args[1], "limitGroup", args);
+  }
+
+  override async seekGroup(...args: ArgumentsOf<"seekGroup">) {
+    return this.#at(args[1], "seekGroup", args);
+  }
+
+  override async schedule(...args: ArgumentsOf<"schedule">) {
+    const topic = this.#find(args[0].topic);
+    if (topic !== undefined) await this.#parts.claim(topic);
+    return super.schedule(...args);
+  }
+
+  override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
+    const [parts, { parts: own, isVisible }] = [this.streamParts, this.scope];
+    const warning = own.topics.mistyped(topicRef(parts.namespaceId, options.topic), isVisible);
+    const wanted = { options, subscriber, events: this, isWarned: false };
+    const opened = await RoutedSubscription.open(parts, wanted);
+    if (warning !== undefined) opened.warning = warning;
+    return opened;
+  }
+
+  override takeEncoded(options: TakeOptions): EncodedTake {
+    return routedTake(this.streamParts, options);
+  }
+
+  override replay(options: ReplayOptions) {
+    return this.#replay(super.replay(options), options, decodeEvent);
+  }
+
+  override replayEncoded(options: ReplayOptions) {
+    return this.#replay(super.replayEncoded(options), options, (event) => event);
+  }
+
+  override async listTopics() {
+    return joinedBy(await this.#list("listTopics", []), ({ topic }) => topic, joinTopics);
+  }
+
+  override async getGroup(group: string) {
+    return joinedBy(await this.#list("getGroup", [group]), ({ topic }) => topic, joinGroups);
+  }
+
+  override async listGroups(topic?: string) {
+    if (topic !== undefined) return this.#at(topic, "listGroups", [topic]);
+    const parts = await this.#list("listGroups", []);
+    return joinedBy(parts, (each) => [each.topic, each.group], joinGroups);
+  }
+
+  override async listPartitions(topic?: string) {
+    if (topic === undefined) return this.#list("listPartitions", []);
+    return this.#at(topic, "listPartitions", [topic]);
+  }
+
+  override async schedulerStatus(partition?: number) {
+    const [own, others] = await this.#everywhere("schedulerStatus", [partition]);
+    return addedUp(own, others, ["pending", "ready"]);
+  }
+
+  override async runRetention(...[options = {}]: ArgumentsOf<"runRetention">) {
+    if (options.topic !== undefined) return this.#at(options.topic, "runRetention", [options]);
+    const [own, others] = await this.#everywhere("runRetention", [options]);
+    return addedUp(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
+  }
+
+  override async countsOfTopics(): Promise<EventCounts> {
+    const [own, others] = await this.#everywhere("countsOfTopics", []);
+    return addedUp(own, others, countsOfShards);
+  }
+
+  get #namespaceId(): number {
+    return this.scope.namespaceId();
+  }
+
+  /** What is no name is refused on the meta shard. */
+  #find(name: unknown): Topic | undefined {
+    if (typeof name !== "string") return undefined;
+    return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
+  }
+
+  #at<Name extends keyof DividedTopic>(topic: string, name: Name, args: ArgumentsOf<Name>) {
+    const work = async (found: Topic | undefined): Promise<ResultOf<Name>> => {
+      if (found?.homes === undefined) return this.on(shardOf(found), name, args);
+      const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
+      return Reflect.apply(divided[name], divided, args);
+    };
+    return this.#parts.routes.at(() => this.#find(topic), work);
+  }
+
+  /** `own` has checked the options, and says so if the topic does not exist. */
+  #replay<Event>(
+    own: AsyncIterable<Event>,
+    options: ReplayOptions,
+    convert: (event: EncodedEvent) => Event,
+  ): AsyncIterable<Event> {
+    return {
+      [Symbol.asyncIterator]: () => {
+        if (this.#find(options.topic) === undefined) return own[Symbol.asyncIterator]();
+        return new RoutedReplay(this.streamParts, options, convert);
+      },
+    };
+  }
+
+  /** Of the meta shard, and of the others for the topics there that may be seen. */
+  #everywhere<Name extends CallName>(name: Name, args: ArgumentsOf<Name>) {
+    const { routes, model, calls, links } = this.#parts;
+    return routes.run({ topics: () => undefined }, () => {
+      const namespaceId = this.#namespaceId;
+      const away = [...routes.placed.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
+      const shown = away.filter((topic) => {
+        return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
+      });
+      const elsewhere = [...byShard(shown)].filter(([shard]) => shard !== META);
+      const others = elsewhere.map(async ([shard, topics]) => {
+        await links.whenUp(shard);
+        return calls.call(
+          { shard, namespaceId, topics: topics.map((each) => each.name) },
+          name,
+          args,
+        );
+      });
+      return Promise.all([this.on(META, name, args), Promise.all(others)]);
+    });
+  }
+
+  /** In the order of the topics on the meta shard; of a divided one each part by itself. */
+  async #list<Name extends Listing>(name: Name, args: ArgumentsOf<Name>) {
+    type Item = ResultOf<Name>[number];
+    const [own, others] = await this.#everywhere(name, args);
+    const theirs = (others as readonly (readonly Item[])[]).flat();
+    if (theirs.length === 0) return own;
+    const isClosed = (topic: string): boolean => this.#find(topic)?.away !== undefined;
+    const topics = this.#parts.model.catalog.topicsIn(this.#namespaceId);
+    const places = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
+    const placeOf = ({ topic }: Item): number => places.get(topic) ?? 0;
+    const ours = (own as readonly Item[]).filter(({ topic }) => !isClosed(topic));
+    const numberOf = (item: Item): number => ("partition" in item ? item.partition : 0);
+    const all = [...ours, ...theirs];
+    return all.sort((a, b) => placeOf(a) - placeOf(b) || numberOf(a) - numberOf(b)) as Item[];
+  }
+}
+
+/** The others are known to the meta shard. */
+export const countsOfShards = [
+  "subscriptions",
+  "eventsPending",
+  "eventsReady",
+  "eventsInFlight",
+  "deadLetters",
+] as const;

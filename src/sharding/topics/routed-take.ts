@@ -1,0 +1,114 @@
+/** Takes events of a topic on any shards. */
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
+import { TAKE_BYTES } from "../../engine/events/event-take.ts";
+import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
+import { bytesOf } from "./hosted-streams.ts";
+import type { StreamParts } from "./routed-subscription.ts";
+import { shardOf, shardsOf } from "./topic-place.ts";
+
+const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
+
+/** Undefined: the topic was closed before anything came. */
+type Taken = readonly EncodedDelivery[] | undefined;
+
+export function routedTake(parts: StreamParts, options: TakeOptions): EncodedTake {
+  return new RoutedTake(parts, options);
+}
+
+class RoutedTake implements EncodedTake {
+  readonly taken: Promise<readonly EncodedDelivery[]>;
+  readonly #parts: StreamParts;
+  readonly #options: TakeOptions;
+  readonly #id: number;
+  readonly #until: number;
+  /** Those that are asked now. */
+  readonly #shards = new Set<number>();
+  #isCancelled = false;
+
+  constructor(parts: StreamParts, options: TakeOptions) {
+    [this.#parts, this.#options] = [parts, options];
+    this.#id = parts.streams.newId();
+    this.#until = parts.clock.monotonic() + options.waitMs;
+    this.taken = this.#take();
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    this.#endWaits();
+  }
+
+  get #waitMs(): number {
+    return Math.max(0, Math.ceil(this.#until - this.#parts.clock.monotonic()));
+  }
+
+  async #take(): Promise<readonly EncodedDelivery[]> {
+    const { routes, model, namespaceId } = this.#parts;
+    const find = () => model.catalog.find(topicRef(namespaceId, this.#options.topic));
+    for (;;) {
+      const ready = find()?.homes && (await routes.at(find, (topic) => this.#collect(topic)));
+      if (ready !== undefined && (ready.length > 0 || this.#waitMs === 0)) return ready;
+      const taken = await routes.run({ topics: () => [find()], isWait: true }, async () => {
+        const topic = find();
+        if (topic?.homes === undefined) return this.#from(shardOf(topic), this.#options.count);
+        return ready && this.#first(topic);
+      });
+      if (taken !== undefined) return taken;
+    }
+  }
+
+  /** What the shards of a divided topic have now. Each has its turn to be the first. */
+  async #collect(topic: Topic | undefined): Promise<Taken> {
+    if (topic?.homes === undefined) return undefined;
+    const { count, group } = this.#options;
+    const [shards, taken] = [shardsOf(topic), [] as EncodedDelivery[]];
+    await this.#parts.groups.prepare(topic, { topic: topic.name, group });
+    const first = this.#parts.random.below(shards.length);
+    for (const shard of [...shards.slice(first), ...shards.slice(0, first)]) {
+      const more = await this.#from(shard, count - taken.length, 0).catch((error: unknown) => {
+        if (taken.length === 0) throw error;
+      });
+      taken.push(...(more ?? []));
+      const bytes = taken.reduce((sum, each) => sum + bytesOf(each), 0);
+      if (taken.length >= count || bytes >= TAKE_BYTES) break;
+    }
+    return taken;
+  }
+
+  /** Waits on all of them. What comes at once from several, and is too much, goes back. */
+  async #first(topic: Topic): Promise<Taken> {
+    const { calls, namespaceId } = this.#parts;
+    const shards = shardsOf(topic);
+    const asked = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
+    const taken: EncodedDelivery[] = [];
+    for (const [at, outcome] of (await Promise.allSettled(asked)).entries()) {
+      const [delivery] = outcome.status === "fulfilled" ? (outcome.value ?? []) : [];
+      if (delivery === undefined) continue;
+      if (taken.length < this.#options.count) taken.push(delivery);
+      else {
+        const place = { shard: shards[at] as number, namespaceId };
+        // Otherwise it comes again when its time is over.
+        calls.call(place, "settleEncoded", [delivery.deliveryId, notNow]).catch(() => {});
+      }
+    }
+    if (taken.length > 0) return taken;
+    return (await Promise.all(asked)).includes(undefined) ? undefined : [];
+  }
+
+  async #from(shard: number, count: number, waitMs = this.#waitMs): Promise<Taken> {
+    if (this.#isCancelled) return [];
+    const { streams, namespaceId } = this.#parts;
+    const options = { ...this.#options, count, waitMs };
+    this.#shards.add(shard);
+    try {
+      return await streams.service.call(shard, "take", { id: this.#id, namespaceId }, options);
+    } finally {
+      this.#shards.delete(shard);
+    }
+  }
+
+  #endWaits(): void {
+    for (const shard of this.#shards) this.#parts.streams.service.tell(shard, "end", this.#id);
+  }
+}

@@ -1,0 +1,39 @@
+/** Watches a topic on any shards, also after a move. */
+import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { StreamParts } from "./routed-subscription.ts";
+import { shardsOf } from "./topic-place.ts";
+
+/** The result ends it. */
+export function routedWatch(
+  { routes, streams, model, links }: Omit<StreamParts, "namespaceId">,
+  topicId: number,
+  watcher: Watcher,
+): () => void {
+  const ends: (() => void)[] = [];
+  const end = (): void => ends.splice(0).forEach((each) => each());
+  let isOver = false;
+  const find = () => model.catalog.byId(topicId);
+  const watchOn = (shard: number): void => {
+    const id = streams.newId();
+    const forget = streams.listen(id, shard, (news) => {
+      if (news?.[0] === "notice") return watcher.notice(news[1]);
+      end();
+      const isMoving = routes.held(topicId) !== undefined;
+      return isMoving ? void routes.at(find, begin) : watcher.ended();
+    });
+    ends.push(forget, () => streams.service.tell(shard, "end", id));
+    streams.service.tell(shard, "watch", id, topicId);
+  };
+  const begin = async (topic: Topic | undefined): Promise<void> => {
+    if (isOver) return;
+    const isDown = shardsOf(topic).some((shard) => links.to(shard) === undefined);
+    if (topic === undefined || isDown) watcher.ended();
+    else shardsOf(topic).forEach(watchOn);
+  };
+  void routes.at(find, begin);
+  return () => {
+    isOver = true;
+    end();
+  };
+}

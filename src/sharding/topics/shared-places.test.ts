@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+
+const event = (id: string) => ({ topic: "t", id, payload: "x" });
+
+test("any process publishes to a topic wherever that is, also while it moves", async (t) => {
+  const world = await TopicShards.start(t, { delayMsMax: 3 });
+  await world.create("t", 0);
+  const offsets: Promise<{ offset: number }>[] = [];
+  for (const shard of [1, 2, 0, 2]) {
+    offsets.push(world.eventsAt(1).publish(event(`${offsets.length}`)));
+    await world.pass(10);
+    world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard });
+    for (let ms = 0; ms < 60; ms++) {
+      offsets.push(world.eventsAt(1).publish(event(`${offsets.length}`)));
+      await world.pass(1);
+    }
+    assert.equal(await world.moved(), undefined);
+  }
+  const stored = (await world.done(Promise.all(offsets))).map(({ offset }) => offset);
+  assert.deepEqual(stored, [...offsets.keys()]);
+});
+
+test("a topic that is made again gets its events, and not its deleted namesake", async (t) => {
+  const world = await TopicShards.start(t, { delayMsMax: 5 });
+  await world.create("t", 1);
+  const again = world.events.deleteTopic("t").then(() => world.eventsAt(2).publish(event("1")));
+  await world.done(again);
+  assert.equal((await world.done(world.events.get("t", "1")))?.offset, 0);
+  assert.equal(world.shardOf("t"), 0);
+});
+
+test("a process that starts again learns the places, and waits for the meta shard", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("t", [1, 2]);
+  await world.all.restart(2);
+  world.all.kill(0);
+  await world.all.settle();
+  const published = world.eventsAt(2).publishBatch(["1", "2", "3", "4"].map(event));
+  await world.all.restart(0);
+  assert.equal((await world.done(published)).published, 4);
+  assert.deepEqual(world.blockCounts(), [0, 1, 1]);
+});

@@ -1,0 +1,134 @@
+/**
+ * Lets all processes know the topics and their places, so that each can send its clients' events
+ * straight to their shards. The meta shard tells the others, and holds their calls during a move.
+ *
+ * A process that has missed something is refused by the shard that it asks: see movedAway().
+ */
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { placeOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+import type { Held, TopicRoutes } from "./topic-routes.ts";
+
+/** How long a process that does not answer is waited for. */
+const DRAIN_MS_MAX = 2_000;
+
+type Hold = readonly [topicId: number, what: Held] | undefined;
+
+interface Calls {
+  all(places: readonly TopicPlace[]): void;
+  put(place: TopicPlace): void;
+  remove(topicId: number): void;
+  hold(hold: Hold): void;
+  drained(topicId: number): void;
+  ping(): void;
+}
+
+export class SharedPlaces {
+  readonly #parts: TopicParts;
+  readonly #routes: TopicRoutes;
+  readonly #service: Service<Calls>;
+  /** The copies; the meta shard has its catalog instead. */
+  readonly #byId = new Map<number, TopicPlace>();
+  readonly #byName = new Map<string, TopicPlace>();
+  #hold: Hold;
+
+  constructor(parts: TopicParts, routes: TopicRoutes) {
+    const { links, model, shard } = parts;
+    [this.#parts, this.#routes] = [parts, routes];
+    this.#service = links.offer<Calls>("topic places", {
+      all: (_from, places) => this.#takeAll(places),
+      put: (_from, place) => this.#take(place),
+      remove: (_from, topicId) => this.#forget(topicId),
+      hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
+      drained: (_from, topicId) => routes.drained(topicId),
+      ping: () => {},
+    });
+    if (links.own === META) {
+      links.onUp((other) => this.#tellAll(other));
+      shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
+      model.onTopicAdded = (topic) => this.changed(topic.id);
+      return;
+    }
+    links.onDown((other) => {
+      if (other !== META) return;
+      this.#takeAll([]);
+      routes.release();
+    });
+  }
+
+  find(namespaceId: number, name: unknown): TopicPlace | undefined {
+    if (typeof name !== "string") return undefined;
+    const { links, model } = this.#parts;
+    if (links.own === META) return model.catalog.find(topicRef(namespaceId, name));
+    return this.#byName.get(`${namespaceId} ${name}`);
+  }
+
+  byId(topicId: number): TopicPlace | undefined {
+    const { links, model } = this.#parts;
+    return links.own === META ? model.catalog.byId(topicId) : this.#byId.get(topicId);
+  }
+
+  /** Resolves when this process has heard all that the meta shard has told until now. */
+  async catchUp(): Promise<void> {
+    await this.#service.call(META, "ping");
+  }
+
+  /** This and the rest are for the meta shard. */
+  changed(topicId: number): void {
+    const topic = this.byId(topicId);
+    for (const other of this.#parts.links.others) {
+      if (topic === undefined) this.#service.tell(other, "remove", topicId);
+      else this.#service.tell(other, "put", placeOf(topic));
+    }
+  }
+
+  /** In all processes; undefined ends it. */
+  hold(hold: Hold): void {
+    if (String(hold) === String(this.#hold)) return;
+    this.#hold = hold;
+    for (const each of [META, ...this.#parts.links.others]) this.#service.tell(each, "hold", hold);
+  }
+
+  /** Resolves when the calls about the topic are over that run now, in all processes. */
+  async drained(topicId: number): Promise<void> {
+    const { links, clock } = this.#parts;
+    const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
+    const own = this.#routes.drained(topicId);
+    await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  #tellAll(other: number): void {
+    this.#service.tell(other, "all", Array.from(this.#parts.model.catalog.topics(), placeOf));
+    this.#service.tell(other, "hold", this.#hold);
+  }
+
+  #takeAll(places: readonly TopicPlace[]): void {
+    for (const each of [this.#byId, this.#byName, this.#routes.placed]) each.clear();
+    for (const place of places) this.#take(place);
+  }
+
+  #take(place: TopicPlace): void {
+    this.#forget(place.id);
+    this.#byId.set(place.id, place);
+    this.#byName.set(`${place.namespaceId} ${place.name}`, place);
+    if (isElsewhere(place)) this.#routes.placed.set(place.id, place);
+  }
+
+  #forget(topicId: number): void {
+    const place = this.#byId.get(topicId);
+    if (place === undefined) return;
+    const name = `${place.namespaceId} ${place.name}`;
+    if (this.#byName.get(name) === place) this.#byName.delete(name);
+    this.#byId.delete(topicId);
+    this.#routes.placed.delete(topicId);
+  }
+}
+
+/** Another shard than the meta shard has something of it. */
+export function isElsewhere(topic: TopicPlace): boolean {
+  return shardsOf(topic).some((shard) => shard !== META);
+}

@@ -1,0 +1,275 @@
+/** What a monitor reads of topics, from all shards that have some. */
+import { keyU48, keyU48Max } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { within } from "../../log/jetstream/sleep.ts";
+import { isUnfinished } from "../../models/events/changes/event-state.ts";
+import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
+import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts";
+import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
+import { answerBytes } from "../../models/events/topics/page-size.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { pageLimit } from "../../engine/page.ts";
+import type { JobRow } from "../../engine/events/monitor/job.ts";
+import { placeIn, tokenOf } from "../../engine/events/monitor/page-token.ts";
+import { isCursor, mostFrequent } from "../../engine/events/monitor/search-dead-letters.ts";
+import type {
+  DeadError,
+  DeadPage,
+  DeadQuery,
+} from "../../engine/events/monitor/search-dead-letters.ts";
+import type {
+  FoundEvent,
+  SearchPage,
+  SearchQuery,
+} from "../../engine/events/monitor/search-events.ts";
+import type {
+  AwayReads,
+  GroupPlace,
+  Ids,
+  OwnReads,
+  TopicReads,
+} from "../../engine/events/monitor/topic-reads.ts";
+import type { EventLife } from "../../engine/events/monitor/topic-reads.ts";
+import { joinDeadErrors, joinedBy, joinGroupStandings } from "./join-parts.ts";
+import { joinTimelines, joinTopicStandings } from "./join-parts.ts";
+import { mergePages } from "./merge-pages.ts";
+import { routedWatch } from "./routed-watch.ts";
+import type { StreamParts } from "./routed-subscription.ts";
+import { stepOnShard } from "./step-on-shard.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { byShard, shardOf, shardsOf } from "./topic-place.ts";
+
+/** A search goes on to the topics of the next shard for so long. */
+const SEARCH_MS = 200;
+const POINTS_MS_MAX = 2_000;
+
+type Name = Exclude<keyof OwnReads, "watch">;
+type Result<Read extends Name> = Awaited<ReturnType<OwnReads[Read]>>;
+type Reads = Service<{ read(name: Name, args: readonly unknown[]): unknown }>;
+
+export function offerReads({ links, monitors, shard }: TopicParts): Reads {
+  return links.offer("topic reads", {
+    read: async (_from, name, args) => {
+      const result: unknown = await Reflect.apply(monitors.own[name], monitors.own, args);
+      await shard.tipDurable();
+      return result;
+    },
+  });
+}
+
+export class SpreadReads implements TopicReads, AwayReads {
+  readonly #parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads };
+
+  constructor(parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads }) {
+    this.#parts = parts;
+  }
+
+  async topics(ids: Ids) {
+    const read = await this.#each(ids, async (shard, own) => {
+      const standings = await this.#read(shard, "topics", own);
+      return own.map((id, at) => [id, standings[at]] as const);
+    });
+    const byId = joined(read.flat(), joinTopicStandings);
+    return ids.map((id) => {
+      const [standing, [topic]] = [byId.get(id), this.#find([id])];
+      const partitionShards = topic?.homes && { partitionShards: topic.homes };
+      return standing && { ...standing, shard: shardOf(topic), ...partitionShards };
+    });
+  }
+
+  async groups(places: readonly GroupPlace[]) {
+    const ids = [...new Set(places.map(({ topicId }) => topicId))];
+    const read = await this.#each(ids, async (shard, own) => {
+      const here = new Set(own);
+      const asked = places.filter(({ topicId }) => here.has(topicId));
+      const standings = await this.#read(shard, "groups", asked);
+      return asked.map((place, at) => [place, standings[at]] as const);
+    });
+    const byPlace = joined(read.flat(), joinGroupStandings);
+    return places.map((place) => byPlace.get(place));
+  }
+
+  async timeline(ids: Ids, { from, to, bins, scale }: TimeAxis) {
+    const [axis, now] = [{ from, to, bins, scale }, this.#parts.clock.now()];
+    // A shard may have had no time for the rest of its topics.
+    const unread = new Set<number>();
+    const read = await this.#each(ids, async (shard, own) => {
+      const lines = await this.#read(shard, "timeline", own, axis, now);
+      for (const id of own.slice(lines.topics.length)) unread.add(id);
+      return lines;
+    });
+    const lines = read.flatMap(({ topics }) => topics.map((each) => [each.topic, each] as const));
+    const byName = joined(lines, joinTimelines);
+    const all = this.#find(ids).map(({ id, name }) =>
+      unread.has(id) ? undefined : byName.get(name),
+    );
+    const end = all.includes(undefined) ? all.indexOf(undefined) : all.length;
+    const topics = all.slice(0, end).filter((each) => each !== undefined);
+    const complete = read.every((each) => each.complete);
+    return { now, edges: read[0]?.edges ?? [], topics, complete };
+  }
+
+  search(ids: Ids, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const { routes, clock } = this.#parts;
+    return routes.run({ topics: () => this.#find(ids) }, async () => {
+      const [limit, until] = [pageLimit(query.limit), clock.monotonic() + SEARCH_MS];
+      const runs = runsOf(this.#find(ids));
+      let scanned = 0;
+      for (const [at, run] of runs.entries()) {
+        const page = await this.#search(run, query);
+        scanned += page.scanned;
+        const following = runs[at + 1]?.[0];
+        if (page.next !== undefined || following === undefined) return { ...page, scanned };
+        if (page.items.length === 0 && (page.scanned === 0 || clock.monotonic() < until)) continue;
+        const next = tokenOf([following.name, 0]);
+        return { items: page.items, next, scanned, complete: page.items.length >= limit };
+      }
+      return this.#read(META, "search", [], query);
+    });
+  }
+
+  async life(topicId: number, id: string): Promise<EventLife | undefined> {
+    const read = await this.#each([topicId], (shard) => this.#read(shard, "life", topicId, id));
+    const lives = read.filter((each) => each !== undefined);
+    if (lives.length <= 1) return lives[0];
+    const [whereabouts] = lives.flatMap((each) => each.whereabouts ?? []).sort(byRelevance);
+    // The history stays behind when a partition moves.
+    const notes = lives.flatMap(({ history }) => history);
+    const history = joinedBy(
+      notes,
+      (note) => note,
+      (note) => note,
+    );
+    return { whereabouts, history: history.sort((a, b) => a.time - b.time) };
+  }
+
+  async deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage> {
+    const pages = await this.#each(ids, (shard, own) =>
+      this.#read(shard, "deadLetters", own, query),
+    );
+    return mergeDeadPages(pages, query);
+  }
+
+  async deadErrors(...[ids, filter]: Parameters<TopicReads["deadErrors"]>) {
+    const read = await this.#each(ids, (shard, own) =>
+      this.#read(shard, "deadErrors", own, filter),
+    );
+    const parts = read.flatMap((each) => each.errors);
+    const keyOf = ({ topic, group, pattern }: DeadError) => [topic, group, pattern];
+    const errors = mostFrequent(joinedBy(parts, keyOf, joinDeadErrors));
+    return { errors, complete: read.every(({ complete }) => complete) };
+  }
+
+  async checkGroup(...[ids, filter]: Parameters<TopicReads["checkGroup"]>): Promise<void> {
+    if (filter.topic === undefined || filter.group === undefined) return;
+    await this.#each(ids, (shard, own) => this.#read(shard, "checkGroup", own, filter));
+  }
+
+  watch(topicId: number, watcher: Watcher): () => void {
+    return routedWatch(this.#parts, topicId, watcher);
+  }
+
+  step(job: JobRow) {
+    const { routes, model } = this.#parts;
+    const find = () => model.catalog.byId(job.topicId ?? 0);
+    if (find()?.isWhole !== false && job.parts === undefined) return undefined;
+    return routes.at(find, (topic) => {
+      return stepOnShard(job, topic, (shard, own) => this.#read(shard, "step", own));
+    });
+  }
+
+  async points(time: number) {
+    const { routes, clock } = this.#parts;
+    const read = routes.others.map((shard) => {
+      return within(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(() => undefined);
+    });
+    return (await Promise.all(read)).flatMap((points) => points ?? []);
+  }
+
+  async #search(run: readonly Topic[], query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const [topic] = run;
+    if (topic?.homes === undefined) return this.#read(shardOf(topic), "search", idsOf(run), query);
+    const asked = shardsOf(topic).map((shard) => this.#read(shard, "searchPart", topic.id, query));
+    const pages = (await Promise.all(asked)).filter((page) => page !== undefined);
+    const scanned = pages.reduce((sum, page) => sum + page.scanned, 0);
+    const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
+    if (byId.length > 0) return { items: byId.slice(0, query.limit), scanned, complete: true };
+    const ranked = pages.map((page) => ({ ...page, places: page.places ?? [] }));
+    const { items, end, isFull } = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
+    const complete = isFull || pages.every((page) => page.complete);
+    return { items, ...(end && { next: end.token }), scanned, complete };
+  }
+
+  #find(ids: Ids): Topic[] {
+    return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
+  }
+
+  #read<Read extends Name>(shard: number, name: Read, ...args: Parameters<OwnReads[Read]>) {
+    return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
+  }
+
+  /** Asks each shard about its topics among these; the meta shard if there are none. */
+  #each<T>(ids: Ids, ask: (shard: number, ids: Ids) => Promise<T>): Promise<T[]> {
+    return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
+      const asked = Array.from(byShard(this.#find(ids)), ([shard, own]) => ask(shard, idsOf(own)));
+      return Promise.all(asked.length === 0 ? [ask(META, [])] : asked);
+    });
+  }
+}
+
+/** What several shards have said about one thing is joined. */
+function joined<Of, Part>(
+  parts: readonly (readonly [Of, Part | undefined])[],
+  join: (one: Part, other: Part) => Part,
+): Map<Of, Part> {
+  const all = new Map<Of, Part>();
+  for (const [of, part] of parts) {
+    const before = all.get(of);
+    if (part !== undefined) all.set(of, before === undefined ? part : join(before, part));
+  }
+  return all;
+}
+
+/** Of several events with one id, the newest that is not done comes first. */
+function byRelevance(a: EventWhereabouts, b: EventWhereabouts): number {
+  const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
+  return open || b.event.createdAt - a.event.createdAt;
+}
+
+function idsOf(topics: readonly Topic[]): number[] {
+  return topics.map(({ id }) => id);
+}
+
+/** Topics that follow each other and are on the same shard; a divided one is alone. */
+function runsOf(topics: readonly Topic[]): Topic[][] {
+  const runs: Topic[][] = [];
+  for (const topic of topics) {
+    const last = runs.at(-1);
+    const isWhole = topic.homes === undefined && last?.[0]?.homes === undefined;
+    if (last !== undefined && isWhole && shardOf(last[0]) === shardOf(topic)) last.push(topic);
+    else runs.push([topic]);
+  }
+  return runs;
+}
+
+/** One page of those of several shards: it ends where the first of them does. */
+export function mergeDeadPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
+  const placeOf = (cursor: DeadCursor) => {
+    const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
+    return { cursor, rank: parts.join("") };
+  };
+  const ranked = pages.map(({ items, places, next }) => {
+    const end = next === undefined ? undefined : placeOf(placeIn(next, isCursor));
+    return { items, places: places.map(placeOf), end };
+  });
+  const page = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
+  return {
+    items: page.items,
+    places: page.places.map(({ cursor }) => cursor),
+    ...(page.end && { next: tokenOf(page.end.cursor) }),
+    scanned: pages.reduce((sum, { scanned }) => sum + scanned, 0),
+    complete: page.isFull || pages.every(({ complete }) => complete),
+  };
+}

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { must } from "../../base/assert.ts";
+
+test("a transaction brings its topics to the meta shard, from whichever process", async (t) => {
+  const world = await TopicShards.start(t);
+  const [own, , far] = world.all.keys();
+  const ways = [
+    ["MULTI", "EXEC"],
+    ["BEGIN", "COMMIT"],
+  ] as const;
+  const cases = [0, 1].flatMap((door) =>
+    [own, far].flatMap((key) => ways.map((way) => ({ door, key, way }))),
+  );
+  for (const [n, { door, key, way }] of cases.entries()) {
+    const [client, from, to] = [world.all.connect(door), `from${n}`, `to${n}`];
+    await world.create(from, 1);
+    await world.create(to, 2);
+    await world.publish(from, 1);
+    const { inbox } = await world.subscribe({ topic: from, group: "g" });
+    const commands = [
+      [way[0]],
+      ["EVENT.ACK", must(inbox.deliveries[0]).deliveryId],
+      ["SET", key, `${n}`],
+      ["EVENT.PUBLISH", to, "next", "IN", "0", "x"],
+      [way[1]],
+    ];
+    for (const words of commands) await world.done(client.call(words));
+    const states = [
+      world.events.eventState(from, `${from}-0`),
+      world.events.eventState(to, "next"),
+    ];
+    assert.deepEqual(await world.done(Promise.all(states)), ["acknowledged", "ready"], `Case ${n}`);
+    assert.deepEqual([world.shardOf(from), world.shardOf(to), inbox.told], [0, 0, []]);
+  }
+});
+
+test("if a topic cannot come, nothing of a MULTI is done", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  world.all.kill(1);
+  const [client, [key]] = [world.all.connect(0), world.all.keys()];
+  for (const words of [["MULTI"], ["SET", key, "1"], ["EVENT.CANCEL", "t", "1"]]) {
+    await world.done(client.call(words));
+  }
+  assert.match(String(await world.all.until(client.call("EXEC"), 500)), /Topic t is moving/);
+  assert.equal(await world.done(world.all.engine(0).keys.get(key)), undefined);
+});
+
+test("so does a transaction of the library; a command by itself does not", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 3);
+  assert.equal(
+    String(await world.done(world.all.connect(2).call(["EVENT.CANCEL", "t", "t-0"]))),
+    "1",
+  );
+  assert.equal(world.shardOf("t"), 1);
+  const conversation = world.all.engine(0).converse();
+  await world.done(conversation.begin());
+  const about = { topic: "t", heldBytes: 0 };
+  const cancelling = conversation.atCommit(
+    "global",
+    (events) => void events.cancel({ topic: "t", prefix: "t" }),
+    about,
+  );
+  await world.done(must(cancelling));
+  await world.done(conversation.commit("token"));
+  assert.equal(await world.done(world.events.eventState("t", "t-2")), undefined);
+});
+
+test("the figures of a shard that is down are its last ones", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 3, { in: 60_000 });
+  const pending = async () => (await world.done(world.all.engine(0).stats())).eventsPending;
+  assert.equal(await pending(), 3);
+  world.all.kill(1);
+  assert.equal(await pending(), 3);
+});

@@ -1,0 +1,101 @@
+/** Lets topics be on any shard. docs/design/shards.md says how. */
+import { META } from "../../cluster/slot-map.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import { CheckedPublishes } from "./checked-publishes.ts";
+import { DirectEvents } from "./direct-events.ts";
+import type { DirectParts } from "./direct-events.ts";
+import { DividedGroups } from "./divided-groups.ts";
+import { HostedStreams } from "./hosted-streams.ts";
+import { offerParts } from "./part-calls.ts";
+import { PublishRouter } from "./publish-router.ts";
+import type { RouterParts } from "./publish-router.ts";
+import { RoutedEvents } from "./routed-events.ts";
+import { SharedPlaces } from "./shared-places.ts";
+import { offerReads, SpreadReads } from "./spread-reads.ts";
+import { TopicCalls } from "./topic-calls.ts";
+import { TopicCopies } from "./topic-copies.ts";
+import { TopicCounts } from "./topic-counts.ts";
+import { TopicLoads } from "./topic-loads.ts";
+import { TopicMover } from "./topic-mover.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { byShard, placeOf } from "./topic-place.ts";
+import { TopicPlacer } from "./topic-placer.ts";
+import type { PlacerParts } from "./topic-placer.ts";
+import { TopicRoutes } from "./topic-routes.ts";
+
+export class SpreadTopics {
+  /** To be shown each operation of the shard. */
+  readonly copies: Pick<TopicCopies, "see">;
+  /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
+  readonly events: EventsService;
+  /** On the meta shard. */
+  readonly placer: TopicPlacer | undefined;
+  readonly counts: TopicCounts["read"];
+  onMoved: TopicMover["onMoved"] = () => {};
+  readonly #parts: TopicParts;
+  readonly #routes: TopicRoutes;
+
+  constructor(parts: TopicParts & Pick<PlacerParts, "owners"> & Pick<DirectParts, "checkCurrent">) {
+    const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
+    const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
+    const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
+    [this.#parts, this.#routes, this.copies] = [parts, routes, copies];
+    this.counts = new TopicCounts({ ...parts, routes, calls }).read;
+    const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
+    const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
+    const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
+    const checked = new CheckedPublishes(shared);
+    const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
+      publish: (_from, topic, parcel) => checked.publish(topic, parcel),
+    });
+    const check: RouterParts["check"] = (topic, parcel) => {
+      return checks.call(META, "publish", placeOf(topic), parcel);
+    };
+    const router = new PublishRouter({ ...shared, check });
+    const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    if (parts.links.own !== META) {
+      this.events = new DirectEvents(routing, parts.events.scope);
+      return;
+    }
+    const mover = new TopicMover({ ...shared, copies });
+    mover.onMoved = (moved) => this.onMoved(moved);
+    this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
+    this.events = streams.routed = new RoutedEvents(routing, parts.events.scope);
+    parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
+  }
+
+  /** On the meta shard: see TopicPlacer.claim(). A delivery id stands for its topic. */
+  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined {
+    const { catalog, consumers } = this.#parts.model;
+    const topic = "topic" in what ? catalog.find(what.topic) : consumers.topicOf(what.deliveryId);
+    return topic && this.placer?.claim(topic);
+  }
+
+  /** For a write over RESP: see TopicPlacer.isAway(). */
+  isAway(ref: TopicRef): boolean {
+    const topic = this.#parts.model.catalog.find(ref);
+    return topic !== undefined && this.placer?.isAway(topic) === true;
+  }
+
+  /** See TopicPlacer.place(). Throws NOT_FOUND, too. */
+  place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
+    this.placer?.place(this.#parts.model.catalog.get(ref), shard, partitions);
+  }
+
+  /** On the meta shard. */
+  countOn(shard: number): number {
+    const { placed } = this.#routes;
+    const own = byShard(placed.values()).get(shard)?.length ?? 0;
+    return shard === META ? this.#parts.events.scope.parts.topics.count - placed.size + own : own;
+  }
+
+  /** Resolves when the calls are over that run now. */
+  callsDone(): Promise<void> {
+    return this.#routes.drained();
+  }
+
+  close(): void {
+    this.placer?.close();
+  }
+}

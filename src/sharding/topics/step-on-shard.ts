@@ -1,0 +1,27 @@
+/** A job about a divided topic works through its shards one after the other. */
+import type { JobStep } from "../../engine/events/monitor/job-step.ts";
+import type { JobRow } from "../../engine/events/monitor/job.ts";
+import { shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+
+type Step = Omit<JobStep, "change">;
+
+const atStart = { events: undefined, letters: undefined } as const;
+
+export async function stepOnShard(
+  job: JobRow,
+  topic: TopicPlace | undefined,
+  step: (shard: number, job: JobRow) => Promise<Step>,
+): Promise<Step> {
+  const homes = topic?.homes;
+  // Its cursor is of no use when partitions have moved. What it has changed matches no more.
+  const counts = job.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
+  const anew = { ...job, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
+  const own = String(job.parts?.homes) === String(homes) ? job : anew;
+  const [shards, done] = [shardsOf(topic), own.parts?.done ?? 0];
+  const { row, count } = await step(shards[done] as number, own);
+  const hasMore = done + 1 < shards.length && row.matched < (row.limit ?? Infinity);
+  if (homes === undefined || row.state !== "done" || !hasMore) return { row, count };
+  const next = { state: "running", endedAt: undefined, parts: { homes, done: done + 1 } } as const;
+  return { row: { ...row, ...atStart, ...next }, count };
+}

@@ -1,0 +1,64 @@
+/** The calls of the events interface, made on the shard that has their topic. */
+import { CronosError } from "../../base/errors.ts";
+import type { Service } from "../../cluster/links.ts";
+import { globalTopics } from "../../models/events/messages/topic-ref.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+/** Those whose arguments and results are plain data. */
+export type CallName = {
+  [Name in keyof EventsService]: EventsService[Name] extends (...args: never) => infer Result
+    ? Promise<never> extends Result
+      ? Name
+      : never
+    : never;
+}[keyof EventsService];
+
+export type ArgumentsOf<Name extends CallName> = Parameters<EventsService[Name]>;
+export type ResultOf<Name extends CallName> = Awaited<ReturnType<EventsService[Name]>>;
+
+export interface CallScope {
+  readonly namespaceId: number;
+  /** Lists and figures are about these. Absent: all. */
+  readonly topics?: readonly string[];
+}
+
+interface Calls {
+  call(scope: CallScope, name: CallName, args: readonly unknown[]): unknown;
+  counts(): ReturnType<EventsService["counts"]>;
+}
+
+export class TopicCalls {
+  readonly #service: Service<Calls>;
+
+  constructor({ links, events }: TopicParts) {
+    // The caller may not have heard of its end yet, and a publish would make a topic there.
+    const stillThere = (id: number): number => {
+      if (id === globalTopics || events.scope.parts.options.namespaceName(id) !== undefined)
+        return id;
+      throw new CronosError("NOT_FOUND", "Namespace was removed");
+    };
+    this.#service = links.offer<Calls>("topics", {
+      call: (...[, { namespaceId, topics }, name, args]): unknown => {
+        const all = events.inNamespace(() => stillThere(namespaceId));
+        const shown = new Set(topics);
+        const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
+        return Reflect.apply(own[name], own, args);
+      },
+      counts: () => events.counts(),
+    });
+  }
+
+  call<Name extends CallName>(
+    place: CallScope & { readonly shard: number },
+    name: Name,
+    args: ArgumentsOf<Name>,
+  ): Promise<ResultOf<Name>> {
+    return this.#service.call(place.shard, "call", place, name, args) as Promise<ResultOf<Name>>;
+  }
+
+  /** Of all namespaces. */
+  counts(shard: number): Promise<ReturnType<EventsService["counts"]>> {
+    return this.#service.call(shard, "counts");
+  }
+}

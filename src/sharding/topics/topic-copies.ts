@@ -1,0 +1,296 @@
+/**
+ * What a shard does for a move of a topic, as its source or its target: see topic-mover.ts.
+ *
+ * A copy does not count until the meta shard says so: it is a closed topic, or rows of partitions
+ * that an open one does not hold. Whatever happens to a move, keep() ends it: that opens what the
+ * shard is to have, and removes the rest.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { CronosError } from "../../base/errors.ts";
+import { keyU32, readKeyU16 } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import { outlivesMove } from "../../models/events/events-model.ts";
+import type { GroupRow } from "../../models/events/groups/group.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { Block } from "../../models/events/topics/block.ts";
+import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
+import { deleteOtherPartitions } from "../../models/events/topics/divided-rows.ts";
+import { blockKeyOffset, blockPrefix, deliveryKeyKey } from "../../models/events/topics/rows.ts";
+import {
+  groupKey,
+  groupKeyName,
+  groupsPrefix,
+  jsonValue,
+  prefixEnd,
+  readJson,
+} from "../../models/events/topics/rows.ts";
+import { movedAway, Topic } from "../../models/events/topics/topic.ts";
+import type { TopicRow } from "../../models/events/topics/topic.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { readIdentity } from "../../engine/layout/rows.ts";
+import type { Identity } from "../../engine/layout/rows.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { TopicSender } from "./topic-sender.ts";
+import type { MovingPart, RowsPage } from "./topic-sender.ts";
+
+/** How long deliveries that cannot move are waited for. */
+const QUIET_MS_MAX = 1_000;
+const QUIET_LOOK_MS = 5;
+/** Ids of groups are unique over all shards: the meta shard has those below the others' ranges. */
+const GROUP_IDS_FROM = 2 ** 31;
+const GROUP_IDS_PER_SHARD = 2 ** 25;
+
+export interface TopicPage extends RowsPage {
+  readonly row: TopicRow;
+}
+
+/** What a shard is to have of a topic. */
+export type KeptTopic = Pick<TopicRow, "id" | "homes" | "held" | "keyless">;
+
+type NamedGroups = ReadonlyMap<string, GroupRow>;
+
+export interface CopyCalls {
+  /** On the source. Without a part, the whole topic is sent. */
+  send(topicId: number, part: MovingPart | undefined): void;
+  page(topicId: number): TopicPage;
+  groups(topicId: number): NamedGroups;
+  /** Stops deliveries, also on a target. False: some that would be lost are still out. */
+  quiet(topicId: number): boolean;
+  /** See EventsModel.closeTopic(). */
+  close(topicId: number): ReadonlyMap<string, number>;
+  /** On the target. `key` is that of delivery ids. */
+  receive(ref: TopicRef, row: TopicRow, key: Buffer): void;
+  /** Instead, if it has partitions of the topic. */
+  receiveMore(topicId: number): void;
+  write(page: TopicPage): void;
+  /** With a part, when the topic is closed. */
+  addGroups(topicId: number, groups: NamedGroups): void;
+  /** Where the topic is open again, with what close() has returned. */
+  giveTimes(times: ReadonlyMap<string, number>): void;
+  /** The topics that the shard has, as far as that is durable. One that moves is left alone. */
+  keep(whose: Identity, topics: readonly KeptTopic[], moving: number | undefined): void;
+}
+
+export class TopicCopies {
+  readonly service: Service<CopyCalls>;
+  readonly #parts: TopicParts;
+  #sender: TopicSender | undefined;
+  /** The topic that arrives or leaves: the index of ids has all that was written of it. */
+  #moving: number | undefined;
+  /** The topic whose deliveries were stopped. */
+  #quieted: Topic | undefined;
+
+  constructor(parts: TopicParts) {
+    const { links, shard, model } = parts;
+    this.#parts = parts;
+    if (links.own !== META) {
+      model.catalog.firstGroupId = GROUP_IDS_FROM + links.own * GROUP_IDS_PER_SHARD;
+    }
+    shard.attach({ rebuild: () => this.#spoil() });
+    links.onDown((other) => other === META && this.#spoil());
+    this.service = links.offer<CopyCalls>("topic copies", {
+      send: (_from, topicId, part) => this.#send(topicId, part),
+      groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
+      receiveMore: (_from, topicId) => this.#receiveMore(topicId),
+      addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
+      page: (_from, topicId) => this.#page(topicId),
+      quiet: (_from, topicId) => this.#quiet(topicId),
+      close: (_from, topicId) => this.#close(topicId),
+      receive: (...[, ref, row, key]) => this.#receive(ref, row, key),
+      write: (_from, page) => this.#write(page),
+      giveTimes: (_from, times) => times.forEach((ms, id) => model.consumers.giveTime(id, ms)),
+      keep: (...[, whose, topics, moving]) => {
+        // The directory of another shard or database is about to be refused, and must stay whole.
+        const isMeant = isDeepStrictEqual(readIdentity(shard.tip), whose);
+        return isMeant ? this.#keep(topics, moving) : undefined;
+      },
+    });
+  }
+
+  /** To be given each operation of the shard. */
+  see(operation: Operation): void {
+    if (this.#sender !== undefined) operation.peek(this.#sender);
+  }
+
+  /** Lets the shard have that of a topic whose rows are here, and no more. */
+  settle(topic: Topic, kept: KeptTopic, row: TopicRow = topic.row): void {
+    const { model, shard, links } = this.#parts;
+    const { homes, held } = kept;
+    if (topic.away === undefined && String(topic.held) === String(held)) {
+      if (held === undefined) return;
+      return shard.run((tx) => {
+        tx.useReserve();
+        deleteOtherPartitions(tx, topic.id, held);
+        if (String(topic.homes) !== String(homes)) model.catalog.setHomes(tx, topic, homes);
+      });
+    }
+    if (topic.away === undefined) model.closeTopic(topic, links.own);
+    const keyless = row.keyless === true && kept.keyless === true;
+    return this.#open(topic, { ...row, homes, held, keyless });
+  }
+
+  #open(topic: Topic, row: TopicRow): void {
+    const { model, shard } = this.#parts;
+    const { catalog, groups } = model;
+    model.openTopic(topic.ref, row, this.#moving === topic.id);
+    // The shard may have had another directory when it made some of these groups.
+    const first = catalog.firstGroupId ?? Infinity;
+    for (const { id } of groups.of(catalog.get(topic.ref)).values()) {
+      if (id < first || id >= first + GROUP_IDS_PER_SHARD) continue;
+      shard.run((tx) => catalog.skipGroupIds(tx, id + 1));
+    }
+  }
+
+  /** No move is going on: this shard is not its source or target any more. */
+  end(): void {
+    const [topic, { groups, dispatcher }] = [this.#quieted, this.#parts.model];
+    this.#sender = this.#moving = this.#quieted = undefined;
+    if (topic === undefined) return;
+    topic.isLeaving = false;
+    for (const group of groups.of(topic).values()) dispatcher.requestPump(group);
+  }
+
+  #spoil(): void {
+    if (this.#sender !== undefined) this.#sender.isSpoiled = true;
+    this.#moving = undefined;
+  }
+
+  #topic(topicId: number): Topic {
+    const topic = this.#parts.model.catalog.byId(topicId);
+    if (topic === undefined || this.#moving !== topicId) throw interrupted();
+    return topic;
+  }
+
+  #send(topicId: number, part: MovingPart | undefined): void {
+    this.#moving = topicId;
+    this.#sender = new TopicSender(topicId, part);
+    this.#checkDivisible(this.#topic(topicId));
+  }
+
+  #checkDivisible(topic: Topic): void {
+    if (topic.away !== undefined) throw movedAway(topic.name);
+    const why = this.#sender?.isPart === true ? whyWhole(this.#parts.model, topic) : undefined;
+    if (why === undefined) return;
+    throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
+  }
+
+  #page(topicId: number): TopicPage {
+    const sender = this.#sender;
+    if (sender?.topicId !== topicId) throw interrupted();
+    return { ...sender.page(this.#parts.shard.tip), row: this.#topic(topicId).row };
+  }
+
+  async #quiet(topicId: number): Promise<boolean> {
+    const { model, clock } = this.#parts;
+    const topic = (this.#quieted = this.#topic(topicId));
+    topic.isLeaving = true;
+    const isQuiet = (): boolean => {
+      const out = [...model.dispatcher.open];
+      return out.every((delivery) => delivery.group.topic !== topic || outlivesMove(delivery));
+    };
+    const until = clock.monotonic() + QUIET_MS_MAX;
+    while (!isQuiet() && clock.monotonic() < until) await sleep(clock, QUIET_LOOK_MS);
+    return isQuiet();
+  }
+
+  #close(topicId: number): ReadonlyMap<string, number> {
+    const { model, links } = this.#parts;
+    const topic = this.#topic(topicId);
+    this.#checkDivisible(topic);
+    return model.closeTopic(topic, links.own);
+  }
+
+  async #receive(ref: TopicRef, row: TopicRow, key: Buffer): Promise<void> {
+    const { model, links } = this.#parts;
+    const { catalog, dispatcher } = model;
+    this.#moving = row.id;
+    await this.#execute((tx) => {
+      deleteTopicRows(tx, row.id);
+      if (links.own === META) return;
+      catalog.remove(tx, ref);
+      catalog.replace(tx, ref, { ...row, away: links.own, homes: undefined, held: undefined });
+      tx.put(deliveryKeyKey, key);
+    });
+    dispatcher.open.key = Buffer.from(key);
+  }
+
+  #receiveMore(topicId: number): Promise<void> {
+    this.#moving = topicId;
+    return this.#execute((tx) => {
+      const { held, away, name } = this.#topic(topicId);
+      if (held === undefined || away !== undefined) throw movedAway(name);
+      deleteOtherPartitions(tx, topicId, held);
+    });
+  }
+
+  #addGroups(topicId: number, groups: NamedGroups): Promise<void> {
+    return this.#execute((tx) => {
+      const own = groupsIn(tx, this.#topic(topicId).id);
+      for (const [name, row] of groups) {
+        if (!own.has(name)) tx.put(groupKey(topicId, name), jsonValue(row));
+      }
+    });
+  }
+
+  async #write({ ranges, rows, row }: TopicPage): Promise<void> {
+    const { model, links, shard } = this.#parts;
+    const whole = { ...row, homes: undefined, held: undefined };
+    await this.#execute((tx) => {
+      const { ref, held } = this.#topic(row.id);
+      for (const [start, end] of ranges) tx.deleteRange(start, end);
+      for (const [key, value] of rows) {
+        if (value === undefined) tx.delete(key);
+        else tx.put(key, value);
+      }
+      if (links.own === META || held !== undefined) return;
+      model.catalog.replace(tx, ref, { ...whole, away: links.own });
+    });
+    const copy = new Topic(this.#topic(row.id).ref, { ...whole, away: undefined });
+    const blocks = blockPrefix + keyU32(row.id);
+    for (const [key, value] of rows) {
+      if (value === undefined || !key.startsWith(blocks)) continue;
+      const partition = copy.partition(readKeyU16(key, blocks.length));
+      const block = new Block(value, blockKeyOffset(key));
+      model.dedup.arrived(shard.tip, copy, { partition, block });
+    }
+  }
+
+  async #execute(operation: (tx: Transaction) => void): Promise<void> {
+    await this.#parts.shard.room();
+    await this.#parts.shard.execute(operation);
+  }
+
+  /** Topics are open when it returns: calls for them may be right behind it. */
+  #keep(topics: readonly KeptTopic[], moving: number | undefined): Promise<void> {
+    const { model, shard } = this.#parts;
+    const byId = new Map(topics.map((each) => [each.id, each]));
+    for (const topic of Array.from(model.catalog.topics())) {
+      if (topic.id === moving) continue;
+      const kept = byId.get(topic.id);
+      if (kept === undefined) shard.run((tx) => model.catalog.remove(tx, topic.ref));
+      else this.settle(topic, kept);
+    }
+    if (moving === undefined) this.end();
+    return shard.tipDurable();
+  }
+}
+
+/** Why an open topic cannot be divided, if so: these would need a round between its shards. */
+export function whyWhole({ groups }: TopicParts["model"], topic: Topic): string | undefined {
+  if (topic.priorities.length > 0) return "its events have priorities";
+  const limited = [...groups.of(topic).values()].find(({ isLimited }) => isLimited);
+  return limited && `its group ${limited.name} has limits`;
+}
+
+function groupsIn(view: ReadView, topicId: number): NamedGroups {
+  const rows = view.range(groupsPrefix(topicId), prefixEnd(groupsPrefix(topicId)));
+  return new Map(Array.from(rows, ([key, row]) => [groupKeyName(key), readJson<GroupRow>(row)]));
+}
+
+function interrupted(): CronosError {
+  return new CronosError("UNAVAILABLE", "A process has ended meanwhile, or the topic was deleted");
+}

@@ -1,0 +1,37 @@
+/** The figures of events of all shards: a backlog must not seem to be gone because its shard is. */
+import { within } from "../../log/jetstream/sleep.ts";
+import type { EventCounts } from "../../engine/events/event-counts.ts";
+import { addedUp } from "./join-parts.ts";
+import { countsOfShards } from "./routed-events.ts";
+import type { TopicCalls } from "./topic-calls.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
+
+/** Then the figures of a process are those of its last answer. */
+const COUNTS_MS_MAX = 1_000;
+
+interface CountsParts extends Pick<TopicParts, "clock" | "events"> {
+  readonly routes: TopicRoutes;
+  readonly calls: TopicCalls;
+}
+
+export class TopicCounts {
+  readonly #parts: CountsParts;
+  readonly #last = new Map<number, EventCounts>();
+
+  constructor(parts: CountsParts) {
+    this.#parts = parts;
+  }
+
+  readonly read = async (): Promise<EventCounts> => {
+    const { clock, events, routes, calls } = this.#parts;
+    const answers = routes.others.map(async (shard) => {
+      const counts = await within(clock, COUNTS_MS_MAX, calls.counts(shard)).catch(() => {});
+      if (counts !== undefined) this.#last.set(shard, counts);
+      return this.#last.get(shard);
+    });
+    const own = events.counts();
+    const others = (await Promise.all(answers)).filter((each) => each !== undefined);
+    return addedUp(own, others, countsOfShards);
+  };
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { KeptMetrics } from "./topic-loads.ts";
+
+test("KeptMetrics keeps those of events until they are taken, and lags in few classes", () => {
+  const metrics = new KeptMetrics();
+  metrics.count("eventsPublished", 2);
+  metrics.count("eventsPublished");
+  metrics.count("memtableFlushes");
+  metrics.observe("commit", 1);
+  for (const lagMs of [0, 1_201, 1_249]) metrics.observe("fireLag", lagMs, 2);
+  const { counts, lags } = metrics.take();
+  assert.deepEqual([...counts], [["eventsPublished", 3]]);
+  assert.deepEqual(
+    [...lags],
+    [
+      [0, 2],
+      [1_200, 4],
+    ],
+  );
+  assert.equal(metrics.take().counts.size, 0);
+});
+
+test("a topic too busy for one shard is divided, unless it has partition keys", async (t) => {
+  const world = await TopicShards.start(t, { count: 2 });
+  for (const [topic, meta] of [
+    ["keyed", { partition_key: "k" }],
+    ["plain", {}],
+  ] as const) {
+    await world.done(world.events.configureTopic(topic, { partitions: 4 }));
+    for (let second = 0; second < 3; second++) {
+      await world.publish(topic, 6_000, { from: 6_000 * second, meta });
+      await world.pass(1_000);
+    }
+  }
+  assert.deepEqual(
+    [world.homesOf("keyed"), world.homesOf("plain")],
+    [
+      [0, 0, 0, 0],
+      [0, 0, 1, 1],
+    ],
+  );
+});

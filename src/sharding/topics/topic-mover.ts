@@ -1,0 +1,270 @@
+/**
+ * On the meta shard: moves a topic, or partitions of it, from one shard to another while it is in
+ * use. One move at a time. A target that has partitions of the topic closes it, too.
+ *
+ *   copy rows ─▶ stop deliveries ─▶ hold calls ─▶ close it ─▶ copy the rest ─▶ commit ─▶ open it
+ *
+ * The commit is the topic's row on the meta shard. Until then the source has the topic, and a move
+ * that fails or is cut off leaves only a closed copy, which is removed.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { sleep, within } from "../../log/jetstream/sleep.ts";
+import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
+import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
+import { databaseId } from "../../engine/database-id.ts";
+import { isElsewhere } from "./shared-places.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import type { KeptTopic, TopicCopies, TopicPage } from "./topic-copies.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { byShard, homesOf, partitionsOn, placeOf, shardsOf } from "./topic-place.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
+
+/** How long calls that run are waited for, by a move that need not be and by one that must. */
+const DRAIN_MS = { optional: 500, needed: 10_000 } as const;
+const RETRY_MS = 250;
+
+export interface Move {
+  readonly topicId: number;
+  readonly to: number;
+  /** Absent: all. */
+  readonly partitions?: readonly number[] | undefined;
+  /** It is made even if consumers notice it. */
+  readonly isNeeded: boolean;
+  /** Throws if it is not wanted any more. */
+  readonly check: () => void;
+}
+
+/** The partitions of a move that one shard has. */
+interface Leg extends Move {
+  readonly from: number;
+  readonly moving: readonly number[];
+  /** Of all partitions, afterwards. */
+  readonly homes: readonly number[];
+}
+
+export interface MovedTopic {
+  readonly topic: string;
+  /** Absent: all. */
+  readonly partitions?: readonly number[];
+  readonly to: number;
+}
+
+export interface MoverParts extends TopicParts {
+  readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
+  readonly copies: TopicCopies;
+}
+
+export class TopicMover {
+  onMoved: (moved: MovedTopic) => void = () => {};
+  readonly #parts: MoverParts;
+  #last: Promise<unknown> = Promise.resolve();
+  #moving: number | undefined;
+  /** Of its deliveries, once it is closed. */
+  readonly #times = new Map<string, number>();
+  /** Moves that must be made, and are not over. */
+  #needed = 0;
+
+  constructor(parts: MoverParts) {
+    const { model, links, shard, routes, places } = parts;
+    this.#parts = parts;
+    for (const topic of Array.from(model.catalog.topics())) {
+      if (isElsewhere(topic)) routes.placed.set(topic.id, placeOf(topic));
+      if (!topic.isWhole) void this.#tidyUp(topic.id);
+    }
+    links.onUp((other) => void this.#tell(other));
+    model.onTopicRemoved = ({ id }) => {
+      places.changed(id);
+      if (!routes.placed.has(id)) return;
+      void this.#persist(() => shard.tipDurable()).then(() => this.#removed(id));
+    };
+  }
+
+  /** Resolves when the topic is there, or does not exist. Rejects if it stays where it is. */
+  move(move: Move): Promise<void> {
+    const check = (): void => {
+      // A transaction may be waiting for the other one.
+      if (!move.isNeeded && this.#needed > 0) throw inUse();
+      move.check();
+    };
+    const done = this.#last.then(() => this.#move({ ...move, check }));
+    this.#needed += Number(move.isNeeded);
+    this.#last = done.catch(() => {}).then(() => (this.#needed -= Number(move.isNeeded)));
+    return done;
+  }
+
+  /** Resolves when the moves are over that were asked for until now. */
+  async idle(): Promise<void> {
+    await this.#last;
+  }
+
+  async #move(move: Move): Promise<void> {
+    for (;;) {
+      const topic = this.#parts.model.catalog.byId(move.topicId);
+      if (topic === undefined) return;
+      const before = homesOf(topic);
+      const wanted = new Set(move.partitions ?? before.keys());
+      const from = before.find((home, partition) => home !== move.to && wanted.has(partition));
+      if (from === undefined) return;
+      const homes = before.map((home, at) => (home === from && wanted.has(at) ? move.to : home));
+      const moving = partitionsOn(before, from).filter((partition) => wanted.has(partition));
+      await this.#moveLeg(topic, { ...move, from, moving, homes });
+      if (this.#parts.links.isClosed) return;
+    }
+  }
+
+  async #moveLeg(topic: Topic, leg: Leg): Promise<void> {
+    const { topicId, from, to, moving } = leg;
+    leg.check();
+    this.#moving = topicId;
+    try {
+      const row = await this.#copy(topic, leg);
+      leg.check();
+      // Nobody knows what became of a write that has failed, so there is no way back from here.
+      await this.#persist(() => this.#commit(leg, row));
+      const some = moving.length < leg.homes.length ? { partitions: moving } : {};
+      this.onMoved({ topic: topic.name, ...some, to });
+    } finally {
+      this.#moving = undefined;
+      await Promise.all([this.#tidyUp(topicId), this.#tell(from), this.#tell(to)]);
+      await this.#goOn(leg);
+    }
+  }
+
+  /** Consumers have their deliveries again before anything else is said about these. */
+  async #goOn({ from, to }: Leg): Promise<void> {
+    const { clock, routes, places, copies } = this.#parts;
+    const times = new Map(this.#times);
+    this.#times.clear();
+    await within(clock, DRAIN_MS.needed, routes.runAhead());
+    if (times.size > 0)
+      for (const each of [from, to]) copies.service.tell(each, "giveTimes", times);
+    places.hold(undefined);
+  }
+
+  /** Resolves with the topic's row when the source has closed it, and the target has all of it. */
+  async #copy(topic: Topic, leg: Leg): Promise<TopicRow> {
+    const { model, places, copies } = this.#parts;
+    const [{ topicId, from, to, homes, moving: partitions }, { service }] = [leg, copies];
+    const copyPage = async (): Promise<TopicPage> => {
+      leg.check();
+      const page = await service.call(from, "page", topicId);
+      await service.call(to, "write", page);
+      return page;
+    };
+    const isWhole = partitions.length === homes.length;
+    const part = isWhole ? undefined : { partitions, isLast: !homes.includes(from) };
+    const hasOthers = shardsOf(topic).includes(to);
+    await service.call(from, "send", topicId, part);
+    if (hasOthers) await service.call(to, "receiveMore", topicId);
+    else await service.call(to, "receive", topic.ref, topic.row, model.dispatcher.open.key);
+    for (let page = await copyPage(); !page.isScanned; page = await copyPage()) {
+      places.hold(page.isOutrun ? [topicId, "publishes"] : undefined);
+    }
+    await this.#close(hasOthers ? [from, to] : [from], leg);
+    let page = await copyPage();
+    while (!page.isCurrent) page = await copyPage();
+    if (isWhole) return page.row;
+    await service.call(to, "addGroups", topicId, await service.call(from, "groups", topicId));
+    return page.row;
+  }
+
+  async #close(shards: readonly number[], { topicId, isNeeded, check }: Leg): Promise<void> {
+    const { clock, routes, places, copies } = this.#parts;
+    places.hold([topicId, "publishes"]);
+    const quiet = await Promise.all(shards.map((at) => copies.service.call(at, "quiet", topicId)));
+    if (!isNeeded && (quiet.includes(false) || routes.readers.has(topicId))) throw inUse();
+    places.hold([topicId, "all"]);
+    const drained = places.drained(topicId).then(() => true);
+    if (!(await within(clock, DRAIN_MS[isNeeded ? "needed" : "optional"], drained))) throw inUse();
+    check();
+    for (const shard of shards) {
+      const times = await copies.service.call(shard, "close", topicId);
+      for (const [id, ms] of times) this.#times.set(id, ms);
+    }
+  }
+
+  async #commit({ topicId, homes: all }: Leg, given: TopicRow): Promise<void> {
+    const { model, shard, routes, places, copies } = this.#parts;
+    const topic = model.catalog.byId(topicId);
+    if (topic === undefined) return;
+    // Of a divided topic, only the meta shard hears of all partition keys.
+    const keyless = topic.homes === undefined ? given.keyless : topic.isKeyless;
+    const homes = new Set(all).size > 1 ? all : undefined;
+    const row = { ...given, keyless, homes, held: undefined, away: all[0] };
+    if (all.includes(META)) copies.settle(topic, keptOn(row, META), row);
+    else {
+      if (topic.away === undefined) model.closeTopic(topic, META);
+      shard.run((tx) => {
+        tx.useReserve();
+        deleteTopicRows(tx, topicId);
+        model.catalog.replace(tx, topic.ref, row);
+      });
+    }
+    await shard.tipDurable();
+    const now = model.catalog.byId(topicId);
+    if (now !== undefined && isElsewhere(now)) routes.placed.set(topicId, placeOf(now));
+    else routes.placed.delete(topicId);
+    places.changed(topicId);
+  }
+
+  /** Undoes what a move that was not committed has left on the meta shard. */
+  async #tidyUp(topicId: number): Promise<void> {
+    const { model, shard, copies } = this.#parts;
+    const tidy = async (): Promise<void> => {
+      const topic = this.#moving === topicId ? undefined : model.catalog.byId(topicId);
+      if (topic === undefined) return;
+      if (shardsOf(topic).includes(META)) copies.settle(topic, keptOn(topic.row, META));
+      else shard.run((tx) => deleteTopicRows(tx, topicId));
+    };
+    const tidied = tidy().catch(() => void this.#persist(tidy));
+    copies.end();
+    await tidied;
+  }
+
+  #removed(topicId: number): void {
+    const { routes, model } = this.#parts;
+    const place = routes.placed.get(topicId);
+    if (place === undefined || model.catalog.byId(topicId) !== undefined) return;
+    routes.placed.delete(topicId);
+    for (const shard of shardsOf(place)) void this.#tell(shard);
+  }
+
+  /** Tells a shard which topics it has. Resolves after the first try; without a link, onUp does. */
+  async #tell(shard: number): Promise<void> {
+    const { links, routes, copies, shard: meta } = this.#parts;
+    const tell = async (): Promise<void> => {
+      if (shard === META || links.to(shard) === undefined) return;
+      const own = (byShard(routes.placed.values()).get(shard) ?? []).map((place) => {
+        return keptOn({ ...place, keyless: place.isKeyless }, shard);
+      });
+      const whose = { database: must(databaseId(meta.tip)), shard };
+      await copies.service.call(shard, "keep", whose, own, this.#moving);
+    };
+    await tell().catch(() => void this.#persist(tell));
+  }
+
+  /** Until it succeeds, or the database is closed. */
+  async #persist(work: () => Promise<void>): Promise<void> {
+    const { links, clock } = this.#parts;
+    while (!links.isClosed) {
+      try {
+        return await work();
+      } catch {
+        // A disk is full or a process is down: both are reported where they are noticed.
+        await sleep(clock, RETRY_MS);
+      }
+    }
+  }
+}
+
+function keptOn({ id, homes, keyless }: Omit<KeptTopic, "held">, shard: number): KeptTopic {
+  const held = homes && partitionsOn(homes, shard);
+  return { id, homes: shard === META ? homes : undefined, held, keyless };
+}
+
+function inUse(): CronosError {
+  return new CronosError("UNAVAILABLE", "Calls or consumers of the topic do not come to an end");
+}

@@ -1,0 +1,28 @@
+/** What the parts of this folder know of the open database, and of the other shards. */
+import type { Links } from "../../cluster/links.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { EngineMetrics } from "../../engine/metrics.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import type { Monitors } from "../../engine/events/monitor/monitors.ts";
+
+export interface EventParts {
+  readonly shard: Shard;
+  readonly model: EventsModel;
+  /** Those of this shard alone. */
+  readonly events: EventsService;
+  readonly monitors: Pick<Monitors, "own" | "spreadOver">;
+  readonly metrics: EngineMetrics;
+  readonly hasQuota: (namespaceId: number) => boolean;
+}
+
+export interface TopicParts extends EventParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly links: Links;
+  /** The links are those between the copies of a node. */
+  readonly isCopy?: boolean;
+  readonly warn: (message: string) => void;
+}

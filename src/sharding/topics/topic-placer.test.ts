@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+
+async function keepBusy(world: TopicShards, topics: readonly string[]): Promise<void> {
+  for (let second = 0; second < 4; second++) {
+    for (const topic of topics)
+      await world.publish(topic, 2_500, { from: second * 2_500, in: 1e7 });
+    await world.pass(1_000);
+  }
+}
+
+test("busy topics go to the other shards, but not those that must stay", async (t) => {
+  const world = await TopicShards.start(t);
+  const client = world.all.connect(1);
+  await world.done(
+    world.events.schedule({ topic: "runs", name: "s", cron: "0 0 1 1 *", payload: "x" }),
+  );
+  await world.publish("resp", 1);
+  await world.publish("quiet", 100);
+  await world.done(client.call(["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"]));
+  await keepBusy(world, ["a", "b", "runs", "resp"]);
+  const shards = ["a", "b", "runs", "resp", "quiet"].map((topic) => world.shardOf(topic));
+  assert.deepEqual(shards, [1, 2, 0, 0, 0]);
+  await assert.rejects(world.move("runs", 1), /Topic must stay on shard 0: it has schedules/);
+  await assert.rejects(world.move("quiet", 5), /one of 0, 1, 2, got 5/);
+});
+
+test("a schedule, a binding, a quota or many writes over RESP bring a topic back", async (t) => {
+  const world = await TopicShards.start(t);
+  const [engine, client] = [world.all.engine(0), world.all.connect(2)];
+  const topics = ["runs", "bound", "resp", "counted"];
+  for (const topic of topics) await world.create(topic, 1);
+  await world.done(
+    world.events.schedule({ topic: "runs", name: "s", cron: "* * * * *", payload: "x" }),
+  );
+  await world.done(world.events.publish({ topic: "bound", id: "1", payload: '{"v":7}' }));
+  const series = engine.series("db");
+  await world.done(series.query("CREATE DATABASE db"));
+  await world.done(series.query("CREATE BINDING b ON db FROM TOPIC bound INTO m"));
+  for (let n = 0; n < 60; n++) {
+    await world.done(client.call(["EVENT.PUBLISH", "resp", `${n}`, "IN", "0", "x"]));
+    if (n === 10) assert.equal(world.shardOf("resp"), 1);
+  }
+  await world.pass(1_500);
+  assert.deepEqual(
+    topics.map((topic) => world.shardOf(topic)),
+    [0, 0, 0, 1],
+  );
+  assert.match(JSON.stringify(await world.done(series.query("SELECT v FROM m"))), /7/);
+  await world.done(engine.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 1 }));
+  await world.pass(1_500);
+  assert.equal(world.shardOf("counted"), 0);
+  await assert.rejects(world.publish("counted", 2, { in: 1_000 }), { code: "LIMIT_EXCEEDED" });
+});
+
+test("a shard that is drained gives its topics away, at last to shard 0", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 2);
+  await world.publish("t", 3);
+  await world.all.spreadOver(2);
+  assert.deepEqual(world.blockCounts(), [0, 1, 0]);
+  await world.all.spreadOver(1);
+  assert.deepEqual(world.blockCounts(), [1, 0, 0]);
+});

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { must } from "../../base/assert.ts";
+import { TopicRoutes } from "./topic-routes.ts";
+
+test("a hold lets calls of its topic wait, in order, and can wait for the others", async (t) => {
+  const world = await TopicShards.start(t, { count: 2 });
+  await world.create("a", 0);
+  await world.create("b", 0);
+  const [a, b] = ["a", "b"].map((name) => world.model(0).catalog.get(name));
+  const routes = new TopicRoutes(world.all.shards(0));
+  const ran: string[] = [];
+  const run = (name: string, topics: (typeof a)[] | undefined, isPublish = false) => {
+    void routes.run({ topics: () => topics, isPublish }, async () => ran.push(name));
+  };
+  let end = (): void => {};
+  void routes.run({ topics: () => [a] }, () => new Promise<void>((resolve) => (end = resolve)));
+  routes.hold(must(a).id, "publishes");
+  run("publish", [b, a], true);
+  run("ack", [a]);
+  routes.hold(must(a).id, "all");
+  run("get", [a]);
+  run("list", undefined);
+  run("other", [b], true);
+  assert.ok(await world.all.waits(routes.drained(must(a).id)));
+  assert.ok(!(await world.all.waits(routes.drained(must(b).id))));
+  end();
+  assert.deepEqual(ran, ["ack", "other"]);
+  routes.release();
+  await world.all.settle();
+  assert.deepEqual(ran.slice(2), ["publish", "get", "list"]);
+});
+
+test("a call waits for a shard that starts, and fails if that takes too long", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  world.all.kill(1);
+  await world.all.settle();
+  const published = world.events.publish({ topic: "t", id: "1", payload: "x" });
+  await world.all.restart(1);
+  assert.equal((await world.done(published)).offset, 0);
+  world.all.kill(1);
+  await world.all.settle();
+  await assert.rejects(world.all.until(world.events.get("t", "1"), 500), /Shard 1 is not running/);
+});

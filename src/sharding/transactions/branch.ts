@@ -1,0 +1,380 @@
+/**
+ * What one client has on one shard: a session, and in it this shard's part of its transaction.
+ * coordinator.ts drives it.
+ *
+ *   idle ── begin() ──▶ open ── prepare(), commit() or rollback() ──▶ idle
+ *
+ * A transaction whose keys are known at the beginning, such as EXEC, has its lock from then on and
+ * meets no conflicts. Any other takes it at the end, and is checked then.
+ */
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { Decisions } from "./decisions.ts";
+import { Doubts } from "./doubts.ts";
+import { covers } from "./key-locks.ts";
+import type { KeyLock, LockRequest } from "./key-locks.ts";
+import { footprintOf, stampClaims, stripesOf } from "./lock-names.ts";
+import type { Entries } from "./lock-names.ts";
+import { notRun, processGone, slotsMoved, voided, withoutQuotas } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+import type { Prepared } from "./prepared.ts";
+
+/** How long a lock is kept for a coordinator that says nothing. */
+const LOCK_MS_MAX = 10_000;
+const allKeys: LockRequest = { names: undefined, isWrite: true };
+
+export interface BeginRequest {
+  /** Of the transaction, on all shards. */
+  readonly id: string;
+  /** Of the map that it goes by. */
+  readonly version: number;
+  readonly lock?: LockRequest | undefined;
+  readonly isExclusive?: boolean;
+  /** Of one with a lock: it is an EXEC, or it moves keys to their owner. */
+  readonly purpose?: "exec" | "move" | undefined;
+}
+
+export interface CommitRequest {
+  readonly token?: Key | undefined;
+  /** Other shards have prepared it, or it only reads on several; absent: it is only here. */
+  readonly among?: "writers" | "readers" | undefined;
+  /** The best that those shards have. */
+  readonly stamp?: ClaimedStamp | undefined;
+}
+
+/** The stamp that a transaction has on a shard: see stampClaims. */
+export interface ClaimedStamp {
+  readonly bytes: Uint8Array;
+  readonly claim: number;
+}
+
+export interface Committed {
+  readonly place: CommitPlace | undefined;
+  /** See `results`. */
+  readonly results: readonly Buffer[];
+}
+
+/** What a command is about. */
+export interface KeyNeed {
+  /** In the session's namespace. Undefined: all keys. */
+  readonly keys: readonly Key[] | undefined;
+  /** Of its ordered map. */
+  readonly entries?: Entries | undefined;
+  readonly isWrite: boolean;
+  /** Of the map that it was routed by. */
+  readonly version: number;
+}
+
+export interface BranchHost extends OwnShard {
+  readonly prepared: Prepared;
+  readonly decisions: Decisions;
+  /** The branches that are open, by the ids of their transactions. */
+  readonly open: Map<string, Branch>;
+  /** What to wait for until these keys of a namespace are here, if they exist: see mover.ts. */
+  fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
+  /** The same for ordered maps: see map-mover.ts. */
+  readonly maps: {
+    readonly awaited: readonly number[];
+    fetch(namespaceId: number): Promise<void> | undefined;
+  };
+}
+
+interface Open extends Omit<BeginRequest, "lock"> {
+  lock: KeyLock | undefined;
+  timer: Timer | undefined;
+  /** Keys may arrive that its snapshot does not have. */
+  mayMiss: boolean;
+  /** The shards whose ordered maps its snapshot does not have. */
+  awaited: readonly number[];
+  doubts: Doubts | undefined;
+  /** As it was when the lock was granted. */
+  placement: Placement | undefined;
+  /** Set if it was needed before the end. */
+  stamp: Uint8Array | undefined;
+  isEnding: boolean;
+}
+
+export class Branch {
+  readonly session: Session;
+  /** Replies of what runs at commit; they go to the coordinator then. */
+  results: Buffer[] = [];
+  /** Called when the client is gone. */
+  onClose: (() => void) | undefined;
+  /** Called when the transaction with this id has ended here because slots move. */
+  onMoved: ((id: string) => void) | undefined;
+  readonly #host: BranchHost;
+  readonly #coordinator: number;
+  #open: Open | undefined;
+
+  constructor(host: BranchHost, session: Session, coordinator: number) {
+    this.#host = host;
+    this.session = session;
+    this.#coordinator = coordinator;
+    session.checkMap = (namespaceId) => this.#checkHasMap(namespaceId);
+  }
+
+  /** Whether a command needs no admit(). */
+  isCalm(version: number): boolean {
+    const {
+      locks,
+      routes: { map },
+    } = this.#host;
+    return locks.isEmpty && !map.isMoving && map.version === version && !this.#open?.mayMiss;
+  }
+
+  /** Runs a command when its keys are here and nobody else holds them; mostly at once. */
+  admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
+    const open = this.#open;
+    if (open?.lock !== undefined) return run();
+    const { locks } = this.#host;
+    this.#checkMap(need.version);
+    const { space } = this.session.keys();
+    const headers = need.keys?.map((key) => space.header(key));
+    const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
+    const lock = { names, isWrite: need.isWrite };
+    const ofKeys = need.keys && this.#host.fetch(space.namespaceId, need.keys);
+    const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
+    const fetched = ofKeys && ofMap ? Promise.all([ofKeys, ofMap]) : (ofKeys ?? ofMap);
+    const go = (): T => {
+      this.#checkMap(need.version);
+      if (open?.mayMiss === true) this.#checkSeen(headers);
+      return run();
+    };
+    // A snapshot does not change.
+    const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
+    if (fetched === undefined && isFree) return go();
+    return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
+  }
+
+  /** Resolves with whether something that the session watches has changed, for an EXEC. */
+  async begin(request: BeginRequest): Promise<boolean> {
+    const { routes, locks, shard } = this.#host;
+    this.rollback();
+    this.session.assumedPaths.clear();
+    const open: Open = {
+      ...request,
+      lock: undefined,
+      timer: undefined,
+      mayMiss: false,
+      awaited: [],
+      doubts: undefined,
+      placement: undefined,
+      stamp: undefined,
+      isEnding: false,
+    };
+    // Otherwise Decisions could abort one branch, and the other could still commit.
+    assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
+    this.#open = open;
+    this.#host.open.set(open.id, this);
+    await routes.reached(open.version);
+    this.#stillOpen(open);
+    const wanted = request.isExclusive === true ? allKeys : request.lock;
+    open.lock = wanted && locks.take(wanted);
+    await open.lock?.granted;
+    this.#stillOpen(open);
+    routes.check(open.version);
+    open.placement = routes.map;
+    this.keepAlive();
+    if (request.lock === undefined) {
+      await this.#beginInteractive(open);
+      return false;
+    }
+    this.session.transaction = shard.begin();
+    this.session.transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
+    return open.purpose === "exec" && this.session.watchedChanged();
+  }
+
+  async #beginInteractive(open: Open): Promise<void> {
+    const { routes, shard } = this.#host;
+    open.mayMiss = routes.map.isMoving;
+    open.awaited = this.#host.maps.awaited;
+    open.doubts = new Doubts(shard, this.#host.prepared);
+    await this.session.begin(open.isExclusive);
+    const { transaction } = this.session;
+    if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
+    this.#stillOpen(open);
+    transaction?.checkAtCommit(() => this.#checkMap(open.version, open));
+    if (open.isExclusive !== true) return;
+    // It has taken too long, and goes on as any other.
+    void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** The client is at work on another shard. */
+  keepAlive(): void {
+    const { transaction } = this.session;
+    if (transaction?.endedBy === undefined) transaction?.savepoint(() => {});
+    const open = this.#open;
+    if (open?.lock === undefined) return;
+    open.timer?.cancel();
+    open.timer = this.#host.clock.after(LOCK_MS_MAX, () => {
+      this.session.transaction?.end(voided("it held its keys for too long"));
+      if (!open.isEnding) this.#unlock(open);
+    });
+  }
+
+  /** Runs operations beside the transaction, on keys that it holds. */
+  whileLocked<T>(run: () => T): T {
+    const lock = this.#open?.lock;
+    if (lock === undefined) throw voided("it held its keys for too long");
+    this.keepAlive();
+    return this.#host.locks.as(lock, run);
+  }
+
+  /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
+  async prepare(decider: number): Promise<ClaimedStamp | undefined> {
+    const { place, claim } = await this.#end({}, (operation, open, lock) => {
+      const promised = { id: open.id, decider, coordinator: this.#coordinator, lock };
+      const durable = this.#host.prepared.add(promised, operation);
+      open.lock = undefined;
+      return durable;
+    });
+    return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;
+  }
+
+  async commit(request: CommitRequest): Promise<Committed> {
+    const { token, among } = request;
+    const { shard, locks, links, decisions } = this.#host;
+    const { open, transaction } = this.#ending();
+    const { results } = this;
+    const isAlone = among === undefined && open.lock === undefined;
+    if (isAlone && (transaction.hasWrites || open.doubts?.concern(transaction) !== true)) {
+      // What it has read must not be prepared, which nothing ever is on the meta shard.
+      if (transaction.hasWrites && links.own !== META) {
+        const needed = footprintOf(transaction);
+        transaction.checkAtCommit(() => locks.require(needed));
+      }
+      const committed = this.session.commit(transaction, token);
+      return { place: await committed.finally(() => this.#close(open)), results };
+    }
+    if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
+    const { hasWrites } = transaction;
+    const { place } = await this.#end(request, (operation, _open, lock) => {
+      // What only reads is done on a full disk, too.
+      if (hasWrites) locks.as(lock, () => shard.run(operation));
+      const durable = hasWrites ? shard.tipDurable() : this.#host.prepared.tryOut(operation);
+      if (open.purpose === "move") {
+        // Until then readers see what was there, which for a key that moves here is wrong.
+        open.lock = undefined;
+        durable.then(lock.release, lock.release);
+      }
+      this.#unlock(open);
+      return durable;
+    });
+    return { place: hasWrites ? place : undefined, results };
+  }
+
+  /** Harmless without a transaction. */
+  rollback(): void {
+    const { transaction } = this.session;
+    if (transaction !== undefined) this.session.rollback(transaction);
+    if (this.#open !== undefined) this.#close(this.#open);
+  }
+
+  /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
+  async #end(
+    { token, stamp: offered }: CommitRequest,
+    store: (operation: (tx: Transaction) => void, open: Open, lock: KeyLock) => Promise<void>,
+  ): Promise<{ readonly place: CommitPlace | undefined; readonly claim: number }> {
+    const [{ shard, locks, namespaces }, { assumedPaths }] = [this.#host, this.session];
+    const { open, transaction } = this.#ending();
+    try {
+      const needed = footprintOf(transaction);
+      const lock = (open.lock ??= locks.take(needed));
+      if (!covers(lock, needed)) throw voided("its namespace was changed meanwhile");
+      await lock.granted;
+      const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
+      if (waitsForRoom) await shard.room();
+      this.#stillOpen(open);
+      const claim = needed.stampClaim;
+      const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
+      const place = await this.session.commit(transaction, token, async (operation) => {
+        this.#stillOpen(open);
+        assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
+        let result: ReturnType<typeof operation> | undefined;
+        const apply = (tx: Transaction): void => void (result = operation(tx));
+        const stored = () => namespaces.assuming(assumedPaths, () => store(apply, open, lock));
+        const run = () => shard.stamps.as(stamp, stored);
+        await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
+        return result as ReturnType<typeof operation>;
+      });
+      return { place, claim };
+    } finally {
+      if (this.#open === open) this.rollback();
+    }
+  }
+
+  #ending(): { readonly open: Open; readonly transaction: InteractiveTransaction } {
+    const [open, { transaction }] = [this.#open, this.session];
+    if (open === undefined || transaction === undefined) throw ended();
+    const { endedBy } = transaction;
+    if (endedBy !== undefined) {
+      this.rollback();
+      throw endedBy;
+    }
+    open.isEnding = true;
+    return { open, transaction };
+  }
+
+  #stillOpen(open: Open): void {
+    if (this.#open !== open) throw ended();
+  }
+
+  #checkMap(version: number, open = this.#open): void {
+    const { routes } = this.#host;
+    if (open === undefined) routes.check(version);
+    else if (open.version !== routes.map.version) this.#fail();
+  }
+
+  /** A name may have got another namespace since the command was routed. */
+  #checkHasMap(namespaceId: number): void {
+    const [open, { routes, links, maps }] = [this.#open, this.#host];
+    const placement = (open?.lock && open.placement) ?? routes.map;
+    const source = placement.sourceOfMap(namespaceId);
+    if (source !== undefined && open?.awaited.includes(source) === true) this.#fail();
+    const hasArrived = source === undefined || !maps.awaited.includes(source);
+    if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
+    throw notRun(voided("its ordered map is on another shard now"));
+  }
+
+  /** A key that has arrived since the beginning would look as if it did not exist. */
+  #checkSeen(names: readonly Key[] | undefined): void {
+    const { transaction } = this.session;
+    const { tip } = this.#host.shard;
+    const isMissed = (name: Key): boolean => {
+      return tip.get(name) !== undefined && transaction?.lacks(name) === true;
+    };
+    if (names === undefined || names.some(isMissed)) this.#fail();
+  }
+
+  #fail(): never {
+    const error = voided(slotsMoved);
+    this.session.transaction?.end(error);
+    if (this.#open !== undefined) this.onMoved?.(this.#open.id);
+    throw error;
+  }
+
+  #unlock(open: Open): void {
+    open.timer?.cancel();
+    open.lock?.release();
+    open.lock = undefined;
+  }
+
+  #close(open: Open): void {
+    this.#unlock(open);
+    this.#host.open.delete(open.id);
+    if (this.#open !== open) return;
+    this.#open = undefined;
+    this.results = [];
+  }
+}
+
+function ended(): Error {
+  return voided(processGone);
+}

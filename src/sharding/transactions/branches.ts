@@ -1,0 +1,160 @@
+/** The branches of the clients of all processes on this shard, and the calls that reach them. */
+import type { Service } from "../../cluster/links.ts";
+import type { Key } from "../../base/key.ts";
+import { byProcess } from "../../cluster/links.ts";
+import { namespaceIn } from "../../engine/keys/assumed-namespace.ts";
+import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { Branch } from "./branch.ts";
+import type { BeginRequest, BranchHost, ClaimedStamp, CommitRequest } from "./branch.ts";
+import type { Committed, KeyNeed } from "./branch.ts";
+import { keyOperations } from "./key-operations.ts";
+import type { KeyOperation } from "./key-operations.ts";
+import { namespacesChanged, processGone, slotsMoved, voided } from "../links/own-shard.ts";
+
+export interface OperationRequest extends KeyNeed {
+  readonly namespace: string;
+  readonly assumed: AssumedNamespace | undefined;
+  readonly name: KeyOperation;
+  readonly args: readonly unknown[];
+}
+
+export interface WatchRequest extends Pick<OperationRequest, "namespace" | "version"> {
+  readonly key: Key;
+}
+
+/** `client` is the number that a coordinator has in its process. */
+export interface BranchCalls {
+  begin(client: number, request: BeginRequest): boolean;
+  keepAlive(client: number): void;
+  operate(client: number, request: OperationRequest): unknown;
+  /** Ends when an entry of an ordered map has changed, or the client is gone. */
+  watch(client: number, request: WatchRequest): void;
+  /** Lets the commit fail unless that is true behind what runs at commit so far. */
+  assume(client: number, namespaces: readonly AssumedNamespace[]): void;
+  prepare(client: number, decider: number): ClaimedStamp | undefined;
+  commit(client: number, request: CommitRequest): Committed;
+  rollback(client: number): void;
+  close(client: number): void;
+  /** To the coordinator: a shard has ended the transaction because slots move. */
+  moved(id: string): void;
+  /** Of a transaction that is prepared; undefined: only its decider knows the outcome. */
+  finish(id: string, isCommitted: boolean | undefined): void;
+  /** Takes those of the keys from their sources that are still there. */
+  fetch(namespaceId: number, keys: readonly Key[], version: number): void;
+  fetchMap(namespaceId: number, version: number): void;
+  /** Of a client's token: the stamp of its commit, if it was done. */
+  stampOf(token: Key): Uint8Array | undefined;
+}
+
+export class Branches {
+  readonly service: Service<BranchCalls>;
+  readonly #host: BranchHost;
+  /** By process and client. */
+  readonly #all: Map<number, Branch>[];
+  /** Whose operations these are: see KeyChange.by. */
+  readonly #clients = new WeakMap<object, readonly [process: number, client: number]>();
+
+  constructor(host: BranchHost) {
+    this.#host = host;
+    const { links, prepared, routes } = host;
+    this.#all = byProcess(() => new Map());
+    this.service = links.offer<BranchCalls>("branch", {
+      begin: (from, client, request) => this.of(from, client).begin(request),
+      keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
+      operate: (from, client, request) => operate(host, this.of(from, client), request),
+      watch: (from, client, request) => watch(host, this.of(from, client), request),
+      assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
+      prepare: (from, client, decider) => this.of(from, client).prepare(decider),
+      commit: (from, client, request) => this.of(from, client).commit(request),
+      rollback: (from, client) => this.find(from, client)?.rollback(),
+      close: (from, client) => this.#close(from, client),
+      moved: (_from, id) => host.open.get(id)?.session.transaction?.end(voided(slotsMoved)),
+      finish: (_from, id, isCommitted) => {
+        return isCommitted === undefined ? prepared.resolve(id) : prepared.finish(id, isCommitted);
+      },
+      fetch: async (...[, namespaceId, keys, version]) => {
+        await routes.reached(version);
+        await host.fetch(namespaceId, keys);
+      },
+      fetchMap: async (_from, namespaceId, version) => {
+        await routes.reached(version);
+        await host.maps.fetch(namespaceId);
+      },
+      stampOf: async (_from, token) => (await host.openSession().outcomeOf(token)).stamp,
+    });
+    links.onDown((shard) => {
+      for (const client of this.#all[shard]?.keys() ?? []) this.#close(shard, client);
+    });
+  }
+
+  find(process: number, client: number): Branch | undefined {
+    return this.#all[process]?.get(client);
+  }
+
+  /** It is made when it is needed first. Clients of this process bring their sessions. */
+  of(process: number, client: number, session?: Session): Branch {
+    const known = this.find(process, client);
+    if (known !== undefined) return known;
+    const branch = new Branch(this.#host, session ?? this.#host.openSession(), process);
+    if (session === undefined) branch.session.owner = `a client of shard ${process}`;
+    branch.onMoved = (id) => this.service.tell(process, "moved", id);
+    this.#all[process]?.set(client, branch);
+    this.#clients.set(branch.session.keysContext, [process, client]);
+    return branch;
+  }
+
+  clientOf(context: object): readonly [process: number, client: number] | undefined {
+    return this.#clients.get(context);
+  }
+
+  #close(process: number, client: number): void {
+    const branch = this.find(process, client);
+    if (branch === undefined) return;
+    this.#all[process]?.delete(client);
+    branch.rollback();
+    branch.onClose?.();
+    if (process !== this.#host.links.own) branch.session.reset();
+  }
+}
+
+async function operate(
+  { routes }: BranchHost,
+  branch: Branch,
+  request: OperationRequest,
+): Promise<unknown> {
+  const { session } = branch;
+  const { namespace, name, args } = request;
+  const ready = routes.reached(request.version) ?? (request.isWrite ? session.room() : undefined);
+  if (ready !== undefined) await ready;
+  if (session.namespaceName !== namespace) session.enterNamespace(namespace);
+  session.assumed = request.assumed;
+  const result: unknown = await branch.admit(request, (): unknown => {
+    return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
+  });
+  await session.settled();
+  return result;
+}
+
+function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
+  if (session.transaction === undefined) throw voided(processGone);
+  session.transaction.atCommit((tx) => {
+    const isTrue = namespaces.every(({ name, id }) => namespaceIn(tx, name).id === id);
+    if (!isTrue) throw voided(namespacesChanged);
+  });
+}
+
+async function watch(
+  { routes, shard }: BranchHost,
+  branch: Branch,
+  { namespace, key, version }: WatchRequest,
+): Promise<void> {
+  const gone = new Promise<void>((resolve) => (branch.onClose = resolve));
+  await routes.reached(version);
+  branch.session.enterNamespace(namespace);
+  // What was written before is then part of the durable value that the watch begins with.
+  const need = { keys: [], entries: [key], isWrite: false, version };
+  await branch.admit(need, () => shard.tipDurable());
+  const { changed, cancel } = branch.session.watchZMap(key);
+  await Promise.race([changed, gone]).finally(cancel);
+}

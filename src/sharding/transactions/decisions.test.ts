@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { decisionKind, rowsOf } from "../../engine/layout/rows.ts";
+
+test("Decisions keeps a row until all shards have said that they are done", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, , c] = all.keys();
+  const rows = () => rowsOf(all.engine(0).shardParts.shard.tip, decisionKind).length;
+  await all.connect(0).call(`MSET ${a} 1 ${c} 1`);
+  all.kill(2);
+  await all.time.advance(5_000);
+  await all.restart(0);
+  assert.equal(rows(), 1);
+  await all.restart(2);
+  await all.time.advance(2_000);
+  assert.equal(rows(), 0);
+});

@@ -1,0 +1,109 @@
+/**
+ * What one process asks of the keys of another, other than commands of RESP: the calls of the
+ * library, and the parts of commands on keys of several shards. Arguments and results are plain.
+ */
+import type { Key } from "../../base/key.ts";
+import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
+import { copyOf, replaceKey } from "../../models/keys/key-copies.ts";
+import type { KeyCopy } from "../../models/keys/key-copies.ts";
+import { neighbourOf, scanKeySlice } from "../../models/keys/key-levels.ts";
+import type { ListedKey } from "../../models/keys/key-levels.ts";
+import { findHeader } from "../../models/keys/keys.ts";
+import { getTexts, setString } from "../../models/keys/strings.ts";
+import type { HashScope, KeyOperations } from "../../engine/keys/keys-api.ts";
+import { keysScope } from "../../engine/keys/keys-scope.ts";
+import type { ZMapScope } from "../../engine/keys/zmap-api.ts";
+import { zmapScope } from "../../engine/keys/zmap-scope.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+
+/** A method of the library's keys. */
+export type KeyMethod = Exclude<keyof KeyOperations, "hash"> | `hash.${keyof HashScope}`;
+
+type NumberType = "i64" | "f64" | "d128";
+/** One of its ordered maps. */
+export type MapMethod =
+  | Exclude<keyof ZMapScope, NumberType>
+  | `${NumberType}.${keyof ZMapScope[NumberType]}`;
+
+export interface SliceRequest {
+  readonly prefix: Key;
+  /** A place: a key as rows have it. */
+  readonly from: Key;
+  readonly limit: number;
+}
+
+export interface ListedSlice {
+  readonly keys: readonly ListedKey[];
+  /** Where to go on; undefined: at the end. */
+  readonly next: Key | undefined;
+}
+
+export const keyOperations = {
+  call(session: Session, method: KeyMethod, args: readonly unknown[]): unknown {
+    const keys = session.keys();
+    return session.write((tx) => callIn(keysScope(tx, keys), method, args));
+  },
+  callMap(session: Session, method: MapMethod, args: readonly unknown[]): unknown {
+    const space = session.zmap;
+    return session.write((tx) => callIn(zmapScope(tx, space), method, args));
+  },
+  get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
+    const texts = getTexts(session.view(), session.keys(), names);
+    return texts.map((text) => text && Buffer.from(text));
+  },
+  set(session: Session, pairs: readonly (readonly [Key, Uint8Array])[]): void {
+    const keys = session.keys();
+    session.write((tx) => {
+      for (const [key, value] of pairs) setString(tx, keys, { key, value });
+    });
+  },
+  count(session: Session, names: readonly Key[]): number {
+    const [view, keys] = [session.view(), session.keys()];
+    return names.filter((key) => typeOfKey(view, keys, key) !== undefined).length;
+  },
+  delete(session: Session, names: readonly Key[]): number {
+    const keys = session.keys();
+    return session.write((tx) => names.filter((key) => deleteKey(tx, keys, key)).length);
+  },
+  copy(session: Session, names: readonly Key[]): (KeyCopy | undefined)[] {
+    const [view, keys] = [session.view(), session.keys()];
+    return names.map((key) => {
+      const header = findHeader(view, keys, key);
+      return header && copyOf(view, keys.space, { key, header });
+    });
+  },
+  replace(session: Session, copies: readonly (readonly [Key, KeyCopy | undefined])[]): void {
+    const keys = session.keys();
+    session.write((tx) => {
+      for (const [key, copy] of copies) replaceKey(tx, keys, { key, copy });
+    });
+  },
+  slice(session: Session, { prefix, from, limit }: SliceRequest): ListedSlice {
+    const keys: ListedKey[] = [];
+    const { space, now } = session.keys();
+    const take = (key: ListedKey) => (keys.length < limit && keys.push(key) > 0 ? "taken" : "stop");
+    return {
+      keys,
+      next: scanKeySlice(session.view(), { space, now, prefix }, { from, take }).next,
+    };
+  },
+  /** The keys next to those with a prefix, the nearest first. */
+  neighbours(session: Session, prefix: Key, reverse: boolean): Key[] {
+    const keys: Key[] = [];
+    const { space, now } = session.keys();
+    const isWanted = (key: Key): boolean => keys.push(key) === 0;
+    neighbourOf(session.view(), { space, now, prefix }, { reverse, isWanted });
+    return keys;
+  },
+} as const;
+
+function callIn(scope: object, method: string, args: readonly unknown[]): unknown {
+  const [first = "", second] = method.split(".");
+  const target = second === undefined ? scope : (Reflect.get(scope, first) as object);
+  return Reflect.apply(Reflect.get(target, second ?? first) as () => unknown, target, args);
+}
+
+export type KeyOperation = keyof typeof keyOperations;
+export type ArgumentsOf<Name extends KeyOperation> =
+  Parameters<(typeof keyOperations)[Name]> extends [Session, ...infer Rest] ? Rest : never;
+export type ResultOf<Name extends KeyOperation> = ReturnType<(typeof keyOperations)[Name]>;

@@ -1,0 +1,179 @@
+/**
+ * The transactions that this shard has promised to commit if another decides so. Each has a row,
+ * and holds its lock until its end is durable, also over restarts.
+ *
+ *   add() ─▶ prepared ── the coordinator tells, or the decider is asked ─▶ finishing ─▶ gone
+ *
+ * The decider is asked after a restart, when the coordinator is gone or does not know, and when it
+ * takes too long.
+ */
+import { assert, must } from "../../base/assert.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Decisions } from "./decisions.ts";
+import type { KeyLock } from "./key-locks.ts";
+import { persist, withoutQuotas } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
+import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
+
+const PATIENCE_MS = 5_000;
+
+export interface Promised {
+  readonly id: string;
+  readonly decider: number;
+  /** The process that is to tell the outcome. */
+  readonly coordinator: number | undefined;
+  /** Granted; released here from now on. */
+  readonly lock: KeyLock;
+}
+
+interface Entry extends Promised {
+  /** Notifications of its changes. They are lost with the process, as those of any write are. */
+  readonly hooks: readonly (() => void)[];
+  readonly timer: Timer;
+  /** Of the namespaces, when quotas counted it. */
+  readonly version: number;
+  isAsking: boolean;
+  /** The decision, once it is known here. */
+  isCommitted: boolean | undefined;
+  finishing: Promise<void> | undefined;
+}
+
+export class Prepared {
+  /** How many there have been in this process. */
+  count = 0;
+  readonly #own: OwnShard;
+  readonly #decisions: Decisions;
+  readonly #entries = new Map<string, Entry>();
+  readonly #trials = new Trials(() => this.#own.shard.stamps.next());
+
+  constructor(own: OwnShard, decisions: Decisions) {
+    this.#own = own;
+    this.#decisions = decisions;
+    for (const [id, row] of rowsOf(own.shard.tip, preparedKind)) {
+      const { decider, lock } = preparedHead(row);
+      this.#remember({ id, decider, coordinator: undefined, lock: own.locks.take(lock) }, []);
+    }
+    own.links.onUp((shard) =>
+      this.#resolveAll(({ decider, coordinator }) => {
+        return decider === shard && coordinator === undefined;
+      }),
+    );
+    own.links.onDown((shard) => this.#resolveAll(({ coordinator }) => coordinator === shard));
+  }
+
+  get ids(): readonly string[] {
+    return [...this.#entries.keys()];
+  }
+
+  get writeLocks(): readonly KeyLock[] {
+    return [...this.#entries.values()].flatMap(({ lock }) => (lock.isWrite ? lock : []));
+  }
+
+  /**
+   * Runs the operation of a commit on the side and stores what it writes. If this throws, the lock
+   * is still the caller's. The promise is made when the result resolves.
+   */
+  add(promised: Promised, operation: (tx: Transaction) => void): Promise<void> {
+    const { shard } = this.#own;
+    assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
+    const trial = this.#trials.run(shard.now, shard.tip, operation);
+    shard.guard?.(trial.operation);
+    const row = encodePrepared(promised, trial, shard.tip);
+    shard.run((tx) => {
+      if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
+      tx.put(preparedKind + promised.id, row);
+    });
+    const entry = this.#remember(promised, hooksOf(trial.operation));
+    return shard.tipDurable().catch((error: unknown) => {
+      this.#forget(entry);
+      throw error;
+    });
+  }
+
+  /** Runs an operation that only checks, whatever the state of the disk. */
+  async tryOut(operation: (tx: Transaction) => void): Promise<void> {
+    const { shard } = this.#own;
+    const trial = this.#trials.run(shard.now, shard.tip, operation).operation;
+    await shard.tipDurable();
+    for (const hook of hooksOf(trial)) hook();
+  }
+
+  /**
+   * Applies it or drops it. Resolves when that is durable, or has to wait for the disk: readers
+   * wait for the lock then.
+   */
+  finish(id: string, isCommitted: boolean): Promise<void> | undefined {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return undefined;
+    // The coordinator and the decider may both report it.
+    entry.isCommitted ??= isCommitted;
+    assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
+    assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
+    entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
+      void persist(this.#own, () => this.#finish(entry, isCommitted));
+    });
+    return entry.finishing;
+  }
+
+  /** Asks the decider, until it answers. */
+  resolve(id: string): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined || entry.isAsking) return;
+    entry.isAsking = true;
+    void this.#ask(entry);
+  }
+
+  async #ask(entry: Entry): Promise<void> {
+    const { id, decider } = entry;
+    let isCommitted: boolean | undefined;
+    await persist(this.#own, async () => {
+      if (entry.finishing !== undefined || !this.#entries.has(id)) return;
+      isCommitted = await this.#decisions.outcomeOf(id, decider);
+    });
+    // Outside of persist(), which would hide a failed assertion.
+    if (isCommitted !== undefined) await this.finish(id, isCommitted);
+  }
+
+  async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
+    const { shard, locks, keys, namespaces } = this.#own;
+    const key = preparedKind + entry.id;
+    const finish = (tx: Transaction): void => {
+      tx.useReserve();
+      if (isCommitted) applyPrepared(tx, must(tx.get(key)), keys);
+      if (isCommitted) for (const hook of entry.hooks) tx.onDurable(hook);
+      tx.delete(key);
+    };
+    withoutQuotas(shard, () => locks.as(entry.lock, () => shard.run(finish)));
+    // They have measured again since, without its rows.
+    if (namespaces.version !== entry.version) namespaces.touch();
+    await shard.tipDurable();
+    this.#forget(entry);
+  }
+
+  #remember(promised: Promised, hooks: Entry["hooks"]): Entry {
+    const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
+    const { version } = this.#own.namespaces;
+    const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
+    const entry = { ...promised, ...state, hooks, timer, version };
+    this.#entries.set(promised.id, entry);
+    this.count++;
+    return entry;
+  }
+
+  #forget({ id, timer, lock }: Entry): void {
+    timer.cancel();
+    this.#entries.delete(id);
+    lock.release();
+  }
+
+  #resolveAll(isMeant: (entry: Entry) => boolean): void {
+    for (const entry of this.#entries.values()) if (isMeant(entry)) this.resolve(entry.id);
+  }
+}
+
+function hooksOf(operation: Operation): readonly (() => void)[] {
+  return [...operation.takeAppliedHooks(), ...operation.takeDurableHooks()];
+}
