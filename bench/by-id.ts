@@ -9,7 +9,7 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import type { EventInput, EventsApi } from "../src/engine/events/events-api.ts";
-import { openWith } from "../src/engine/open.ts";
+import { openWith } from "../src/engine/open/open.ts";
 import { RealClock } from "../src/ports/real-clock.ts";
 import { withDirectory } from "./support/cronosdb.ts";
 import { formatFigure, median } from "./support/figures.ts";

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { Engine } from "../src/engine/engine.ts";
-import { open } from "../src/engine/open.ts";
+import { open } from "../src/engine/open/open.ts";
 import { parseQuery } from "../src/influxql/parse.ts";
 import { Stalls } from "./support/stalls.ts";
 

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { epoch } from "../src/base/ids.ts";
-import { openFileTree } from "../src/engine/open-file-tree.ts";
+import { openFileTree } from "../src/engine/open/open-file-tree.ts";
 import { openSegmentLog } from "../src/log/segments/segment-log.ts";
 import { SeriesStorage } from "../src/models/series/points/storage.ts";
 import type { WriteBatch } from "../src/models/series/lines/write-batch.ts";

@@ -7,7 +7,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { open } from "../src/engine/open.ts";
+import { open } from "../src/engine/open/open.ts";
 import { ServerProcess } from "../test/support/server-process.ts";
 import { withDirectory } from "./support/cronosdb.ts";
 import { formatFigure } from "./support/figures.ts";

@@ -2,12 +2,12 @@
  * The exports of the package: the embedded database, the remote client, and their types.
  */
 import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
-import { checkOpen } from "./engine/arguments/open-arguments.ts";
-import { checkedDatabase } from "./engine/checked-database.ts";
-import type { Database, MemoryDatabase } from "./engine/database-api.ts";
-import { withUsersClock } from "./engine/database-clock.ts";
+import { checkOpen } from "./engine/open/open-arguments.ts";
+import { checkedDatabase } from "./engine/operations/checked-database.ts";
+import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
+import { withUsersClock } from "./engine/library/database-clock.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
-import type { InRealTime, OpenOptions, Simulated } from "./engine/open.ts";
+import type { InRealTime, OpenOptions, Simulated } from "./engine/open/open.ts";
 
 export { CronosError } from "./base/errors.ts";
 export type { ErrorCode, ErrorKind } from "./base/errors.ts";
@@ -24,12 +24,11 @@ export type {
   AdvanceOptions,
   Database,
   DatabaseClock,
-  DeliveryRef,
-  EventsScope,
   MemoryDatabase,
   MovableClock,
   TransactionScope,
-} from "./engine/database-api.ts";
+} from "./engine/library/database-api.ts";
+export type { DeliveryRef, EventsScope } from "./engine/events/events-scope-api.ts";
 export type {
   BucketApi,
   BucketIndex,
@@ -122,7 +121,8 @@ export type {
   KeySetResult,
   KeysScope,
 } from "./engine/keys/keys-api.ts";
-export type { Namespace, NamespacesApi } from "./engine/keys/namespaces-api.ts";
+export type { NamespacesApi } from "./engine/keys/namespaces-api.ts";
+export type { Namespace } from "./engine/library/database-api.ts";
 export type {
   Bytes,
   Value,
@@ -147,8 +147,8 @@ export type {
   StreamedRows,
 } from "./engine/series/statements/series-api.ts";
 export type { SeriesResult, SeriesRow, SeriesTimes } from "./engine/series/results/series-rows.ts";
-export type { OpenOptions } from "./engine/open.ts";
-export type { EngineSettings } from "./engine/settings.ts";
+export type { OpenOptions } from "./engine/open/open.ts";
+export type { EngineSettings } from "./engine/common/settings.ts";
 
 /** Opens a database in memory with the machine's clock. */
 export function open(path: ":memory:", options: InRealTime): Promise<Database>;

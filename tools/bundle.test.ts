@@ -25,7 +25,7 @@ test("an error in the program tells the line of its source", () => {
     cwd: projectRoot,
     encoding: "utf8",
   });
-  assert.match(stdout, /\/src\/engine\/open\.ts:\d+:\d+/);
+  assert.match(stdout, /\/src\/engine\/open\/open\.ts:\d+:\d+/);
 });
 
 test("an error in the server has the line of its source, if source maps are enabled", () => {

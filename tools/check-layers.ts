@@ -106,7 +106,7 @@ function roomFaults(file: CheckedFile, { folder, names }: Rooms): string[] {
   /** The place of a path's room, from the left; the folder itself comes last. */
   const placeOf = (path: string): number => {
     const [room = "", ...rest] = path.slice(folder.length).split("/");
-    return rest.length === 0 ? names.length : names.indexOf(room);
+    return rest.length === 0 && !names.includes(room) ? names.length : names.indexOf(room);
   };
   const from = placeOf(file.path);
   if (from < 0) return [`${file.path}:1: ${folder} has no such room (tools/layer-rules.ts)`];

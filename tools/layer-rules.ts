@@ -109,7 +109,7 @@ export const layers: readonly Layer[] = [
 /** A folder that is divided into rooms, which import each other to the left only, like layers. */
 export interface Rooms {
   readonly folder: string;
-  /** What lies in the folder itself is right of all of them. */
+  /** Subfolders, or files. Other files of the folder itself come after all of them. */
   readonly names: readonly string[];
 }
 
@@ -134,8 +134,31 @@ export const rooms: readonly Rooms[] = [
   },
   { folder: "src/models/series/", names: ["columns", "catalog", "index", "lines", "points"] },
   {
+    folder: "src/engine/",
+    names: [
+      "common",
+      "layout",
+      "auth",
+      "keys",
+      "sessions",
+      "events",
+      "series",
+      "documents",
+      "library",
+      "limits",
+      "operations",
+      "monitor",
+      "webhooks",
+      "admin",
+      "backup",
+      "parts",
+      "engine.ts",
+      "open",
+    ],
+  },
+  {
     folder: "src/engine/series/",
-    names: ["points", "state", "results", "show", "standing", "statements"],
+    names: ["points", "state", "access", "results", "show", "standing", "statements"],
   },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },
   { folder: "src/protocols/grpc/", names: ["messages", "services", "envelopes"] },

@@ -25,7 +25,7 @@ async function inspect(dataDir: string, isJson: boolean): Promise<number> {
       import("../ports/real-disk.ts"),
       import("../store/lmdb/lmdb-tree.ts"),
       import("../store/lmdb/verify-lmdb-tree.ts"),
-      import("../engine/row-names.ts"),
+      import("../engine/open/row-names.ts"),
     ]);
   const { verifyLmdbTree } = verify;
   const openRows = (directory: string) => lmdb.openLmdbTree(directory, { readOnly: true });

@@ -25,7 +25,7 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
   const [{ repairData }, node, { openFileTree }, verify, rebuild, ports] = await Promise.all([
     import("./repair/repair-data.ts"),
     import("./repair/repair-node.ts"),
-    import("../engine/open-file-tree.ts"),
+    import("../engine/open/open-file-tree.ts"),
     import("../store/lmdb/verify-lmdb-tree.ts"),
     import("../store/lmdb/rebuild-lmdb-tree.ts"),
     Promise.all([

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "./connect.ts";
-import { open } from "../engine/open.ts";
+import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenGrpc } from "../protocols/grpc/listen.ts";
 

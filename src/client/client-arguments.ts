@@ -1,9 +1,9 @@
 /** The arguments of transact() and of the function of a remote transaction. */
-import { bucketName } from "../engine/arguments/bucket-arguments.ts";
-import { checkedBy } from "../engine/arguments/check-calls.ts";
-import { keyRows, mapRows } from "../engine/arguments/data-arguments.ts";
-import { checkShape, fields, flag, func, namespaceName } from "../engine/arguments/shape.ts";
-import { listOf, number, optional, text } from "../engine/arguments/shape.ts";
+import { bucketName } from "../engine/operations/arguments/bucket-arguments.ts";
+import { checkedBy } from "../engine/operations/arguments/check-calls.ts";
+import { keyRows, mapRows } from "../engine/operations/arguments/data-arguments.ts";
+import { checkShape, fields, flag, func, namespaceName } from "../engine/common/shape.ts";
+import { listOf, number, optional, text } from "../engine/common/shape.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";

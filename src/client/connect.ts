@@ -3,18 +3,18 @@
  * except transactions: their functions run in the client, and so must await each operation.
  */
 import { CronosError } from "../base/errors.ts";
-import { closeTimeoutMs } from "../engine/arguments/close-arguments.ts";
-import { checkShape, fields, number, object } from "../engine/arguments/shape.ts";
-import { optional, text } from "../engine/arguments/shape.ts";
-import { checkedMembers } from "../engine/checked-database.ts";
-import type { CloseOptions, Database, TransactionScope } from "../engine/database-api.ts";
+import { closeTimeoutMs } from "../engine/operations/arguments/close-arguments.ts";
+import { checkShape, fields, number, object } from "../engine/common/shape.ts";
+import { optional, text } from "../engine/common/shape.ts";
+import { checkedMembers } from "../engine/operations/checked-database.ts";
+import type { CloseOptions, Database, TransactionScope } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";
-import { MachineClock } from "../engine/database-clock.ts";
+import { MachineClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
-import { isThenable } from "../engine/sessions/transact.ts";
+import { isThenable } from "../engine/library/transact.ts";
 import { Worker } from "../engine/events/worker.ts";
-import type { Namespace } from "../engine/keys/namespaces-api.ts";
+import type { Namespace } from "../engine/library/database-api.ts";
 import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock, Timer } from "../ports/clock.ts";

@@ -5,7 +5,8 @@
  */
 import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
 import type { KeyScanOptions, KeysApi } from "../engine/keys/keys-api.ts";
-import type { Namespace, NamespacesApi } from "../engine/keys/namespaces-api.ts";
+import type { NamespacesApi } from "../engine/keys/namespaces-api.ts";
+import type { Namespace } from "../engine/library/database-api.ts";
 import type { Bytes, Promised, ZMapApi, ZMapNumbers } from "../engine/keys/zmap-api.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";

@@ -5,7 +5,7 @@
  * answered: the delivery id is valid over any connection and after a restart.
  */
 import { isCronosError } from "../base/errors.ts";
-import { checkNackOptions } from "../engine/arguments/event-arguments.ts";
+import { checkNackOptions } from "../engine/events/nack-options.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
 import type { TakenEvent } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";

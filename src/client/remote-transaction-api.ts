@@ -1,5 +1,5 @@
 /** The interface of a remote transaction for its function: see remote-transaction.ts. */
-import type { DeliveryRef } from "../engine/database-api.ts";
+import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type {
   AnyEventInput,
   EventSelector,

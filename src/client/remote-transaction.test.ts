@@ -4,7 +4,7 @@ import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
-import type { Database } from "../engine/database-api.ts";
+import type { Database } from "../engine/library/database-api.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { connect } from "./connect.ts";
 import type { RemoteTransaction } from "./remote-transaction-api.ts";

@@ -6,8 +6,8 @@ import type { SecureContext } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { bytes, fields, optional, someText } from "../engine/arguments/shape.ts";
-import type { Shape } from "../engine/arguments/shape.ts";
+import { bytes, fields, optional, someText } from "../engine/common/shape.ts";
+import type { Shape } from "../engine/common/shape.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 
 const connectTls = fields<ConnectTls>({

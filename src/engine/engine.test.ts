@@ -9,7 +9,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import type { EngineParts } from "./engine.ts";
 import { Engine } from "./engine.ts";
-import { engineSettings } from "./settings.ts";
+import { engineSettings } from "./common/settings.ts";
 
 function newParts(settings: Parameters<typeof engineSettings>[0] = {}) {
   const told: string[] = [];

@@ -12,29 +12,31 @@ import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
-import { SeriesAccess } from "./auth/series-access.ts";
-import { SeriesKeys } from "./auth/series-keys.ts";
-import { SeriesUsers } from "./auth/series-users.ts";
+import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
+import { SeriesAccess } from "./operations/series-access.ts";
+import { SeriesKeys } from "./series/access/series-keys.ts";
+import { SeriesUsers } from "./series/access/series-users.ts";
 import { Users } from "./auth/users.ts";
-import { WorkRights } from "./auth/work-rights.ts";
-import { AdminService } from "./admin-service.ts";
-import type { EngineParts, FollowingParts } from "./engine-parts.ts";
+import { WorkRights } from "./operations/work-rights.ts";
+import { AdminService } from "./admin/admin-service.ts";
+import type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 import { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import { DocumentsService } from "./documents/documents-service.ts";
 import type { BucketApi, BucketScope } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
-import { Conversation } from "./sessions/conversation.ts";
-import { closeTimeoutMs } from "./arguments/close-arguments.ts";
-import type { CloseOptions } from "./database-api.ts";
-import type { Database, DatabaseClock, EventsScope, TransactionScope } from "./database-api.ts";
-import { MachineClock } from "./database-clock.ts";
+import { Conversation } from "./library/conversation.ts";
+import { closeTimeoutMs } from "./operations/arguments/close-arguments.ts";
+import type { CloseOptions } from "./library/database-api.ts";
+import type { Database, DatabaseClock, TransactionScope } from "./library/database-api.ts";
+import type { EventsScope } from "./events/events-scope-api.ts";
+import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import { EventsService } from "./events/events-service.ts";
 import { FireLag } from "./events/fire-lag.ts";
-import type { EngineStats, StatsSource } from "./metrics.ts";
+import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { NamespaceKeys, keyContext } from "./keys/namespace-keys.ts";
 import type { KeysApi, KeysScope } from "./keys/keys-api.ts";
 import { keysScope } from "./keys/keys-scope.ts";
@@ -42,9 +44,9 @@ import { KeysShared } from "./keys/keys-shared.ts";
 import { KeyspaceEvents } from "./keys/keyspace-events.ts";
 import { NamespacesService } from "./keys/namespaces-service.ts";
 import { PubSub } from "./keys/pubsub.ts";
-import { globalNamespace } from "./keys/session-namespace.ts";
-import { tellIfBehind } from "./tell-if-behind.ts";
-import { RareWarnings } from "./rare-warnings.ts";
+import { globalNamespace } from "./common/session-namespace.ts";
+import { tellIfBehind } from "./parts/tell-if-behind.ts";
+import { RareWarnings } from "./common/rare-warnings.ts";
 import { Session } from "./sessions/session.ts";
 import { QueryMemory } from "./series/results/query-memory.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
@@ -56,26 +58,27 @@ import { SeriesWork } from "./series/standing/series-work.ts";
 import { openSeriesModels } from "./series/state/series-models.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import { SeriesWriteService } from "./series/results/write-service.ts";
-import { queryLimits, seriesMaxima, topicDefaults } from "./settings.ts";
-import type { EngineSettings } from "./settings.ts";
-import type { Namespace, NamespacesApi } from "./keys/namespaces-api.ts";
-import { Transactor } from "./sessions/transact.ts";
+import { queryLimits, seriesMaxima, topicDefaults } from "./common/settings.ts";
+import type { EngineSettings } from "./common/settings.ts";
+import type { NamespacesApi } from "./keys/namespaces-api.ts";
+import type { Namespace } from "./library/database-api.ts";
+import { Transactor } from "./library/transact.ts";
 import type { ZMapApi, ZMapScope } from "./keys/zmap-api.ts";
 import { zmapScope } from "./keys/zmap-scope.ts";
 import { NamespaceZMap } from "./keys/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
-import { Monitors } from "./events/monitor/monitors.ts";
+import { Monitors } from "./monitor/monitors.ts";
 import { Limits } from "./limits/limits.ts";
-import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
-import { StartingLease } from "./starting-lease.ts";
-import type { MonitorsParts } from "./events/monitor/monitors.ts";
-import { Webhooks } from "./events/webhooks/webhooks.ts";
-import type { WebhooksParts } from "./events/webhooks/webhooks.ts";
-import { openQueries } from "./open-queries.ts";
-import { shardFigures } from "./shard-figures.ts";
-import type { OtherShards } from "./other-shards.ts";
+import { closeParts, openEvents, shardOptions } from "./parts/open-parts.ts";
+import { StartingLease } from "./parts/starting-lease.ts";
+import type { MonitorsParts } from "./monitor/monitors.ts";
+import { Webhooks } from "./webhooks/webhooks.ts";
+import type { WebhooksParts } from "./webhooks/webhooks.ts";
+import { openQueries } from "./parts/open-queries.ts";
+import { shardFigures } from "./parts/shard-figures.ts";
+import type { OtherShards } from "./parts/other-shards.ts";
 
-export type { EngineParts, FollowingParts } from "./engine-parts.ts";
+export type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 
 /** "logins" is "keys", however short a time ago that was done. */
 export type RefreshedPart = "keys" | "logins" | "all";
@@ -273,6 +276,7 @@ export class Engine implements Database, StatsSource {
       ...this.#parts,
       ...running,
       users: this.users,
+      refusal: (user, places) => workRefusal(this.users, user, bindingRequests(places)),
       documents: this.documents,
       openSession: () => this.openSession(),
       namespaceName: (id) => this.#namespaces.pathOf(id),

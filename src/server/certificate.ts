@@ -6,7 +6,7 @@
  * Invalid files, for instance half-written ones, are ignored: the old certificate stays in use.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { RareWarnings } from "../engine/rare-warnings.ts";
+import { RareWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsContent } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesNow } from "./config/read-tls.ts";

@@ -9,8 +9,8 @@ import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cl
 import { LAST_CLIENTS_MS, leaderWaitMs } from "../cluster/deadlines.ts";
 import { missingShard, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
-import { openNode } from "../engine/open-node.ts";
-import type { OpenNode, OpenNodeOptions } from "../engine/open-node.ts";
+import { openNode } from "../engine/open/open-node.ts";
+import type { OpenNode, OpenNodeOptions } from "../engine/open/open-node.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
 import { sleep, within } from "../log/jetstream/sleep.ts";
 import { clusterPlace } from "./cluster-place.ts";

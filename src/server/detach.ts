@@ -1,7 +1,7 @@
 /** `cronosdb serve --detach`, and what a node with several shards prepares for it when it stops. */
 import { connectNode } from "../cluster/connect-node.ts";
-import { detachNode } from "../engine/leave-cluster.ts";
-import { openFileTree } from "../engine/open-file-tree.ts";
+import { detachNode } from "../engine/open/leave-cluster.ts";
+import { openFileTree } from "../engine/open/open-file-tree.ts";
 import { alignShards } from "../sharding/offline/align-shards.ts";
 import { detachShards } from "../sharding/offline/detach-shards.ts";
 import { furtherShards } from "../engine/layout/directories.ts";

@@ -1,5 +1,5 @@
 /** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
-import { RareWarnings } from "../engine/rare-warnings.ts";
+import { RareWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { DroppedSamples } from "../protocols/http/influx/drop-tally.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leaderWaitMs } from "../cluster/deadlines.ts";
-import type { OpenNode } from "../engine/open-node.ts";
+import type { OpenNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { alone } from "../protocols/http/route.ts";
 import { LeaderRoutes } from "./leader-routes.ts";

@@ -6,7 +6,7 @@
 import { CronosError } from "../base/errors.ts";
 import { leaderOf } from "../cluster/cluster-view.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { OpenNode } from "../engine/open-node.ts";
+import type { OpenNode } from "../engine/open/open-node.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";

@@ -12,7 +12,7 @@ import { BlockList, isIP } from "node:net";
 import type { LookupFunction } from "node:net";
 import { CronosError } from "../base/errors.ts";
 import { productVersion } from "../base/product-version.ts";
-import type { Outbound, Post, PostAnswer } from "../engine/events/webhooks/webhook.ts";
+import type { Outbound, Post, PostAnswer } from "../engine/webhooks/webhook.ts";
 import type { Clock } from "../ports/clock.ts";
 import { allowing } from "./config/allowed-hosts.ts";
 import type { AllowedHost } from "./config/allowed-hosts.ts";

@@ -1,7 +1,7 @@
 /** Refused logins of all protocols: counted, and logged at most once a minute. */
-import type { EngineMetrics } from "../engine/metrics.ts";
+import type { EngineMetrics } from "../engine/common/metrics.ts";
 import type { Users } from "../engine/auth/users.ts";
-import { RareWarnings } from "../engine/rare-warnings.ts";
+import { RareWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 
 export interface RefusedLoginParts {

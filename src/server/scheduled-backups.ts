@@ -13,7 +13,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
-import { inDirectory } from "../engine/data-directory.ts";
+import { inDirectory } from "../engine/common/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import { backupFiles, backupName } from "./backup-names.ts";

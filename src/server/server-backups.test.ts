@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readBackup } from "../engine/backup/read-backup.ts";
-import { open } from "../engine/open.ts";
+import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { ServerBackups } from "./server-backups.ts";
 

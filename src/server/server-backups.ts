@@ -4,7 +4,7 @@ import { firstShards } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import type { BackupEnd } from "../engine/backup/increment.ts";
 import { paced } from "../engine/backup/paced.ts";
-import type { OpenNode } from "../engine/open-node.ts";
+import type { OpenNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInside } from "./config/backup-directory.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";

@@ -1,5 +1,5 @@
 /** The parts of a real server: the machine's clock, the database in a directory, the listeners. */
-import { open } from "../engine/open.ts";
+import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listeners } from "./listeners.ts";
 import { sendPoints } from "./send-points.ts";

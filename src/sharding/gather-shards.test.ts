@@ -12,11 +12,11 @@ import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import type { Database } from "../engine/database-api.ts";
+import type { Database } from "../engine/library/database-api.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openEmbedded as open } from "./open-embedded.ts";
-import { openFileTree } from "../engine/open-file-tree.ts";
-import { open as openEngine, openDirectory } from "../engine/open.ts";
+import { openFileTree } from "../engine/open/open-file-tree.ts";
+import { open as openEngine, openDirectory } from "../engine/open/open.ts";
 import { shardDirectory } from "../engine/layout/directories.ts";
 import { gatherShards } from "./gather-shards.ts";
 import { Shards } from "./shards.ts";
@@ -139,7 +139,7 @@ test("open() makes one shard of several with all their data, and says so once", 
 test("open() goes on after kills, and keeps its process alive until it is done", async () => {
   const path = copy();
   const program = `
-    const { open } = await import(${JSON.stringify(import.meta.resolve("../../../lib/index.js"))});
+    const { open } = await import(${JSON.stringify(import.meta.resolve("../../lib/index.js"))});
     await (await open(process.argv[1], { warn: console.log })).close();
   `;
   for (const afterMs of [20, 150, 300, undefined]) {

@@ -14,15 +14,15 @@ import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
-import { open, reporting } from "../engine/open.ts";
-import type { OpenOptions, ShardOpenOptions } from "../engine/open.ts";
+import { open, reporting } from "../engine/open/open.ts";
+import type { OpenOptions, ShardOpenOptions } from "../engine/open/open.ts";
 import { furtherShards, shardDirectory } from "../engine/layout/directories.ts";
 import {
   checkMetaThere,
   checkShardsThere,
   hasDrained,
   removeDrained,
-} from "../engine/layout/own-directories.ts";
+} from "../engine/open/own-directories.ts";
 import { spreadOver, withoutCluster } from "./placement/plan.ts";
 import { checkWhole, storedShards } from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../test/support/simulated-shards.ts";
 import { must } from "../base/assert.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
-import { openDirectory } from "../engine/open.ts";
+import { openDirectory } from "../engine/open/open.ts";
 
 test("report() has the figures of each shard, and none of one that is silent", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { checkedDatabase } from "../../src/engine/checked-database.ts";
-import type { Database } from "../../src/engine/database-api.ts";
+import { checkedDatabase } from "../../src/engine/operations/checked-database.ts";
+import type { Database } from "../../src/engine/library/database-api.ts";
 import { ObjectId } from "../../src/engine/documents/library/values.ts";
 import { hasCode } from "../support/test-shard.ts";
 import { serveDatabase } from "../support/grpc-database.ts";

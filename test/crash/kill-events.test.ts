@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { fsyncModes } from "../../src/engine/settings.ts";
+import { fsyncModes } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";

@@ -7,7 +7,7 @@
 import { writeSync } from "node:fs";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { until } from "../support/until.ts";
 

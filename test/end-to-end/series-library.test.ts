@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
-import type { Database } from "../../src/engine/database-api.ts";
+import type { Database } from "../../src/engine/library/database-api.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 
 const at = 1_700_000_000_000;

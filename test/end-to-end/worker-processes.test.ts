@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
-import type { EngineStats } from "../../src/engine/metrics.ts";
+import type { EngineStats } from "../../src/engine/common/metrics.ts";
 import { connect } from "../../src/index.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { ServerProcess } from "../support/server-process.ts";

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { open } from "../../src/engine/open.ts";
-import type { MemoryDatabase } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
+import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { createServer, listenHttp } from "../../src/protocols/http/http-server.ts";
 import type { HttpOptions } from "../../src/protocols/http/http-server.ts";
 import type { RouteMethod } from "../../src/protocols/http/route.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { backupData } from "../../src/cli/backup/backup-data.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";

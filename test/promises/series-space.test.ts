@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Engine } from "../../src/engine/engine.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { until } from "../support/until.ts";
 
 /** Bytes of the files of runs, where blocks are. */

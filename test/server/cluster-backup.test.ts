@@ -9,7 +9,7 @@ import { must } from "../../src/base/assert.ts";
 import { makeBackup } from "../../src/cli/backup/make-backup.ts";
 import { checkFiles, restoreFiles } from "../../src/cli/backup/restore-file.ts";
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { readStatus, shownStatus } from "../../src/cli/cluster/read-status.ts";
-import { openFileTree } from "../../src/engine/open-file-tree.ts";
+import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { steadyFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";

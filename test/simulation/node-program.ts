@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { DeadLetter, StoredEvent } from "../../src/engine/events/events-api.ts";
-import type { EngineSettings } from "../../src/engine/settings.ts";
+import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import type { SimulatedNode } from "../support/simulated-node.ts";
 import { NodeConsumers } from "./node-consumers.ts";
 import type { EventState } from "./node-model.ts";

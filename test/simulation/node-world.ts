@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
-import type { EngineSettings } from "../../src/engine/settings.ts";
+import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Death } from "../support/simulated-node.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";

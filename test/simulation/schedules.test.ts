@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { previewInstants } from "../../src/models/events/schedules/cron.ts";
-import { openDirectory } from "../../src/engine/open.ts";
+import { openDirectory } from "../../src/engine/open/open.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";

@@ -3,7 +3,7 @@
  * command says how a RESP client and, if there is a way, a function of db.transact() run it, and
  * what it does to the model: it throws Refused where the database must refuse.
  */
-import type { TransactionScope } from "../../src/engine/database-api.ts";
+import type { TransactionScope } from "../../src/engine/library/database-api.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
 export interface ModelKey {

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
-import type { TransactionScope } from "../../src/engine/database-api.ts";
+import type { TransactionScope } from "../../src/engine/library/database-api.ts";
 import { findKeysFaults } from "../../src/models/keys/check-keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";

@@ -5,8 +5,8 @@
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
-import { noMetrics } from "../../src/engine/metrics.ts";
-import { engineSettings } from "../../src/engine/settings.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import { engineSettings } from "../../src/engine/common/settings.ts";
 import { NodeCopies } from "../../src/sharding/copies/node-copies.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { Clients } from "../../src/protocols/clients.ts";

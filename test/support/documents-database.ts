@@ -1,7 +1,7 @@
 /** A database in memory with short ways to the documents of bucket "b". */
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Engine } from "../../src/engine/engine.ts";
-import type { EngineMetrics } from "../../src/engine/metrics.ts";
+import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
 import type { DocumentsService } from "../../src/engine/documents/documents-service.ts";
 import type {
   DocumentCursor,

@@ -15,9 +15,9 @@ import type {
 import { Engine } from "../../src/engine/engine.ts";
 import type { EventInput, StoredEvent, TopicSettings } from "../../src/engine/events/events-api.ts";
 import type { EventsService } from "../../src/engine/events/events-service.ts";
-import { noMetrics } from "../../src/engine/metrics.ts";
-import type { EngineSettings } from "../../src/engine/settings.ts";
-import { engineSettings } from "../../src/engine/settings.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import type { EngineSettings } from "../../src/engine/common/settings.ts";
+import { engineSettings } from "../../src/engine/common/settings.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../../src/log/log.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";

@@ -1,6 +1,6 @@
 /** A client of Server-Sent Events that keeps the messages it gets, for tests over HTTP. */
 import assert from "node:assert/strict";
-import type { MemoryDatabase } from "../../src/engine/open.ts";
+import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { until } from "./until.ts";
 
 /** Simulated time that a message may take: less than the time to acknowledge a delivery. */

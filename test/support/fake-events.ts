@@ -36,7 +36,7 @@ import type {
   StoredEvent,
 } from "../../src/engine/events/events-api.ts";
 import type { TopicInfo, TopicSettings } from "../../src/engine/events/events-api.ts";
-import type { EngineStats } from "../../src/engine/metrics.ts";
+import type { EngineStats } from "../../src/engine/common/metrics.ts";
 
 const settings: TopicSettings = {
   partitions: 1,

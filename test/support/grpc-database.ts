@@ -5,7 +5,7 @@
 import type { TestContext } from "node:test";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
 import type { GrpcListenOptions } from "../../src/protocols/grpc/listen.ts";

@@ -2,7 +2,7 @@
  * A gRPC listener over a fake engine, and a caller connected to it; both end with the test.
  */
 import type { TestContext } from "node:test";
-import type { AdminApi } from "../../src/engine/admin-api.ts";
+import type { AdminApi } from "../../src/engine/admin/admin-api.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import type { GrpcListener } from "../../src/protocols/grpc/listen.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";

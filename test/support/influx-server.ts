@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { FastifyInstance } from "fastify";
 import fastify from "fastify";
-import type { SeriesAccess } from "../../src/engine/auth/series-access.ts";
+import type { SeriesAccess } from "../../src/engine/operations/series-access.ts";
 import type { Users } from "../../src/engine/auth/users.ts";
 import { influxQueryRoutes } from "../../src/protocols/http/influx/query-routes.ts";
 import { RequestTracker } from "../../src/protocols/http/influx/request-tracker.ts";

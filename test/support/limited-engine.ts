@@ -1,7 +1,7 @@
 /** A database in memory whose limits have a time that moves only when a test says so. */
 import { Engine } from "../../src/engine/engine.ts";
-import { noMetrics } from "../../src/engine/metrics.ts";
-import { engineSettings } from "../../src/engine/settings.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import { engineSettings } from "../../src/engine/common/settings.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";

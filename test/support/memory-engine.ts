@@ -1,7 +1,7 @@
 /** A database in memory in real time, whose log can be held back and made to fail. */
 import { Engine } from "../../src/engine/engine.ts";
-import { noMetrics } from "../../src/engine/metrics.ts";
-import { engineSettings } from "../../src/engine/settings.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import { engineSettings } from "../../src/engine/common/settings.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";

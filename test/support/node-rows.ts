@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { logIndex } from "../../src/base/ids.ts";
-import { openFileTree } from "../../src/engine/open-file-tree.ts";
+import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../../src/log/jetstream/shard-stream.ts";

@@ -1,22 +1,22 @@
 /** Queries on a shard in memory: write lines, run statements, see the answer as JSON. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaultEngineSettings, queryLimits } from "../../src/engine/settings.ts";
-import { SeriesUsers } from "../../src/engine/auth/series-users.ts";
+import { defaultEngineSettings, queryLimits } from "../../src/engine/common/settings.ts";
+import { SeriesUsers } from "../../src/engine/series/access/series-users.ts";
 import { Users } from "../../src/engine/auth/users.ts";
 import { executeSelect } from "../../src/influxql/execute-select.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
-import { SeriesAccess } from "../../src/engine/auth/series-access.ts";
-import { SeriesKeys } from "../../src/engine/auth/series-keys.ts";
+import { SeriesAccess } from "../../src/engine/operations/series-access.ts";
+import { SeriesKeys } from "../../src/engine/series/access/series-keys.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { QueryMemory } from "../../src/engine/series/results/query-memory.ts";
 import { QueryService } from "../../src/engine/series/statements/query-service.ts";
 import type {
-  QueryLimits,
   QueryRequest,
   SelectExecutor,
 } from "../../src/engine/series/statements/query-service.ts";
+import type { QueryLimits } from "../../src/engine/common/settings.ts";
 import { statisticsOf } from "../../src/engine/series/show/server-figures.ts";
 import { SeriesWriteService } from "../../src/engine/series/results/write-service.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";

@@ -2,7 +2,7 @@
  * Random and mutated requests against all commands, without a socket: nothing may crash or hang,
  * every reply is well formed, and memory stays bounded.
  */
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { ConnectedClient } from "../../src/protocols/resp/client.ts";

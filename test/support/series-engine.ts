@@ -1,6 +1,6 @@
 /** A database in memory for InfluxQL, with its clock and its warnings. */
-import { open } from "../../src/engine/open.ts";
-import type { MemoryDatabase } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
+import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { localAsker } from "../../src/engine/series/results/query-asker.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";

@@ -4,9 +4,9 @@
  * restart() is what the next process finds after a kill or a power loss.
  */
 import type { Engine } from "../../src/engine/engine.ts";
-import { withRuns } from "../../src/engine/open-file-tree.ts";
-import { openDirectory } from "../../src/engine/open.ts";
-import type { EngineSettings } from "../../src/engine/settings.ts";
+import { withRuns } from "../../src/engine/open/open-file-tree.ts";
+import { openDirectory } from "../../src/engine/open/open.ts";
+import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";

@@ -2,7 +2,7 @@
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { nodeFile } from "../../src/cluster/node-file.ts";
-import type { OwnConnection } from "../../src/engine/leave-cluster.ts";
+import type { OwnConnection } from "../../src/engine/open/leave-cluster.ts";
 import { alignShards } from "../../src/sharding/offline/align-shards.ts";
 import type { AlignParts } from "../../src/sharding/offline/align-shards.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { Engine } from "../../src/engine/engine.ts";
-import { open } from "../../src/engine/open.ts";
+import { open } from "../../src/engine/open/open.ts";
 import { connect } from "../../src/index.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { checkDocumentRows } from "../support/document-rows.ts";

@@ -13,7 +13,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
-import { open as openEngine, openWith } from "../../src/engine/open.ts";
+import { open as openEngine, openWith } from "../../src/engine/open/open.ts";
 import { open } from "../../src/index.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { projectRoot } from "../../tools/source-tree.ts";

@@ -44,8 +44,8 @@ export const longParts: ByPath<readonly string[]> = {
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/into-cluster.test.ts": [
     "src/cluster/",
-    "src/engine/enter-cluster.ts",
-    "src/engine/leave-cluster.ts",
+    "src/engine/open/enter-cluster.ts",
+    "src/engine/open/leave-cluster.ts",
   ],
   "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
   "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
@@ -89,7 +89,7 @@ export const tierByPath: ByPath<Tier> = {
   ...all([
     "src/engine/backup/create-backup.fuzz.test.ts",
     "src/engine/documents/index-entries.fuzz.test.ts",
-    "src/engine/events/monitor/monitor.fuzz.test.ts",
+    "src/engine/monitor/monitor.fuzz.test.ts",
     "src/sharding/topics/",
     "src/engine/series/points/point-views.test.ts",
     "src/sharding/points/",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open } from "../../../src/engine/open.ts";
+import { open } from "../../../src/engine/open/open.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import { containing, identifier, literal } from "../../text/quoting.ts";
 import { Gathered, linesOf, SERIES_MAX } from "./gathered.ts";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { toCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { openFileTree } from "../../engine/open-file-tree.ts";
+import { openFileTree } from "../../engine/open/open-file-tree.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { RealClock } from "../../ports/real-clock.ts";

@@ -8,7 +8,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { nameRow } from "../../engine/row-names.ts";
+import { nameRow } from "../../engine/open/row-names.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";

@@ -14,7 +14,7 @@
 import { nodeFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
-import { engineSettings } from "../../engine/settings.ts";
+import { engineSettings } from "../../engine/common/settings.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";

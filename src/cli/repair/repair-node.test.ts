@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
-import { openFileTree } from "../../engine/open-file-tree.ts";
-import { open } from "../../engine/open.ts";
+import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { open } from "../../engine/open/open.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);

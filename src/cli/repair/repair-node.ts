@@ -8,7 +8,7 @@
  * interrupted repair can be run again.
  */
 import { META } from "../../cluster/slot-map.ts";
-import { databaseId } from "../../engine/database-id.ts";
+import { databaseId } from "../../engine/common/database-id.ts";
 import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
 import { identityKey, mapKey, placementIn } from "../../engine/layout/rows.ts";
 import { readIdentity, storedShards } from "../../engine/layout/rows.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { hasCode } from "../../../test/support/test-shard.ts";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 import { letIn } from "./let-in.ts";
 
 test("letIn() needs a database that can be opened here", async (t) => {

@@ -2,10 +2,10 @@
 import { CronosError } from "../../base/errors.ts";
 import { everything } from "../../engine/auth/access.ts";
 import type { AccessState } from "../../engine/auth/access.ts";
-import { binary } from "../../engine/auth/guarded-events.ts";
+import { binary } from "../../engine/auth/binary.ts";
 import { named } from "../../engine/auth/rules.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 

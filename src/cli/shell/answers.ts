@@ -1,5 +1,5 @@
 /** What the shell reads of the server's answers; /openapi.json has all of it. */
-import type { JobAction, JobState } from "../../engine/events/monitor/job.ts";
+import type { JobAction, JobState } from "../../engine/monitor/job.ts";
 
 export interface Backlog {
   readonly waiting?: number;

@@ -3,7 +3,7 @@
  * documents, so the server's own code decides which definitions are refused.
  */
 import type { MongoClient } from "mongodb";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { mongoCommands } from "../../protocols/mongo/commands.ts";
 import { listenMongo } from "../../protocols/mongo/listen.ts";

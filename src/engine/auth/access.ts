@@ -17,7 +17,7 @@
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
-import { globalNamespace } from "../keys/session-namespace.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
 import { isAbsent, wasAbsent } from "./absent-commands.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
 import { covers } from "./key-range.ts";

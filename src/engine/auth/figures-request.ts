@@ -1,7 +1,7 @@
 /** The rights to see figures. */
 import type { AccessRequest } from "./access-request.ts";
 import { adminRequest } from "./admin-request.ts";
-import { binary } from "./guarded-events.ts";
+import { binary } from "./binary.ts";
 
 /** Those of a namespace, and the nodes of a cluster. */
 export function figuresRequest(namespace: string): AccessRequest {

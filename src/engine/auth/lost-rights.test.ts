@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Access, newUser } from "./access.ts";
-import { consumerRequests } from "./guarded-events.ts";
+import { consumerRequests } from "../operations/guarded-events.ts";
 import { hasLost, keepsAll } from "./lost-rights.ts";
 import { applyRule, joinSelectors } from "./rules.ts";
 

@@ -2,9 +2,10 @@
  * The rights that NAMESPACE needs, for every protocol. A change of a namespace affects all
  * namespaces below it, and a move renames all of them.
  */
-import { globalNamespace } from "../keys/session-namespace.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
 import type { AccessRequest } from "./access-request.ts";
 import type { Access } from "./access.ts";
+import { binary } from "./binary.ts";
 
 /** Full names of the namespaces below one, removed ones included. */
 export type NamesBelow = (path: string) => Iterable<string>;
@@ -24,11 +25,11 @@ export function namespaceNeeds(
   namesBelow: NamesBelow,
 ): Needs {
   const [from, to] = paths;
-  const namespaces = paths.map(binaryName);
+  const namespaces = paths.map(binary);
   if (looking.has(word)) {
     const rules = ["+@write"];
     if (word !== "list" || from === undefined) return { namespaces, rules };
-    return { namespaces: [], listed: binaryName(from), rules };
+    return { namespaces: [], listed: binary(from), rules };
   }
   if (from === undefined || word === "create") return { namespaces };
   return { namespaces, below: moved(namesBelow(from), from, to) };
@@ -37,8 +38,8 @@ export function namespaceNeeds(
 /** The names, each followed by what a move makes of it. */
 function* moved(names: Iterable<string>, from: string, to: string | undefined): Iterable<string> {
   for (const name of names) {
-    yield binaryName(name);
-    if (to !== undefined) yield binaryName(to + name.slice(from.length));
+    yield binary(name);
+    if (to !== undefined) yield binary(to + name.slice(from.length));
   }
 }
 
@@ -50,16 +51,11 @@ export function usableNames(
 ): readonly string[] {
   if (access === undefined || access.isUnrestricted) return names;
   const start = path === undefined ? "" : `${path}.`;
-  return names.filter((name) => access.mayEnter(binaryName(start + name)));
+  return names.filter((name) => access.mayEnter(binary(start + name)));
 }
 
 /** The namespace of a user's requests that name none. */
 export function homeNamespace(access: Access | undefined): string {
   const home = access?.state.home;
   return home === undefined ? globalNamespace.name : Buffer.from(home, "latin1").toString("utf8");
-}
-
-/** Rules are about bytes. */
-function binaryName(name: string): string {
-  return Buffer.from(name, "utf8").toString("latin1");
 }

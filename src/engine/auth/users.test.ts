@@ -6,8 +6,8 @@ import type { Shard } from "../../shard/shard.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { everything, newUser } from "./access.ts";
 import { describeAccess } from "./rules.ts";
-import { userPrincipal } from "./series-principal.ts";
-import { isOfSeriesAlone } from "./series-users.ts";
+import { userPrincipal } from "../series/access/series-principal.ts";
+import { isOfSeriesAlone } from "../series/access/series-users.ts";
 import { Users } from "./users.ts";
 import type { Account } from "./users.ts";
 

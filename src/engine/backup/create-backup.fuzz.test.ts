@@ -10,7 +10,7 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { newUser } from "../auth/access.ts";
 import type { Engine } from "../engine.ts";
-import { open } from "../open.ts";
+import { open } from "../open/open.ts";
 import { createBackup } from "./create-backup.ts";
 import { restoreBackup } from "./restore-backup.ts";
 

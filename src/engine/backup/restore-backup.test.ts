@@ -12,7 +12,7 @@ import type { DiskFile, OpenOptions } from "../../ports/disk.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { open } from "../open.ts";
+import { open } from "../open/open.ts";
 import { createBackup } from "./create-backup.ts";
 import { readBackup } from "./read-backup.ts";
 import { restoreBackup, shownTime } from "./restore-backup.ts";

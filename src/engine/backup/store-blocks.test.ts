@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RealDisk } from "../../ports/real-disk.ts";
-import { open } from "../open.ts";
+import { open } from "../open/open.ts";
 import { storeBlocks } from "./store-blocks.ts";
 
 async function read(dataDir: string) {

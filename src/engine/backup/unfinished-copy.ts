@@ -7,7 +7,7 @@ import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { inDirectory } from "../data-directory.ts";
+import { inDirectory } from "../common/data-directory.ts";
 
 /** A new disk has it. */
 export const LOST_AND_FOUND = "lost+found";

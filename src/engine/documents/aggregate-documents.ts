@@ -13,7 +13,7 @@ import { figuresOf } from "../../models/documents/figures.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { documentsOf } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, Soon } from "./documents-api.ts";

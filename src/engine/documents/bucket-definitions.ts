@@ -10,7 +10,7 @@ import type { Bucket, BucketSettings } from "../../models/documents/bucket.ts";
 import { defaultSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { noBucket } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";

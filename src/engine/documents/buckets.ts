@@ -15,7 +15,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { VectorImages } from "./vector-images.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { noMetrics } from "../metrics.ts";
+import { noMetrics } from "../common/metrics.ts";
 import { DocumentUse, UNREAD_MS } from "./document-use.ts";
 
 test("a cursor that nobody reads is ended when others need its memory", async () => {

@@ -8,9 +8,9 @@ import { STAGE_BYTES_MAX } from "../../mql/pipeline/held-bytes.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { ReadCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { noMetrics } from "../metrics.ts";
-import type { EngineMetrics } from "../metrics.ts";
-import type { EngineSettings } from "../settings.ts";
+import { noMetrics } from "../common/metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import type { EngineSettings } from "../common/settings.ts";
 
 /** A client that reads in time is not ended for others. */
 export const UNREAD_MS = 5_000;

@@ -22,7 +22,7 @@ import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.t
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isOfDocument } from "./insert-documents.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";

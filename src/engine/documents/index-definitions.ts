@@ -16,7 +16,7 @@ import { isTextKey } from "../../models/documents/text-definition.ts";
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Documents, IndexInfo, IndexRequest, Soon } from "./documents-api.ts";
 import { finishBuild, withoutIndex } from "./index-builder.ts";

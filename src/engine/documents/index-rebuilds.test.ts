@@ -16,8 +16,8 @@ import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
 import { makeIndexesStale } from "../../../test/support/stale-indexes.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { Engine } from "../engine.ts";
-import { noMetrics } from "../metrics.ts";
-import { engineSettings } from "../settings.ts";
+import { noMetrics } from "../common/metrics.ts";
+import { engineSettings } from "../common/settings.ts";
 import type { IndexRequest } from "./documents-api.ts";
 
 const collation = { locale: "en", strength: 2 };

@@ -9,7 +9,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { idName, withId, withNewId } from "../../models/documents/bucket-writer.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";

@@ -12,7 +12,7 @@ import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Soon } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";

@@ -10,7 +10,7 @@ import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Buckets } from "./buckets.ts";
 import type { AggregateRequest, DocumentCursor, FindRequest, Soon } from "./documents-api.ts";
 import { afterwards } from "./soon.ts";

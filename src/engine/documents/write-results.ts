@@ -20,7 +20,7 @@ import { withId } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { defaultSettings, takeId } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentCursor } from "./documents-api.ts";
 import { Selection } from "./selection.ts";

@@ -19,7 +19,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
-import { pageLimit, refuseToken } from "../page.ts";
+import { pageLimit, refuseToken } from "../common/page.ts";
 
 /** Numbers, tags and lengths of what a dead letter has beside its event. */
 const LETTER_BYTES = 32;

@@ -3,7 +3,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { SchedulerStatus } from "./events-api.ts";
-import type { EngineStats } from "../metrics.ts";
+import type { EngineStats } from "../common/metrics.ts";
 
 export type EventCounts = Pick<
   EngineStats,

@@ -26,7 +26,7 @@ import type {
   PublishOptions,
   PublishReceipt,
 } from "./events-api.ts";
-import type { EngineMetrics } from "../metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
 import { receiptOf, receiptsOf } from "./publish-receipt.ts";
 
 const noErrors: BatchReceipt["errors"] = [];

@@ -4,8 +4,8 @@ import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import type { EventInput, PendingQuery, StoredEvent } from "./events-api.ts";
-import { open } from "../open.ts";
-import type { MemoryDatabase } from "../open.ts";
+import { open } from "../open/open.ts";
+import type { MemoryDatabase } from "../open/open.ts";
 
 const topic = "t";
 

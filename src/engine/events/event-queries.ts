@@ -25,8 +25,8 @@ import type {
   PendingQuery,
   StoredEvent,
 } from "./events-api.ts";
-import type { EngineMetrics } from "../metrics.ts";
-import { pageLimit, refuseToken } from "../page.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import { pageLimit, refuseToken } from "../common/page.ts";
 
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
 const TOKEN_BYTES = 14;

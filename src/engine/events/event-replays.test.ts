@@ -4,8 +4,8 @@ import type { TestContext } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { EventInput, ReplayOptions } from "./events-api.ts";
-import { open } from "../open.ts";
-import type { MemoryDatabase } from "../open.ts";
+import { open } from "../open/open.ts";
+import type { MemoryDatabase } from "../open/open.ts";
 
 const topic = "t";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../test/support/grpc-database.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
-import { open } from "../open.ts";
+import { open } from "../open/open.ts";
 
 const event = { topic: "t", id: "1", payload: "x" };
 

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { FixtureOptions, Inbox, Received } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
-import type { TransactionScope } from "../database-api.ts";
+import type { TransactionScope } from "../library/database-api.ts";
 import type { WorkFailure, WorkHandler } from "./events-api.ts";
 
 /** Consumers that count events in the key "done", in the transaction that answers for them. */

@@ -8,7 +8,7 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { DeliveryRef, EventsScope } from "../database-api.ts";
+import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishIn } from "./event-publishing.ts";
 import { changedEvents, rescheduleTo } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";

@@ -73,7 +73,7 @@ import { EventQueries } from "./event-queries.ts";
 import { EventReplays } from "./event-replays.ts";
 import { EventTake, nothingTaken, TAKE_COUNT_MAX } from "./event-take.ts";
 import type { EncodedTake, EventTakes, TakeOptions } from "./event-take.ts";
-import type { EngineMetrics } from "../metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
 import { inSendSpan } from "./event-spans.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { SentPosition, resumeTarget } from "./sent-position.ts";

@@ -1,7 +1,7 @@
 /** What the events model reports: counted, timed, and in the log where it went wrong. */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
-import type { EngineMetrics } from "../metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
 import type { FireLag } from "./fire-lag.ts";
 
 interface ListenerParts {

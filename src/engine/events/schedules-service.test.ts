@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import type { ScheduleInput } from "./events-api.ts";
-import { open } from "../open.ts";
-import type { MemoryDatabase } from "../open.ts";
+import { open } from "../open/open.ts";
+import type { MemoryDatabase } from "../open/open.ts";
 
 const minute = 60_000;
 const input: ScheduleInput = { topic: "t", name: "n", cron: "* * * * *", payload: "tick" };

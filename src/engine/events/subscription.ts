@@ -16,7 +16,7 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
 import { eventsOf } from "./event-source.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
-import { checkNackOptions } from "../arguments/event-arguments.ts";
+import { checkNackOptions } from "./nack-options.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { HandlerTurns } from "./handler-turns.ts";
 

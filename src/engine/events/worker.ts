@@ -9,7 +9,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { thrownStack, thrownText, thrownTrace } from "../../base/thrown-text.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
-import { checkShape, fields, number, optional } from "../arguments/shape.ts";
+import { checkShape, fields, number, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
 import { inProcessSpan } from "./event-spans.ts";

@@ -6,7 +6,7 @@ import { beingRemoved, missingNamespace } from "../../models/namespaces/namespac
 import { namespaceState } from "../../models/namespaces/namespaces.ts";
 import type { NamespaceState } from "../../models/namespaces/namespaces.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "./session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export interface AssumedNamespace {
   readonly name: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { open } from "../open.ts";
+import { open } from "../open/open.ts";
 
 test("db.keys stores strings with the options of SET", async () => {
   const db = await open(":memory:");

@@ -9,7 +9,7 @@ import { KeysShared } from "./keys-shared.ts";
 import { KeyspaceEvents } from "./keyspace-events.ts";
 import { PubSub } from "./pubsub.ts";
 import { SessionKeys } from "./session-keys.ts";
-import { globalNamespace } from "./session-namespace.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
 
 const value = Buffer.from("v");
 

@@ -10,7 +10,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { KeyspaceEventClass, KeyspaceEvents } from "./keyspace-events.ts";
 import { ScanCursors } from "./scan-cursors.ts";
-import type { SessionNamespace } from "./session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 
 /** Keyspaces kept ready. */
 const SPACES_MAX = 10_000;

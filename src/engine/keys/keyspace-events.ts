@@ -14,7 +14,7 @@ import type { Key } from "../../base/key.ts";
 import type { KeyReads } from "../../models/keys/keys.ts";
 import { KeyTracking } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
-import type { SessionNamespace } from "./session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 
 /** The letter of each class of events. */
 export const keyspaceEventClasses = {

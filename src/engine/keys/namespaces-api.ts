@@ -1,9 +1,4 @@
-/** Namespaces for users of the library: the tree of them, and what is in one. */
-import type { BucketApi } from "../documents/library/bucket-api.ts";
-import type { AnyDocument } from "../documents/library/document-types.ts";
-import type { EventsApi } from "../events/events-api.ts";
-import type { KeysApi } from "./keys-api.ts";
-import type { ZMapApi } from "./zmap-api.ts";
+/** The tree of namespaces, for users of the library. */
 
 /** The tree of namespaces. Paths are names joined by dots: "shop.orders". */
 export interface NamespacesApi {
@@ -18,14 +13,4 @@ export interface NamespacesApi {
   remove(path: string): Promise<void>;
   /** Deletes a removed namespace with all in and below it. */
   purge(path: string): Promise<void>;
-}
-
-/** The data in a namespace. Calls throw NOT_FOUND while the namespace does not exist. */
-export interface Namespace {
-  readonly name: string;
-  readonly events: EventsApi;
-  readonly keys: KeysApi;
-  readonly zmap: ZMapApi;
-  /** A bucket of documents, which the first write creates. */
-  bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
 }

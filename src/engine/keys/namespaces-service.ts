@@ -21,8 +21,8 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamesBelow } from "../auth/namespace-access.ts";
-import { globalNamespace } from "./session-namespace.ts";
-import type { SessionNamespace } from "./session-namespace.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
 
 /** Namespaces that one step of a purge deletes: each costs a few mutations in the record. */

@@ -4,7 +4,7 @@
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import type { KeysShared } from "./keys-shared.ts";
-import type { SessionNamespace } from "./session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export class SessionKeys implements KeyContext {
   /** What is shared with other sessions; it watches what happens. */

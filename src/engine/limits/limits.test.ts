@@ -3,9 +3,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { limitedEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { userPrincipal } from "../auth/series-principal.ts";
+import { userPrincipal } from "../series/access/series-principal.ts";
 import type { SubjectName } from "./limit-names.ts";
-import { limitsFor } from "./limits-for.ts";
+import { limitsFor } from "../operations/limits-for.ts";
 import type { LimitedRequest } from "./limits.ts";
 import { Seat } from "./seat.ts";
 

@@ -7,8 +7,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
-import { binary } from "../auth/guarded-events.ts";
-import type { ShownKey } from "../auth/series-keys.ts";
+import { binary } from "../auth/binary.ts";
+import type { ShownKey } from "../series/access/series-keys.ts";
 import type { Account, Users } from "../auth/users.ts";
 import { checkLimitValues, kindNames, limitsOfKind, subjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";

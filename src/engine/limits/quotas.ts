@@ -18,7 +18,7 @@ import type { Operation } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { RareWarnings } from "../rare-warnings.ts";
+import type { RareWarnings } from "../common/rare-warnings.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { LimitName } from "./limit-names.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { binary } from "../auth/guarded-events.ts";
+import { binary } from "../auth/binary.ts";
 import { Subjects } from "./subjects.ts";
 
 async function setUp() {

@@ -14,7 +14,7 @@ import { DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { binary } from "../auth/guarded-events.ts";
+import { binary } from "../auth/binary.ts";
 import { kindNames } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
 import { Subject } from "./subject.ts";

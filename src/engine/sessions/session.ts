@@ -31,13 +31,13 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { liveNamespace } from "../keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { KeysShared } from "../keys/keys-shared.ts";
-import type { EngineMetrics } from "../metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { RareWarnings } from "../rare-warnings.ts";
-import { rowName } from "../row-name.ts";
+import type { RareWarnings } from "../common/rare-warnings.ts";
+import { rowName } from "../common/row-name.ts";
 import { SessionKeys } from "../keys/session-keys.ts";
-import { globalNamespace } from "../keys/session-namespace.ts";
-import type { SessionNamespace } from "../keys/session-namespace.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
 import { SessionWatches } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 

@@ -1,4 +1,4 @@
-/** Listings are held against a plain model in engine/events/monitor/list-keys.test.ts. */
+/** Listings are held against a plain model in engine/monitor/list-keys.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { levelOf } from "./key-levels.ts";

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { GrpcCaller, nextOf } from "../../../test/support/grpc-caller.ts";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { CronosError } from "../../base/errors.ts";
 import { listenGrpc } from "./listen.ts";

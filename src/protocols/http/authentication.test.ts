@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { createServer } from "./http-server.ts";
 import { routes } from "./routes.ts";

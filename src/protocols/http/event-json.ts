@@ -16,7 +16,7 @@ import { jsonPayload } from "./json-payload.ts";
 import { anything, array, boolean, either, integer, object, oneOf } from "./schema.ts";
 import { optional, record, string } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
-import { hiddenPayload } from "../../engine/auth/payload-rights.ts";
+import { hiddenPayload } from "../../engine/operations/payload-rights.ts";
 import { runOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;

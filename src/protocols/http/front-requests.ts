@@ -4,7 +4,7 @@
  * the rest.
  */
 import type { IncomingMessage, Server } from "node:http";
-import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
+import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import { passRequests } from "./pass-requests.ts";
 import type { OtherServer } from "./pass-requests.ts";

@@ -1,11 +1,11 @@
 /** Notes who has changed what, for the changes that operators make over HTTP. */
 import type { FastifyRequest } from "fastify";
 import type { Deed, Doer } from "../../engine/auth/change-log.ts";
-import { fieldsText, notedEvents } from "../../engine/auth/noted-events.ts";
-import { hiddenText } from "../../engine/auth/payload-rights.ts";
-import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
+import { fieldsText, notedEvents } from "../../engine/operations/noted-events.ts";
+import { hiddenText } from "../../engine/operations/payload-rights.ts";
+import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
-import type { Job } from "../../engine/events/monitor/job.ts";
+import type { Job } from "../../engine/monitor/job.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
 

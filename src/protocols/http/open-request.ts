@@ -3,12 +3,12 @@
  * listed, paused and ended like connections of RESP.
  */
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { bucketRequest } from "../../engine/auth/bucket-requests.ts";
-import { accountOf, userNameIn } from "../../engine/auth/gate.ts";
-import { consumerRequests, replayRequests } from "../../engine/auth/guarded-events.ts";
+import { bucketRequest } from "../../engine/operations/bucket-requests.ts";
+import { accountOf, userNameIn } from "../../engine/auth/request-auth.ts";
+import { consumerRequests, replayRequests } from "../../engine/operations/guarded-events.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
-import { seriesCredentials } from "../../engine/auth/series-credentials.ts";
+import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, Users } from "../../engine/auth/users.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Client, Clients, Consumption } from "../clients.ts";

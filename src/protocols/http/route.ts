@@ -7,12 +7,12 @@
 import { CronosError } from "../../base/errors.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
-import type { KeyOperations } from "../../engine/auth/guarded-series-keys.ts";
+import type { KeyOperations } from "../../engine/operations/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
-import type { SeriesAccess } from "../../engine/auth/series-access.ts";
-import type { SeriesPrincipal } from "../../engine/auth/series-principal.ts";
+import type { SeriesAccess } from "../../engine/operations/series-access.ts";
+import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Login } from "../../engine/auth/logins.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
@@ -21,16 +21,16 @@ import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { QueryAsker } from "../../engine/series/results/query-asker.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
-import type { StatsSource } from "../../engine/metrics.ts";
+import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
 import type { HttpDocuments } from "./documents/http-documents.ts";
 import type { Check, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
-import type { Monitors } from "../../engine/events/monitor/monitors.ts";
+import type { Monitors } from "../../engine/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
-import type { Webhooks } from "../../engine/events/webhooks/webhooks.ts";
+import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 
 /** What consumers of events need. */

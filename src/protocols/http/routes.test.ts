@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import type { FastifyInstance } from "fastify";
-import type { ApiKeyInfo } from "../../engine/auth/series-keys.ts";
+import type { ApiKeyInfo } from "../../engine/series/access/series-keys.ts";
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";

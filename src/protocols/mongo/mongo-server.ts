@@ -2,7 +2,7 @@
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { Documents } from "../../engine/documents/documents-api.ts";
-import type { StatsSource } from "../../engine/metrics.ts";
+import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";

@@ -1,7 +1,7 @@
 /** The rights that a pipeline needs: for its collection, those that it joins, and its target. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { bucketsInPipeline } from "../../engine/auth/pipeline-buckets.ts";
+import { bucketsInPipeline } from "../../engine/operations/pipeline-buckets.ts";
 import { bucketRights, ofServer } from "./access.ts";
 import type { CommandRights } from "./access.ts";
 import type { Call } from "./command.ts";

@@ -5,7 +5,7 @@
 import { keyFromBytes } from "../../base/key.ts";
 import type { AccessRequest, Denial } from "../../engine/auth/access-request.ts";
 import { authorize } from "../../engine/auth/authorize.ts";
-import { consumption } from "../../engine/auth/event-operations.ts";
+import { consumption } from "../../engine/operations/event-operations.ts";
 import { exclusiveRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyUses } from "../../engine/auth/key-use.ts";
 import type { UsingCommand } from "../../engine/auth/key-use.ts";

@@ -2,7 +2,7 @@
  * The access categories of a command (@read, @write, @fast …): those that Redis gives it; those of
  * our own commands follow from their flags and their group.
  */
-import { lookingCategories, observing } from "../../engine/auth/payload-rights.ts";
+import { lookingCategories, observing } from "../../engine/operations/payload-rights.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import { categoriesByName, redisCategories } from "./redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";

@@ -2,7 +2,7 @@
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
-import { consumerRequests } from "../../engine/auth/guarded-events.ts";
+import { consumerRequests } from "../../engine/operations/guarded-events.ts";
 import { Seat } from "../../engine/limits/seat.ts";
 import { endTransaction } from "../clients.ts";
 import type { WaitEnd } from "../clients.ts";

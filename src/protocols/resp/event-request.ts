@@ -3,8 +3,8 @@
  * effects such as replacing an event.
  */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
-import { ruleOf } from "../../engine/auth/event-operations.ts";
-import { answerRequest } from "../../engine/auth/guarded-events.ts";
+import { ruleOf } from "../../engine/operations/event-operations.ts";
+import { answerRequest } from "../../engine/operations/guarded-events.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 
 export function eventRequest(

@@ -7,7 +7,7 @@
  * across settings, and unsafe combinations, are in server-config.ts.
  */
 import * as z from "zod";
-import { defaultEngineSettings, fsyncModes } from "../../engine/settings.ts";
+import { defaultEngineSettings, fsyncModes } from "../../engine/common/settings.ts";
 import { consoleModes } from "../../protocols/http/console/web-settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { defaultEngineSettings } from "../../engine/settings.ts";
+import { defaultEngineSettings } from "../../engine/common/settings.ts";
 import { declaration, environmentName, settingNames } from "./declaration.ts";
 import { readSettings } from "./read-settings.ts";
 import { serverConfig } from "./server-config.ts";

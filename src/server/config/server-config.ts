@@ -4,8 +4,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Deadlines } from "../../cluster/deadlines.ts";
-import { engineSettings } from "../../engine/settings.ts";
-import type { EngineSettings } from "../../engine/settings.ts";
+import { engineSettings } from "../../engine/common/settings.ts";
+import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, shownAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FakeEvents, fakeStats } from "../../../test/support/fake-events.ts";
-import { engineCounters, engineTimings } from "../../engine/metrics.ts";
+import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
 import { ServerMetrics } from "./server-metrics.ts";
 
 test("ServerMetrics tells what was counted, timed and asked for", async () => {

@@ -8,9 +8,9 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { LimitFigures } from "../../engine/limits/limits.ts";
-import { engineCounters, engineTimings } from "../../engine/metrics.ts";
-import type { EngineCounter, EngineMetrics, EngineStats } from "../../engine/metrics.ts";
-import type { EngineTiming, StatsSource } from "../../engine/metrics.ts";
+import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
+import type { EngineCounter, EngineMetrics, EngineStats } from "../../engine/common/metrics.ts";
+import type { EngineTiming, StatsSource } from "../../engine/common/metrics.ts";
 import type { UdpCounts } from "../../protocols/udp/listen.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";

@@ -3,7 +3,7 @@ import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 
 test("processes end with their supervisor, and one line says why one cannot start", async (t) => {
   const { dataDir, start } = shardedServers(t);

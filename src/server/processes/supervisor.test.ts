@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
 import { must } from "../../base/assert.ts";
-import { open } from "../../engine/open.ts";
+import { open } from "../../engine/open/open.ts";
 
 const keys = Array.from({ length: 300 }, (_, n) => `key:${n}`);
 const spread = "All keys are on their shards";

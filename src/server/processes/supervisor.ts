@@ -17,7 +17,7 @@ import {
   checkShardsThere,
   refuseHalfDetached,
   removeDrained,
-} from "../../engine/layout/own-directories.ts";
+} from "../../engine/open/own-directories.ts";
 import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";

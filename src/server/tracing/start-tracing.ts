@@ -1,6 +1,6 @@
 /** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
 import { toCronosError } from "../../base/errors.ts";
-import { RareWarnings } from "../../engine/rare-warnings.ts";
+import { RareWarnings } from "../../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";

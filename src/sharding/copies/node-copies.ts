@@ -20,7 +20,7 @@ import { routedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { routedZMap } from "../keys/routed-zmap.ts";
 import { hasReached } from "../../engine/layout/rows.ts";
-import type { OtherShards } from "../../engine/other-shards.ts";
+import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import { CopiedKeys } from "./copied-keys.ts";
 
 const reads = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;

@@ -1,7 +1,7 @@
 /** Operations on keys that may be on several shards, for whoever has a coordinator. */
 import type { Key } from "../../base/key.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
-import type { SessionNamespace } from "../../engine/keys/session-namespace.ts";
+import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { Coordinator, notDone } from "../transactions/coordinator.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";

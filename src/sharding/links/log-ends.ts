@@ -15,7 +15,7 @@ import { within } from "../../log/jetstream/sleep.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { databaseId } from "../../engine/database-id.ts";
+import { databaseId } from "../../engine/common/database-id.ts";
 import type { OwnShard } from "./own-shard.ts";
 import { logEndKind, readIdentity } from "../../engine/layout/rows.ts";
 import type { Identity } from "../../engine/layout/rows.ts";

@@ -21,7 +21,7 @@ import type { AccessLogEntry } from "../../engine/auth/access-log.ts";
 import type { AccessState } from "../../engine/auth/access.ts";
 import { usersPrefix } from "../../engine/auth/users.ts";
 import type { Users } from "../../engine/auth/users.ts";
-import { databaseId } from "../../engine/database-id.ts";
+import { databaseId } from "../../engine/common/database-id.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { persist, withoutQuotas } from "./own-shard.ts";

@@ -3,7 +3,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { readSlice } from "../../engine/read-all-rows.ts";
+import { readSlice } from "../../engine/admin/read-all-rows.ts";
 import type { OwnShard } from "./own-shard.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
 

@@ -16,8 +16,14 @@ import { META } from "../../cluster/slot-map.ts";
 import { within } from "../../log/jetstream/sleep.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStream } from "../../engine/backup/growing-stream.ts";
-import { applyLog, lacksShard, notWhole, otherLog, tooOld } from "../../engine/leave-cluster.ts";
-import type { ApplyParts, DetachOptions, OwnConnection } from "../../engine/leave-cluster.ts";
+import {
+  applyLog,
+  lacksShard,
+  notWhole,
+  otherLog,
+  tooOld,
+} from "../../engine/open/leave-cluster.ts";
+import type { ApplyParts, DetachOptions, OwnConnection } from "../../engine/open/leave-cluster.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 

@@ -4,9 +4,9 @@ import type { NodeState } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import { inDirectory } from "../../engine/data-directory.ts";
-import { lacksShard } from "../../engine/leave-cluster.ts";
-import type { DetachOptions } from "../../engine/leave-cluster.ts";
+import { inDirectory } from "../../engine/common/data-directory.ts";
+import { lacksShard } from "../../engine/open/leave-cluster.ts";
+import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
 
 export type StoppedParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Links, Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { SeriesAccess, SeriesCaller } from "../../engine/auth/series-access.ts";
+import type { SeriesAccess, SeriesCaller } from "../../engine/operations/series-access.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { SeriesWriteService, WriteLines } from "../../engine/series/results/write-service.ts";
 import { DIRECT_BYTES_MIN } from "./direct-writes.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
-import type { SearchPage, SearchQuery } from "../../engine/events/monitor/search-events.ts";
+import type { SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 
 test("a monitor shows the same of a divided topic, and jobs change all of it", async (t) => {
   const world = await TopicShards.start(t);

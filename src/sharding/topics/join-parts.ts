@@ -3,13 +3,13 @@ import { earliest } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { GroupInfo, TopicInfo } from "../../engine/events/events-api.ts";
-import type { DeadError } from "../../engine/events/monitor/search-dead-letters.ts";
-import { MEMBERS_MAX } from "../../engine/events/monitor/standings.ts";
+import type { DeadError } from "../../engine/monitor/search-dead-letters.ts";
+import { MEMBERS_MAX } from "../../engine/monitor/standings.ts";
 import type {
   GroupStanding,
   MemberStanding,
   TopicStanding,
-} from "../../engine/events/monitor/standings.ts";
+} from "../../engine/monitor/standings.ts";
 
 /** One item for each key, in the order in which they first come. */
 export function joinedBy<Item>(

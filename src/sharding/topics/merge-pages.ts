@@ -1,6 +1,6 @@
 /** One page of a listing from those of several shards, which all began at the same place. */
 import { PageRoom } from "../../models/events/topics/page-size.ts";
-import { pageLimit } from "../../engine/page.ts";
+import { pageLimit } from "../../engine/common/page.ts";
 
 /** Ranks are in the order of the listing, as texts. */
 export interface Ranked {

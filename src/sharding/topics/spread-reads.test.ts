@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
-import type { SearchPage } from "../../engine/events/monitor/search-events.ts";
+import type { SearchPage } from "../../engine/monitor/search-events.ts";
 
 const topics = ["a", "b", "c", "d", "e"];
 

@@ -10,28 +10,28 @@ import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { answerBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { pageLimit } from "../../engine/page.ts";
-import type { JobRow } from "../../engine/events/monitor/job.ts";
-import { placeIn, tokenOf } from "../../engine/events/monitor/page-token.ts";
-import { isCursor, mostFrequent } from "../../engine/events/monitor/search-dead-letters.ts";
+import { pageLimit } from "../../engine/common/page.ts";
+import type { JobRow } from "../../engine/monitor/job.ts";
+import { placeIn, tokenOf } from "../../engine/monitor/page-token.ts";
+import { isCursor, mostFrequent } from "../../engine/monitor/search-dead-letters.ts";
 import type {
   DeadError,
   DeadPage,
   DeadQuery,
-} from "../../engine/events/monitor/search-dead-letters.ts";
+} from "../../engine/monitor/search-dead-letters.ts";
 import type {
   FoundEvent,
   SearchPage,
   SearchQuery,
-} from "../../engine/events/monitor/search-events.ts";
+} from "../../engine/monitor/search-events.ts";
 import type {
   AwayReads,
   GroupPlace,
   Ids,
   OwnReads,
   TopicReads,
-} from "../../engine/events/monitor/topic-reads.ts";
-import type { EventLife } from "../../engine/events/monitor/topic-reads.ts";
+} from "../../engine/monitor/topic-reads.ts";
+import type { EventLife } from "../../engine/monitor/topic-reads.ts";
 import { joinDeadErrors, joinedBy, joinGroupStandings } from "./join-parts.ts";
 import { joinTimelines, joinTopicStandings } from "./join-parts.ts";
 import { mergePages } from "./merge-pages.ts";

@@ -1,6 +1,6 @@
 /** A job about a divided topic works through its shards one after the other. */
-import type { JobStep } from "../../engine/events/monitor/job-step.ts";
-import type { JobRow } from "../../engine/events/monitor/job.ts";
+import type { JobStep } from "../../engine/monitor/job-step.ts";
+import type { JobRow } from "../../engine/monitor/job.ts";
 import { shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 

@@ -2,7 +2,7 @@
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { within } from "../../log/jetstream/sleep.ts";
-import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/metrics.ts";
+import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { TopicRate } from "./next-move.ts";
 import { whyWhole } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";

@@ -13,7 +13,7 @@ import { META } from "../../cluster/slot-map.ts";
 import { sleep, within } from "../../log/jetstream/sleep.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
-import { databaseId } from "../../engine/database-id.ts";
+import { databaseId } from "../../engine/common/database-id.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import type { KeptTopic, TopicCopies, TopicPage } from "./topic-copies.ts";

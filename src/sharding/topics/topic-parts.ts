@@ -4,9 +4,9 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { EngineMetrics } from "../../engine/metrics.ts";
+import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
-import type { Monitors } from "../../engine/events/monitor/monitors.ts";
+import type { Monitors } from "../../engine/monitor/monitors.ts";
 
 export interface EventParts {
   readonly shard: Shard;

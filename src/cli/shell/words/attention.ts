@@ -1,5 +1,5 @@
 /** What `status` has learnt of a server, and the rules by which some of it needs attention. */
-import type { WebhookInfo } from "../../../engine/events/webhooks/webhook.ts";
+import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import type { ErrorAnswer, GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";

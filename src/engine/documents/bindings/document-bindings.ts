@@ -14,10 +14,8 @@ import { nameOf, namespaceOf, topicRef } from "../../../models/events/messages/t
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { bindingRefusal } from "../../auth/binding-rights.ts";
-import type { BoundPlaces } from "../../auth/binding-rights.ts";
 import type { Users } from "../../auth/users.ts";
-import { shownName } from "../../auth/work-rights.ts";
+import { shownName } from "../../auth/binary.ts";
 import { documentBindingGroup } from "../../events/bound-groups.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents-api.ts";
@@ -51,12 +49,22 @@ export interface BindingInfo extends BindingRequest {
   readonly status: string;
 }
 
+/** What a binding works with, by names. */
+export interface BoundPlaces {
+  readonly topic: { readonly namespace: string; readonly name: string };
+  readonly target: { readonly namespace: string; readonly bucket: string };
+  /** It changes documents that are there. */
+  readonly isUpdate: boolean;
+}
+
 export interface DocumentBindingsParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
   readonly documents: Documents;
-  readonly users: Users;
+  readonly users: Pick<Users, "onChange">;
+  /** Why a binding may not run as this user; undefined: it may. */
+  readonly refusal: (user: string | undefined, places: BoundPlaces) => string | undefined;
   readonly openSession: () => Session;
   /** Undefined: it does not exist any more. */
   readonly namespaceName: (id: number) => string | undefined;
@@ -162,7 +170,7 @@ export class DocumentBindings {
   #refusalOf(binding: Binding): string | undefined {
     const places = this.#placesOf(binding);
     if (places === undefined) return "its namespace was removed";
-    return bindingRefusal(this.#parts.users, binding.user, places);
+    return this.#parts.refusal(binding.user, places);
   }
 
   #lookSoon(): void {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { open } from "../../open.ts";
+import { open } from "../../open/open.ts";
 
 test("all reads and writes fail with CLOSED from close() on", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-closed-"));

@@ -4,12 +4,25 @@
  * run as the server.
  */
 import { parseQuery } from "../../../influxql/parse.ts";
-import type { WorkNeeds, WorkRights } from "../../auth/work-rights.ts";
-import { shownName } from "../../auth/work-rights.ts";
-import { requirementsOf } from "../../auth/series-privileges.ts";
+import { shownName } from "../../auth/binary.ts";
+import { requirementsOf } from "../access/series-privileges.ts";
+import type { Requirement } from "../access/series-privileges.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
 export type WorkKind = "continuous query" | "subscription" | "binding";
+
+export interface WorkNeeds {
+  readonly privileges: readonly Requirement[];
+  /** Whose events it takes. */
+  readonly topic?: string;
+}
+
+export interface WorkPermissions {
+  /** Why work may not run as this user, whose name is binary; undefined: it may. */
+  refusal(user: string, needs: WorkNeeds): string | undefined;
+  /** Reports every change that may affect refusal(). Returns the function that unsubscribes. */
+  onChange(listener: () => void): () => void;
+}
 
 /** Where a definition is. */
 export interface WorkPlace {
@@ -32,7 +45,7 @@ type Models = Pick<
 
 export class WorkUsers {
   readonly #models: Models;
-  readonly #rights: Pick<WorkRights, "refusal">;
+  readonly #rights: Pick<WorkPermissions, "refusal">;
   readonly #warn: (message: string) => void;
   /** By the text of statements; made anew when something is defined. */
   readonly #needs = new Map<string, WorkNeeds>();
@@ -41,7 +54,7 @@ export class WorkUsers {
 
   constructor(options: {
     readonly models: Models;
-    readonly rights: Pick<WorkRights, "refusal">;
+    readonly rights: Pick<WorkPermissions, "refusal">;
     readonly warn: (message: string) => void;
   }) {
     this.#models = options.models;

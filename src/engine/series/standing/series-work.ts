@@ -12,11 +12,11 @@ import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { WorkRights } from "../../auth/work-rights.ts";
-import type { EngineStats } from "../../metrics.ts";
+import type { EngineStats } from "../../common/metrics.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { WorkPermissions } from "../results/work-users.ts";
 import { BindingRunner } from "./binding-runner.ts";
 import type { BindingPlan } from "./binding-runner.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
@@ -55,7 +55,7 @@ export interface SeriesWorkOptions {
   readonly queryMemory: HeldMemory;
   /** Sends points of subscriptions; without it they wait until the database is opened with it. */
   readonly sendPoints: SendPoints | undefined;
-  readonly rights: Pick<WorkRights, "refusal" | "onChange">;
+  readonly rights: WorkPermissions;
   readonly warn: (message: string) => void;
 }
 

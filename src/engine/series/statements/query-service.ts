@@ -20,7 +20,8 @@ import type { Pace } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { databasesOf } from "../../auth/series-privileges.ts";
+import { databasesOf } from "../access/series-privileges.ts";
+import type { QueryLimits } from "../../common/settings.ts";
 import { define, isDefining, waitsForChanges } from "./define.ts";
 import type { Defining, DefiningKind } from "./define.ts";
 import { deletePoints, deletesPoints } from "./delete-points.ts";
@@ -56,16 +57,6 @@ import { finishChange } from "./pending-changes.ts";
 import { unlessAborted } from "../points/shard-views.ts";
 
 /** What a query may take; 0: no limit. The settings say it. */
-export interface QueryLimits {
-  readonly timeoutMs: number;
-  readonly concurrentMax: number;
-  readonly seriesMax: number;
-  readonly pointsMax: number;
-  readonly bucketsMax: number;
-  readonly heldMax: number;
-  readonly rowsMax: number;
-}
-
 /** About what a value of a gathered answer takes, as a row and as text. */
 const GATHERED_CELL_BYTES = 64;
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { open } from "../../open.ts";
+import { open } from "../../open/open.ts";
 import { linesOfPoints } from "../results/point-lines.ts";
 
 test("linesOfPoints escapes names and values", () => {

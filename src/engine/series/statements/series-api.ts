@@ -8,7 +8,7 @@ import type { Statement } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ApiKeyInfo, NewApiKey } from "../../auth/series-keys.ts";
+import type { ApiKeyInfo, NewApiKey } from "../access/series-keys.ts";
 import type { Point } from "../results/point-lines.ts";
 import { encodedPoints, linesOfPoints } from "../results/point-lines.ts";
 import type { QueryEvent, ResultSeries } from "../results/query-result.ts";

@@ -2,7 +2,8 @@
 import type { Access } from "../../../engine/auth/access.ts";
 import type { NamesBelow } from "../../../engine/auth/namespace-access.ts";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
-import type { Namespace, NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
+import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
+import type { Namespace } from "../../../engine/library/database-api.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 

@@ -1,8 +1,8 @@
 /** Parses a request of DataService and checks the caller's permissions. */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { requireAccess } from "../../../engine/auth/gate.ts";
-import { binary } from "../../../engine/auth/guarded-events.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
+import { binary } from "../../../engine/auth/binary.ts";
 import type { KeyRange } from "../../../engine/auth/key-range.ts";
 import { keyUses } from "../../../engine/auth/key-use.ts";
 import { homeNamespace, namespaceNeeds } from "../../../engine/auth/namespace-access.ts";

@@ -1,6 +1,6 @@
 /** What users may read with queries, aggregations and watches. */
 import { readField } from "../../../bson/read.ts";
-import { bucketsInPipeline } from "../../../engine/auth/pipeline-buckets.ts";
+import { bucketsInPipeline } from "../../../engine/operations/pipeline-buckets.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
 import { asCommand } from "./bucket-operations.ts";

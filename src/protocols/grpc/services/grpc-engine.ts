@@ -1,11 +1,11 @@
 /**
  * What the gRPC services need of an open database.
  */
-import type { AdminApi } from "../../../engine/admin-api.ts";
-import type { SeriesAccess } from "../../../engine/auth/series-access.ts";
+import type { AdminApi } from "../../../engine/admin/admin-api.ts";
+import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
-import type { Conversation } from "../../../engine/sessions/conversation.ts";
+import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";

@@ -8,13 +8,13 @@ import type {
   StatusObject,
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import type { AdminApi } from "../../../engine/admin-api.ts";
-import { authenticateHeader, requireAccess } from "../../../engine/auth/gate.ts";
-import { guardedEvents } from "../../../engine/auth/guarded-events.ts";
+import type { AdminApi } from "../../../engine/admin/admin-api.ts";
+import { authenticateHeader, requireAccess } from "../../../engine/auth/request-auth.ts";
+import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
-import { notedEvents } from "../../../engine/auth/noted-events.ts";
+import { notedEvents } from "../../../engine/operations/noted-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 

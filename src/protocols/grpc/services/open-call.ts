@@ -6,14 +6,14 @@
 import { ServerInterceptingCall, status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
-import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/gate.ts";
+import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { Access } from "../../../engine/auth/access.ts";
 import {
   consumerRequests,
   replayRequests,
   settleRequest,
-} from "../../../engine/auth/guarded-events.ts";
+} from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLost, keepsAll } from "../../../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../../../engine/auth/users.ts";

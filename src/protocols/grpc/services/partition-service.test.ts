@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
-import type { AdminApi } from "../../../engine/admin-api.ts";
+import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 
 const service = "PartitionService";
 

@@ -5,7 +5,7 @@
  * rpcs about the log return the same for every partition.
  */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { AdminApi } from "../../../engine/admin-api.ts";
+import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, PartitionInfo } from "../../../engine/events/events-api.ts";
 import { partitionMessage, whenSet } from "../messages/convert-messages.ts";

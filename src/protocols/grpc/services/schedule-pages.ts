@@ -3,7 +3,7 @@
  * and no page larger than clients accept. Other requests get all schedules in one answer.
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
-import { pageLimit, refuseToken } from "../../../engine/page.ts";
+import { pageLimit, refuseToken } from "../../../engine/common/page.ts";
 import { PageRoom, answerBytes } from "../../../models/events/topics/page-size.ts";
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";

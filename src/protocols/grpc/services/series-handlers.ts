@@ -9,8 +9,8 @@ import type {
   UntypedServiceImplementation,
   sendUnaryData,
 } from "@grpc/grpc-js";
-import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-access.ts";
-import { seriesCredentials } from "../../../engine/auth/series-credentials.ts";
+import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
+import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { PIECE_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";

@@ -12,7 +12,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
-import type { Conversation } from "../../../engine/sessions/conversation.ts";
+import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedArguments } from "./bucket-operations.ts";

@@ -4,10 +4,10 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
-import { requireEvents } from "../../../engine/auth/guarded-events.ts";
+import { requireEvents } from "../../../engine/operations/guarded-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import type { Conversation } from "../../../engine/sessions/conversation.ts";
-import type { EventsScope } from "../../../engine/database-api.ts";
+import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";

@@ -5,18 +5,19 @@
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { bindingRequests } from "../../../engine/auth/binding-rights.ts";
-import { bucketRequest } from "../../../engine/auth/bucket-requests.ts";
-import type { BucketUse } from "../../../engine/auth/bucket-requests.ts";
+import { bindingRequests } from "../../../engine/operations/binding-rights.ts";
+import { bucketRequest } from "../../../engine/operations/bucket-requests.ts";
+import type { BucketUse } from "../../../engine/operations/bucket-requests.ts";
 import { exampleNames } from "../../../engine/auth/example-names.ts";
 import { figuresRequest, serverRequest } from "../../../engine/auth/figures-request.ts";
-import { answerRequest, binary, consumerRequests } from "../../../engine/auth/guarded-events.ts";
-import { requestFor } from "../../../engine/auth/guarded-events.ts";
-import { deleteKeysRequest, listKeysRequest } from "../../../engine/auth/key-requests.ts";
-import { showsPayloads } from "../../../engine/auth/payload-rights.ts";
+import { answerRequest, consumerRequests } from "../../../engine/operations/guarded-events.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import { requestFor } from "../../../engine/operations/guarded-events.ts";
+import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
+import { showsPayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
-import { operationOf } from "../../../engine/events/monitor/job.ts";
+import { operationOf } from "../../../engine/monitor/job.ts";
 import { isChanging } from "../route.ts";
 import type { Route } from "../route.ts";
 

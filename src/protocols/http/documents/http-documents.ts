@@ -4,12 +4,12 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
-import { bucketRequest } from "../../../engine/auth/bucket-requests.ts";
-import type { UsedBucket } from "../../../engine/auth/bucket-requests.ts";
-import { requireAccess } from "../../../engine/auth/gate.ts";
+import { bucketRequest } from "../../../engine/operations/bucket-requests.ts";
+import type { UsedBucket } from "../../../engine/operations/bucket-requests.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { Documents, Soon } from "../../../engine/documents/documents-api.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";

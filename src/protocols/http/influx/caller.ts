@@ -1,6 +1,6 @@
 /** The user of a request, from its credentials. */
-import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-access.ts";
-import { seriesCredentials } from "../../../engine/auth/series-credentials.ts";
+import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
+import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
 /** Rejects with UNAUTHENTICATED and the message of 1.x. */

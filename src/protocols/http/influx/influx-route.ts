@@ -4,7 +4,7 @@
  * are not in the table of our own routes nor in /openapi.json; docs/reference/http.md lists them.
  */
 import type { Readable } from "node:stream";
-import type { SeriesAccess, SeriesCaller } from "../../../engine/auth/series-access.ts";
+import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";

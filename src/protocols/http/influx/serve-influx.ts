@@ -5,7 +5,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { CronosError } from "../../../base/errors.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import type { SeriesCaller } from "../../../engine/auth/series-access.ts";
+import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
 import { httpError, secondsToRetry, shownRequest } from "../http-errors.ts";

@@ -1,8 +1,8 @@
 /** Filters of events and dead letters, in a query string and in a body. */
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { EventState } from "../../../engine/events/events-api.ts";
-import type { EventFilter } from "../../../engine/events/monitor/filter.ts";
-import { unfinishedStates } from "../../../engine/events/monitor/job.ts";
+import type { EventFilter } from "../../../engine/monitor/filter.ts";
+import { unfinishedStates } from "../../../engine/monitor/job.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { eventId, time, toMs } from "../event-json.ts";
 import { integer, optional, record, string } from "../schema.ts";

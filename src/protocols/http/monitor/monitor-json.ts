@@ -1,7 +1,7 @@
 /** What the monitor shows, as JSON. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
-import type { EventLife } from "../../../engine/events/monitor/topic-reads.ts";
-import type { Listed } from "../../../engine/events/monitor/search-events.ts";
+import type { EventLife } from "../../../engine/monitor/topic-reads.ts";
+import type { Listed } from "../../../engine/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { storedEventJson } from "../event-json.ts";
 import { array, boolean, integer, object, oneOf, optional, record, string } from "../schema.ts";

@@ -1,7 +1,7 @@
 /** The monitor of a request's caller. */
 import { CronosError } from "../../../base/errors.ts";
-import type { Monitor } from "../../../engine/events/monitor/monitor.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import type { Monitor } from "../../../engine/monitor/monitor.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { HttpBackend } from "../route.ts";
 
 export function findMonitor({ monitors, caller }: HttpBackend): Monitor | undefined {

@@ -1,6 +1,6 @@
 /** What fires and settles in a topic, as Server-Sent Events. A slow client misses some. */
 import { PassThrough } from "node:stream";
-import type { Monitor } from "../../../engine/events/monitor/monitor.ts";
+import type { Monitor } from "../../../engine/monitor/monitor.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
 import type { RouteAnswer } from "../route.ts";

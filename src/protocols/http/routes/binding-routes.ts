@@ -2,7 +2,7 @@
 import { isArray } from "../../../bson/types.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { bindingRequests, bindingUser } from "../../../engine/auth/binding-rights.ts";
+import { bindingRequests, bindingUser } from "../../../engine/operations/binding-rights.ts";
 import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { BindingInfo } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { BindingRequest } from "../../../engine/documents/bindings/document-bindings.ts";

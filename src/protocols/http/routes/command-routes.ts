@@ -1,7 +1,7 @@
 /** Commands of the Redis protocol over HTTP, for web pages and the shell. */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Words } from "../../resp/lone-commands.ts";
 import { base64Bytes } from "../event-json.ts";
 import type { Route } from "../route.ts";

@@ -4,7 +4,7 @@
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
-import { pipelineRequests } from "../../../engine/auth/bucket-requests.ts";
+import { pipelineRequests } from "../../../engine/operations/bucket-requests.ts";
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";

@@ -1,6 +1,6 @@
 /** Jobs: cancelling, moving, retrying and purging many events, and deleting keys, at a pace. */
-import { jobActions, jobStates } from "../../../engine/events/monitor/job.ts";
-import type { Job } from "../../../engine/events/monitor/job.ts";
+import { jobActions, jobStates } from "../../../engine/monitor/job.ts";
+import type { Job } from "../../../engine/monitor/job.ts";
 import { dueFields, dueTime, topicName } from "../event-json.ts";
 import {
   contentFields,

@@ -1,10 +1,10 @@
 /** Limits and quotas. These routes are never limited: nobody can lock themselves out of them. */
 import { CronosError } from "../../../base/errors.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { requireAccess } from "../../../engine/auth/gate.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { kindNames, limitDefinitions, limitNames } from "../../../engine/limits/limit-names.ts";
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
-import { limitsFor } from "../../../engine/limits/limits-for.ts";
+import { limitsFor } from "../../../engine/operations/limits-for.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, limitsPath, ok, route } from "../route.ts";

@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
-import type { EngineStats } from "../../../engine/metrics.ts";
+import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";

@@ -1,5 +1,5 @@
 /** Publishing: one event, or many in one request. */
-import { inSlices } from "../../../engine/in-slices.ts";
+import { inSlices } from "../../../engine/common/in-slices.ts";
 import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";

@@ -1,6 +1,6 @@
 /** Recurring schedules: events published by a cron line. */
 import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
-import { RUN_SCHEDULES_MAX } from "../../../engine/events/monitor/schedule-lists.ts";
+import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
 import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";

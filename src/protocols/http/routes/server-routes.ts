@@ -3,7 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
-import { requireAccess } from "../../../engine/auth/gate.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
 import type { ServerControl } from "../server-control.ts";

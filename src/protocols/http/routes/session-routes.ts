@@ -1,7 +1,7 @@
 /** One login for a browser: a cookie that counts for all paths. */
 import { CronosError } from "../../../base/errors.ts";
-import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/gate.ts";
-import { binary } from "../../../engine/auth/guarded-events.ts";
+import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
+import { binary } from "../../../engine/auth/binary.ts";
 import { LOGIN_MS } from "../../../engine/auth/logins.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import { describeSession, Session } from "../console/describe-session.ts";

@@ -3,7 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
-import { requireAccess } from "../../../engine/auth/gate.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { ShardChange, TopicChange } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, Route, RouteAnswer } from "../route.ts";

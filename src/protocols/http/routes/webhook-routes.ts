@@ -1,6 +1,6 @@
 /** Webhooks: groups whose events the server posts to a URL. */
 import { CronosError } from "../../../base/errors.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { topicName } from "../event-json.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";

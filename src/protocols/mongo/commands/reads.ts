@@ -4,7 +4,7 @@ import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
-import { inSlices } from "../../../engine/in-slices.ts";
+import { inSlices } from "../../../engine/common/in-slices.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";

@@ -18,9 +18,9 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import type { EventsScope } from "../../../engine/database-api.ts";
+import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
-import { globalNamespace } from "../../../engine/keys/session-namespace.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { EventFeeds } from "../event-feeds.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";

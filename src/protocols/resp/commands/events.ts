@@ -13,9 +13,9 @@
  * known, and the event will not be stored. Inside MULTI they run at EXEC. Topics are those of the
  * session's namespace.
  */
-import { guardedEvents } from "../../../engine/auth/guarded-events.ts";
-import { eventsDeed } from "../../../engine/auth/noted-events.ts";
-import type { ChangeOfEvents } from "../../../engine/auth/noted-events.ts";
+import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
+import { eventsDeed } from "../../../engine/operations/noted-events.ts";
+import type { ChangeOfEvents } from "../../../engine/operations/noted-events.ts";
 import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
 import type { PublishReceipt } from "../../../engine/events/events-api.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";

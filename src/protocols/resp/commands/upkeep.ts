@@ -2,7 +2,7 @@
  * Maintenance commands of Redis: snapshots, slow commands, memory, other databases. Most are no-ops
  * here: every acknowledged write is on disk, and there is one database.
  */
-import { binary } from "../../../engine/auth/guarded-events.ts";
+import { binary } from "../../../engine/auth/binary.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
 import type { CommandSpec, KeyPositions, RespClient } from "../command.ts";

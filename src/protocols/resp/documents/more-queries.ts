@@ -1,7 +1,7 @@
 /** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { bucketsInPipeline } from "../../../engine/auth/pipeline-buckets.ts";
+import { bucketsInPipeline } from "../../../engine/operations/pipeline-buckets.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, isWord } from "../commands/arguments.ts";

@@ -3,7 +3,7 @@
  * for the most part write some times: those wait like others that write.
  */
 import { must } from "../../../base/assert.ts";
-import type { NamedBucket } from "../../../engine/auth/pipeline-buckets.ts";
+import type { NamedBucket } from "../../../engine/operations/pipeline-buckets.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";

@@ -1,0 +1,87 @@
+/**
+ * Implements the status calls for operators with the log, the shard and the disk of an open
+ * database.
+ */
+import type { Log } from "../../log/log.ts";
+import { FollowingShard } from "../../shard/following-shard.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
+import { databaseId } from "../common/database-id.ts";
+import { readAllRows } from "./read-all-rows.ts";
+import type { EngineSettings } from "../common/settings.ts";
+
+export interface AdminParts {
+  readonly log: Log;
+  readonly shard: Shard;
+  readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
+  /** Writes everything to the base tree and trims the log after it. */
+  flush(): Promise<void>;
+  /** Free bytes where the database is. */
+  freeBytes(): Promise<number>;
+}
+
+export class AdminService implements AdminApi {
+  readonly #parts: AdminParts;
+
+  constructor(parts: AdminParts) {
+    this.#parts = parts;
+  }
+
+  get nodeId(): string {
+    return this.#parts.settings.nodeId;
+  }
+
+  get wheel(): AdminApi["wheel"] {
+    const { tickMs, wheelSize } = this.#parts.settings;
+    return { tickMs, slots: wheelSize };
+  }
+
+  databaseId(): string | undefined {
+    const { shard } = this.#parts;
+    if (shard instanceof FollowingShard) shard.refresh();
+    return databaseId(shard.tip);
+  }
+
+  /** Resolves with false if `goesOn` said no before the end. Rejects with CORRUPTION. */
+  readAllRows(goesOn: () => boolean): Promise<boolean> {
+    const { shard } = this.#parts;
+    return readAllRows(() => {
+      if (!goesOn()) return undefined;
+      if (shard instanceof FollowingShard) shard.refresh();
+      return shard.current;
+    });
+  }
+
+  async logStatus(): Promise<LogStatus> {
+    const { log, freeBytes } = this.#parts;
+    const stats = await log.stats();
+    const isEmpty = log.first > log.head;
+    return {
+      segmentFiles: stats.segments,
+      firstIndex: isEmpty ? 0 : stats.firstIndex,
+      lastIndex: stats.headIndex,
+      indexEntries: stats.indexEntries,
+      oldestAt: isEmpty ? 0 : await this.#oldestAt(),
+      newestAt: log.headTime,
+      bytes: stats.bytes,
+      freeBytes: await freeBytes(),
+    };
+  }
+
+  async compact(): Promise<CompactResult> {
+    const before = await this.#parts.log.stats();
+    await this.#parts.flush();
+    const after = await this.#parts.log.stats();
+    const gone = before.segments.filter((segment) => !after.segments.includes(segment));
+    return {
+      segmentsRemoved: gone.length,
+      bytesFreed: Math.max(0, before.bytes - after.bytes),
+    };
+  }
+
+  async #oldestAt(): Promise<number> {
+    const { log } = this.#parts;
+    for await (const record of log.read(log.first)) return record.time;
+    return 0;
+  }
+}

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { RealRandom } from "../../ports/real-random.ts";
+import { accountOf, authenticateHeader, userNameIn } from "./request-auth.ts";
+import { loginHeader } from "./login-header.ts";
+import { Users } from "./users.ts";
+
+test("a login stands for its user until it ends; its token is no password", async () => {
+  const users = new Users((await openTestShard()).shard, new RealRandom());
+  users.requirePassword("secret");
+  const { token } = await users.logins.begin("default", undefined);
+  assert.equal(userNameIn(loginHeader(token)), "default");
+  assert.equal(authenticateHeader(users, loginHeader(token)), users.default);
+  for (const header of [token, `Bearer ${token}`, `Basic ${btoa(`default:${token}`)}`]) {
+    assert.equal(accountOf(users, header), undefined);
+  }
+  await users.logins.end(token);
+  assert.throws(() => authenticateHeader(users, loginHeader(token)), { code: "UNAUTHENTICATED" });
+});

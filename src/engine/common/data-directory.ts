@@ -1,0 +1,28 @@
+/** Turns a system error about a data directory into an error that names the directory. */
+import { systemCode } from "../../base/any-realm.ts";
+import { CronosError } from "../../base/errors.ts";
+
+const reasons: Readonly<Record<string, string>> = {
+  EEXIST: "it is a file",
+  ENOTDIR: "a part of the path is a file",
+  ENOENT: "it cannot be made there",
+  EACCES: "this user may not write there",
+  EPERM: "this user may not write there",
+  EROFS: "the file system is read-only",
+  ENAMETOOLONG: "the path is too long",
+  ELOOP: "the path has a circle of links",
+};
+
+/** What `used` gives; rejects with INVALID_ARGUMENT when that is the fault of the path. */
+export async function inDirectory<T>(path: string, used: Promise<T>): Promise<T> {
+  try {
+    return await used;
+  } catch (thrown) {
+    const reason = reasons[systemCode(thrown) ?? ""];
+    if (reason === undefined) throw thrown;
+    throw new CronosError("INVALID_ARGUMENT", `Cannot keep data in ${path}: ${reason}`, {
+      cause: thrown,
+      details: { path },
+    });
+  }
+}

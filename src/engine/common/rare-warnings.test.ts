@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { open } from "../open/open.ts";
+import { RareWarnings } from "./rare-warnings.ts";
+
+test("RareWarnings tells one of a kind a minute, and how many it left out", async () => {
+  const clock = new SimulatedClock();
+  const told: string[] = [];
+  const warnings = new RareWarnings({ clock, warn: (message) => told.push(message) });
+  for (const message of ["a", "b", "c"]) warnings.tell("one", message);
+  warnings.tell("other", "d");
+  await clock.advance(60_000);
+  warnings.tell("one", "e");
+  await clock.advance(60_000);
+  warnings.tell("one", "f");
+  assert.deepEqual(told, ["a", "d", "e (and 2 more since the last such line)", "f"]);
+});
+
+test("transactions whose clients say nothing are told once, and counted each", async () => {
+  const warnings: string[] = [];
+  const counted: string[] = [];
+  const metrics = { count: (counter: string) => void counted.push(counter), observe: () => {} };
+  const db = await open(":memory:", { warn: (message) => warnings.push(message), metrics });
+  for (let n = 0; n < 3; n++) await db.converse().begin();
+  await db.clock.advance(60_000);
+  assert.deepEqual(warnings, ["Transaction was rolled back: no command came for 60 s"]);
+  assert.equal(counted.filter((counter) => counter === "transactionTimeouts").length, 3);
+  await db.close();
+});

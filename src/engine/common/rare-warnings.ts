@@ -1,0 +1,36 @@
+/**
+ * Limits frequent warnings: the first of each kind is logged, and then one a minute, with the
+ * number of those left out. Metrics count them all.
+ */
+import type { Clock } from "../../ports/clock.ts";
+
+const INTERVAL_MS = 60_000;
+
+interface Kind {
+  toldAt: number;
+  untold: number;
+}
+
+export class RareWarnings {
+  readonly #clock: Clock;
+  readonly #warn: (message: string) => void;
+  readonly #kinds = new Map<string, Kind>();
+
+  constructor(parts: { readonly clock: Clock; readonly warn: (message: string) => void }) {
+    this.#clock = parts.clock;
+    this.#warn = parts.warn;
+  }
+
+  /** `kind` is one of a few names. */
+  tell(kind: string, message: string): void {
+    const now = this.#clock.monotonic();
+    const state = this.#kinds.get(kind);
+    if (state !== undefined && now - state.toldAt < INTERVAL_MS) {
+      state.untold++;
+      return;
+    }
+    this.#kinds.set(kind, { toldAt: now, untold: 0 });
+    const untold = state?.untold ?? 0;
+    this.#warn(untold === 0 ? message : `${message} (and ${untold} more since the last such line)`);
+  }
+}

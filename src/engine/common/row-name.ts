@@ -1,0 +1,134 @@
+/**
+ * What a row is to a user: the key, field, topic or namespace that it belongs to, as it was typed.
+ * For errors that say what two transactions both touched, or what is damaged.
+ */
+import type { Key } from "../../base/key.ts";
+import { keyToBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
+import { bucketsOf, documentsPrefix, readBucketKey } from "../../models/documents/rows.ts";
+import { perTopicPrefixes, readTopicKey } from "../../models/events/topics/rows.ts";
+import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
+import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { LONG_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
+import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
+import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
+
+/** Characters of a name that are shown. */
+const SHOWN_MAX = 200;
+
+/** Returns the name that belongs to an id, if it is known. */
+export type NameOf = (id: number) => string | undefined;
+
+/** "global" is left out. */
+export function rowName(
+  row: Key,
+  namespaceName: NameOf,
+  topicName: NameOf = () => undefined,
+): string {
+  const inNamespace = (name: string, id: number): string => {
+    if (id === 0) return name;
+    return `${name} in namespace ${namespaceName(id) ?? `number ${id}`}`;
+  };
+  if (row.startsWith("Z") && row.length >= 5) {
+    return inNamespace(`key ${shown(row.slice(5))} of the ordered map`, readKeyU32(row, 1));
+  }
+  if (row.startsWith("N")) {
+    return row.length < 6 ? "namespaces" : `namespace ${shown(row.slice(6))}`;
+  }
+  if (row.startsWith("E")) return eventsRowName(row, inNamespace, topicName);
+  if (row.startsWith(documentsPrefix)) return documentsRowName(row, inNamespace);
+  if (row.startsWith("S")) return seriesRowName(row);
+  if (row.startsWith("A")) return `user ${shown(row.slice(1))}`;
+  if (row.startsWith("L")) return `limits of ${shown(row.slice(1))}`;
+  if (row.startsWith("T")) return "outcome of a transaction";
+  if (row.startsWith("O\x01")) return "the session of a browser";
+  if (row.startsWith("O\x02")) return "the note of an operator's change";
+  if (!row.startsWith("K") || row.length < 6) return `row ${shown(row)}`;
+  if (row.startsWith(rowKinds.expiry)) {
+    const { namespaceId, tail } = readExpiryKey(row);
+    return inNamespace(`expiry of key ${shown(tail)}`, namespaceId);
+  }
+  const id = readKeyU32(row, 2);
+  const tail = row.slice(6);
+  if (row.startsWith(rowKinds.count)) return inNamespace("the number of keys", id);
+  if (row.startsWith(rowKinds.header)) return inNamespace(`key ${shown(tail)}`, id);
+  const { bytes: key, next } = readKeyBytes(tail, 0);
+  const field = tail.slice(next);
+  const name = field === "" ? "fields" : `field ${shown(field)}`;
+  return inNamespace(`${name} of key ${shown(key)}`, id);
+}
+
+/** By the number of the kind: models/events/topics/rows.ts. */
+const eventsRows = new Map([
+  [2, "figures"],
+  [3, "events"],
+  [4, "due times"],
+  [5, "a group"],
+  [6, "a group's position"],
+  [7, "a retry"],
+  [8, "a dead letter"],
+  [9, "a schedule"],
+  [12, "ids of events"],
+  [13, "order of events"],
+  [24, "past runs of a schedule"],
+  [25, "ids of events"],
+  [26, "ids of events"],
+  [27, "ids of events"],
+]);
+
+function eventsRowName(
+  row: Key,
+  inNamespace: (name: string, id: number) => string,
+  topicName: NameOf,
+): string {
+  if (row.startsWith(topicPrefix) || row.startsWith(scopedTopicPrefix)) {
+    const topic = readTopicKey(row);
+    return inNamespace(`topic ${nameOf(topic)}`, namespaceOf(topic));
+  }
+  if (!perTopicPrefixes.some((prefix) => row.startsWith(prefix)) || row.length < 6) {
+    return "what all topics share";
+  }
+  const id = readKeyU32(row, 2);
+  const what = eventsRows.get(row.charCodeAt(1)) ?? "state of deliveries";
+  return `${what} of topic ${topicName(id) ?? `number ${id}`}`;
+}
+
+/** By the number of the kind: models/documents/rows.ts. */
+const documentsRows = new Map([
+  [2, "a document"],
+  [3, "a value in an index of documents"],
+  [4, "the number of documents"],
+  [5, "a change of a document"],
+  [9, "a vector of a document"],
+  [11, "what a write did that may come again"],
+]);
+
+function documentsRowName(
+  row: Key,
+  inNamespace: (name: string, id: number) => string,
+): string {
+  if (row.startsWith(bucketsOf().start) && row.length > 6) {
+    const { namespaceId, name } = readBucketKey(row);
+    return inNamespace(`bucket ${name}`, namespaceId);
+  }
+  return documentsRows.get(row.charCodeAt(1)) ?? "what all buckets share";
+}
+
+function seriesRowName(row: Key): string {
+  const isPoints = row.startsWith(blockPrefix) || row.startsWith(chunkPrefix);
+  if (!isPoints) return row.startsWith(catalogPrefix) ? "definition of time series" : "time series";
+  if (row.startsWith(chunkPrefix) || row.length < 10) return "points that were written lately";
+  const { startHour } = readWindowKey(row);
+  return `points from ${new Date(startHour * 3_600_000).toISOString()} on`;
+}
+
+/** Text as it was typed; other bytes, and what would break a line, as \xhh. */
+function shown(name: Key): string {
+  // Rows have only the beginning of a long name, and a hash.
+  const isCut = name.length >= LONG_BYTES || name.length > SHOWN_MAX;
+  const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");
+  const readable = text.replaceAll(/[\p{Cc}\ufffd]/gu, (character) => {
+    if (character === "\ufffd") return "?";
+    return `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  });
+  return isCut ? `${readable}…` : readable;
+}

@@ -1,0 +1,168 @@
+/**
+ * An interactive transaction with the operations of the library, for remote callers. Every
+ * operation has run when its call returns; the promise only carries the result.
+ *
+ *   idle ── begin ──> open ── commit or rollback ──> idle
+ *
+ * Changes of events take effect at commit: before that their results are not known.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import type { AnyEventInput } from "../events/events-api.ts";
+import type { Documents } from "../documents/documents-api.ts";
+import type { DocumentSource } from "../documents/library/document-source.ts";
+import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
+import { LocalDocuments } from "../documents/library/local-documents.ts";
+import { NamespaceKeys } from "../keys/namespace-keys.ts";
+import type { NamespaceKeysOptions } from "../keys/namespace-keys.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { Session, Transactions } from "../sessions/session.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { NamespaceZMap } from "../keys/namespace-zmap.ts";
+import type { NamespaceZMapOptions } from "../keys/namespace-zmap.ts";
+
+/** A session whose keys and ordered maps are on several shards. */
+export interface SpreadSession {
+  readonly transactions: Transactions;
+  keysOf(namespace: string): KeysApi;
+  zmapOf(namespace: string): ZMapApi;
+  /** To be called before the transaction uses other data. */
+  useOwn(): void;
+  /** What to wait for before it changes events of a topic: see SpreadTopics.claim(). */
+  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined;
+  close(): void;
+}
+
+export interface ConversationParts {
+  readonly session: Session;
+  readonly spread?: SpreadSession | undefined;
+  readonly keys: Omit<NamespaceKeysOptions, "shard">;
+  readonly zmap: NamespaceZMapOptions;
+  readonly documents: Documents;
+  /** The operations on events in a running operation. */
+  readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
+  /** Throws INVALID_ARGUMENT unless the event can be published. */
+  readonly checkEvent: (event: AnyEventInput) => void;
+}
+
+export class Conversation {
+  readonly #parts: ConversationParts;
+  readonly #transactions: Transactions;
+
+  constructor(parts: ConversationParts) {
+    this.#parts = parts;
+    this.#transactions = parts.spread?.transactions ?? parts.session;
+  }
+
+  /** The transaction that the caller began and did not end, also if it has ended automatically. */
+  get transaction(): InteractiveTransaction | undefined {
+    return this.#parts.session.transaction;
+  }
+
+  /** Whose it is, for the log. */
+  belongsTo(owner: string): void {
+    this.#parts.session.owner = owner;
+  }
+
+  /** While it is exclusive, all other writes wait: see Session.begin(). */
+  async begin(isExclusive = false): Promise<void> {
+    const { session } = this.#parts;
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    await this.#transactions.begin(isExclusive);
+  }
+
+  /**
+   * Ends the transaction; without one returns the outcome of the one with this token. Throws
+   * CONFLICT if it was not done and never will be.
+   */
+  async commit(token: Key): Promise<void> {
+    const { session } = this.#parts;
+    if (session.transaction !== undefined) {
+      await this.#transactions.commit(session.transaction, token);
+      return;
+    }
+    const { stamp } = await this.#transactions.outcomeOf(token);
+    if (stamp !== undefined) return;
+    const state = "was not done, and never will be";
+    throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
+  }
+
+  async rollback(): Promise<void> {
+    const { session } = this.#parts;
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    await session.settled();
+  }
+
+  /** Rolls back what is open. */
+  close(): void {
+    this.#parts.spread?.close();
+    this.#parts.session.reset();
+  }
+
+  namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
+    const { keys, zmap, spread } = this.#parts;
+    if (spread !== undefined) {
+      this.#checkBegun();
+      return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
+    }
+    const execute = async <T>(operation: (tx: Transaction) => T): Promise<T> => {
+      return this.#sessionIn(name).write(operation);
+    };
+    const { shard } = zmap;
+    return {
+      keys: new NamespaceKeys({ ...keys, shard: { execute } }, name),
+      zmap: new NamespaceZMap(
+        { ...zmap, shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() } },
+        name,
+      ),
+    };
+  }
+
+  /** The documents of a namespace, to be used before another one is entered. */
+  documentsIn(name: string): DocumentSource {
+    const session = this.#sessionIn(name);
+    const { documents } = this.#parts;
+    return new LocalDocuments({ documents, session, use: new DocumentsInUse() });
+  }
+
+  /** Throws INVALID_ARGUMENT unless the event can be published. */
+  checkEvent(event: AnyEventInput): void {
+    this.#parts.checkEvent(event);
+  }
+
+  /**
+   * Does something to events of a namespace at commit, which must wait for what is returned.
+   * `heldBytes` is about what it will write.
+   */
+  atCommit(
+    name: string,
+    run: (events: EventsScope) => void,
+    about: { readonly heldBytes: number } & ({ topic: string } | { deliveryId: string }),
+  ): Promise<void> | undefined {
+    const session = this.#sessionIn(name);
+    const { id } = session.namespace;
+    session.blindly((tx) => run(this.#parts.eventsIn(tx, id)), about.heldBytes);
+    const what = "topic" in about ? { topic: topicRef(id, about.topic) } : about;
+    return this.#parts.spread?.claim(what);
+  }
+
+  #checkBegun(): void {
+    if (this.transaction !== undefined) return;
+    throw new CronosError("INVALID_ARGUMENT", "Transaction must begin before it is used");
+  }
+
+  #sessionIn(namespace: string): Session {
+    const { session, spread } = this.#parts;
+    this.#checkBegun();
+    spread?.useOwn();
+    // The session checks that it is still there at commit, and names it in conflicts.
+    if (session.namespaceName !== namespace) session.useNamespace(namespace);
+    void session.namespace;
+    return session;
+  }
+}

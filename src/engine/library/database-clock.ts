@@ -1,0 +1,90 @@
+/** `db.clock`: the time that the database uses, for its users. */
+import { CronosError } from "../../base/errors.ts";
+import { invalidArgument } from "../../base/invalid-argument.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { checkDelay } from "../events/check-delay.ts";
+import { showOthers } from "../common/show-others.ts";
+import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
+
+/** How long a handler is waited for that does not end, in real time. */
+const patienceMsDefault = 1000;
+
+/** The machine's time. */
+export class MachineClock implements DatabaseClock {
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  now(): number {
+    return this.#clock.now();
+  }
+
+  after(ms: number, fire: () => void): Timer {
+    checkAfter(ms, fire);
+    // As setTimeout() does, this keeps the process alive: a program may wait for nothing else.
+    const alive = this.#clock.keepAlive();
+    const timer = this.#clock.after(ms, () => {
+      alive.cancel();
+      fire();
+    });
+    return {
+      cancel: () => {
+        timer.cancel();
+        alive.cancel();
+      },
+    };
+  }
+
+  /** For programs without types, which may have been written for a database in memory. */
+  async advance(): Promise<void> {
+    throw new CronosError(
+      "INVALID_ARGUMENT",
+      'Clock of this database is the machine\'s: open it with { clock: "simulated" } to advance it',
+    );
+  }
+}
+
+function checkAfter(ms: number, fire: () => void): void {
+  checkDelay("Clock after ms", ms);
+  if (typeof fire !== "function") throw invalidArgument("clock.after() fire", fire, "a function");
+}
+
+/** The database as its users get it. */
+export function withUsersClock(database: Database): Database {
+  const { clock } = database;
+  if (!(clock instanceof SimulatedClock)) return database;
+  return Object.assign(database, { clock: showOthers(clock, new AdvancedClock(clock)) });
+}
+
+/** Time that stands still until it is moved. */
+class AdvancedClock implements MovableClock {
+  readonly #clock: SimulatedClock;
+
+  constructor(clock: SimulatedClock) {
+    this.#clock = clock;
+  }
+
+  now(): number {
+    return this.#clock.now();
+  }
+
+  after(ms: number, fire: () => void): Timer {
+    checkAfter(ms, fire);
+    return this.#clock.afterInHandler(ms, fire);
+  }
+
+  step(ms: number): void {
+    if (!Number.isSafeInteger(ms)) throw invalidArgument("clock.step() ms", ms, "an integer");
+    this.#clock.step(ms);
+  }
+
+  async advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
+    checkDelay("Clock advance ms", ms);
+    const { patienceMs = patienceMsDefault } = options;
+    checkDelay("Clock patienceMs", patienceMs);
+    await this.#clock.advanceInHandler(ms, { patienceMs });
+  }
+}

@@ -1,0 +1,85 @@
+/** Which events a search or a job is about, and the scans that find them. */
+import { invalid } from "../../base/invalid-argument.ts";
+import { keyU48Max } from "../../base/key.ts";
+import type { EventState } from "../../models/events/changes/event-state.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import type { DeadScan } from "../../models/events/monitor/dead-scan.ts";
+import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
+import type { ContentFilter } from "../../models/events/monitor/event-filter.ts";
+import { eventStates } from "../../models/events/monitor/event-scan.ts";
+import type { EventScan, ScanOrder } from "../../models/events/monitor/event-scan.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { sharedGroups } from "./viewer.ts";
+import { CronosError } from "../../base/errors.ts";
+
+/** All that is given must hold. */
+export interface EventFilter extends ContentFilter {
+  /** Absent: all topics. */
+  readonly topic?: string | undefined;
+  /** Of events: the group whose state counts. Of dead letters: the one they died in. */
+  readonly group?: string | undefined;
+  /** Absent: any. */
+  readonly states?: readonly EventState[] | undefined;
+  /** Due, or of dead letters died, at or after / before. */
+  readonly from?: number | undefined;
+  readonly to?: number | undefined;
+  /** Of dead letters: a glob pattern for their last error. */
+  readonly error?: string | undefined;
+  /** Of dead letters: the pattern under which the list of errors counts them. */
+  readonly pattern?: string | undefined;
+}
+
+/** Throws INVALID_ARGUMENT for times that are none, or in seconds. */
+export function checkTimes(times: Pick<EventFilter, "from" | "to">, now: number): void {
+  for (const name of ["from", "to"] as const) {
+    const time = times[name];
+    if (time === undefined) continue;
+    refuseSeconds(`Time ${name}`, time, now);
+    if (time < 0 || time >= keyU48Max) throw invalid(name, time, "Unix ms from 1970 to 10888");
+  }
+  const { from = 0, to = Infinity } = times;
+  if (to <= from) throw invalid("to", to, `a time after from, ${from}`);
+}
+
+/** Undefined: the topic has no such group. */
+export function eventScan(
+  model: EventsModel,
+  topic: Topic,
+  filter: EventFilter & { readonly order: ScanOrder },
+): EventScan | undefined {
+  const groups = sharedGroups(model, topic);
+  const group = groups.find(({ name }) => name === filter.group);
+  if (group === undefined && filter.group !== undefined) return undefined;
+  const { states = eventStates, from = 0, to = keyU48Max + 1, order } = filter;
+  const matches = contentMatcher(filter);
+  return { topic, groups, group, states: new Set(states), from, to, matches, order };
+}
+
+export function deadScan(
+  groups: readonly Group[],
+  filter: EventFilter,
+  reverse: boolean,
+): DeadScan {
+  const { from = 0, to = keyU48Max + 1, error, pattern } = filter;
+  return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
+}
+
+/** Those of the topics that the filter means. NOT_FOUND if it names topic and group, wrongly. */
+export function groupsOf(
+  model: EventsModel,
+  topics: readonly Topic[],
+  { topic, group }: Pick<EventFilter, "topic" | "group">,
+): Group[] {
+  const [named] = topic === undefined ? [] : topics;
+  if (named !== undefined && group !== undefined) return [model.groups.get(named, group)];
+  const all = topics.flatMap((each) => sharedGroups(model, each));
+  return group === undefined ? all : all.filter(({ name }) => name === group);
+}
+
+/** Throws UNAVAILABLE while a scan would miss dead letters, and look whole. */
+export function requireIndexed(groups: readonly Group[]): void {
+  if (groups.every(({ isIndexed, deadLetters }) => isIndexed || deadLetters === 0)) return;
+  throw new CronosError("UNAVAILABLE", "Dead letters of an earlier version are being indexed");
+}

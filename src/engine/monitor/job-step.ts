@@ -1,0 +1,231 @@
+/** One step of a job: finds the next events or keys, and says how to change them. */
+import { CronosError } from "../../base/errors.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Place } from "../../models/events/dedup/find-event.ts";
+import { changeDeadLetter } from "../../models/events/groups/dead-letters.ts";
+import { scheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { idOf } from "../../models/events/messages/stored-event.ts";
+import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
+import type { FoundLetter } from "../../models/events/monitor/dead-scan.ts";
+import { scanSlice } from "../../models/events/monitor/event-scan.ts";
+import type { Found } from "../../models/events/monitor/event-scan.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { movedAway } from "../../models/events/topics/topic.ts";
+import { deleteKey } from "../../models/keys/generic.ts";
+import { scanKeySlice } from "../../models/keys/key-levels.ts";
+import type { ListedKey, Taking } from "../../models/keys/key-levels.ts";
+import type { KeyContext } from "../../models/keys/keys.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { binary } from "../auth/binary.ts";
+import type { MonitorParts } from "./budget.ts";
+import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
+import { isOfDeadLetters, unfinishedStates } from "./job.ts";
+import type { JobRow } from "./job.ts";
+import type { AllKeysApi } from "../keys/all-keys-api.ts";
+
+/** What one operation changes, and about the bytes that it rewrites for that. */
+const STEP_EVENTS = 500;
+const STEP_BYTES = 256 * 1024;
+/** Of a job with a pace. */
+const STEPS_PER_SECOND = 10;
+const SAMPLE_IDS = 10;
+const SAMPLE_KEY_BYTES = 500;
+
+export interface StepParts extends MonitorParts {
+  /** Undefined: the namespace was removed. */
+  readonly keysOf: (namespaceId: number) => KeyContext | undefined;
+  readonly namespaceName: (namespaceId: number) => string | undefined;
+}
+
+export interface JobStep {
+  /** The job after the step. */
+  readonly row: JobRow;
+  readonly count: number;
+  /** To be run in the same turn of the event loop. */
+  change(tx: Transaction): void;
+}
+
+/** Throws NOT_FOUND if the namespace, the topic or the group is gone. */
+export function nextStep(parts: StepParts, job: JobRow): JobStep {
+  const taken = new Taken(job);
+  return stepTo(parts, { job, taken }, stepOf(parts, { job, taken }));
+}
+
+/** Of a job about keys that are on several shards. They are deleted when it resolves. */
+export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeysApi): Promise<JobStep> {
+  const namespace = parts.namespaceName(job.namespaceId);
+  if (namespace === undefined) throw namespaceRemoved();
+  const taken = new Taken(job);
+  const found: Key[] = [];
+  const place = { namespace, prefix: binary(job.filter.prefix ?? "") };
+  const take = taker(taken, found);
+  const { scanned, next } = await all.slice(place, { from: job.keys ?? "", take });
+  if (job.dryRun !== true && found.length > 0) await all.delete(namespace, found);
+  const stepped = { scanned, isOver: next === undefined, cursor: { keys: next }, change: () => {} };
+  return stepTo(parts, { job, taken }, stepped);
+}
+
+function stepTo(parts: StepParts, { job, taken }: Stepping, stepped: Stepped): JobStep {
+  const { scanned, isOver, cursor, change } = stepped;
+  const matched = job.matched + taken.count;
+  const isDone = isOver || matched >= (job.limit ?? Infinity);
+  const row: JobRow = {
+    ...job,
+    ...cursor,
+    ...(isDone && { state: "done", endedAt: parts.clock.now() }),
+    scanned: job.scanned + scanned,
+    matched,
+    sample: taken.sample,
+  };
+  return { row, count: taken.count, change };
+}
+
+/** Counts the events of a step, as long as it has room for them. */
+class Taken {
+  count = 0;
+  readonly sample: string[];
+  readonly #countMax: number;
+  readonly #bytesMax: number;
+  /** What holds the events, and is rewritten. */
+  readonly #holders = new Set<object>();
+  #bytes = 0;
+
+  constructor({ dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: JobRow) {
+    const paced = Math.min(STEP_EVENTS, Math.ceil(perSecond / STEPS_PER_SECOND));
+    this.#countMax = Math.min(limit - matched, dryRun === true ? Infinity : paced);
+    this.#bytesMax = dryRun === true ? Infinity : STEP_BYTES;
+    this.sample = [...sample];
+  }
+
+  add(event: Uint8Array, holder: Uint8Array): boolean {
+    const isNew = !this.#holders.has(holder);
+    if (this.count >= this.#countMax || (isNew && this.#bytes >= this.#bytesMax)) return false;
+    this.#holders.add(holder);
+    if (isNew) this.#bytes += holder.length;
+    if (this.sample.length < SAMPLE_IDS) this.sample.push(idOf(event));
+    this.count++;
+    return true;
+  }
+
+  addKey(key: Key): boolean {
+    if (this.count >= this.#countMax) return false;
+    const shown = (): string => String(keyToBytes(key.slice(0, SAMPLE_KEY_BYTES)));
+    if (this.sample.length < SAMPLE_IDS) this.sample.push(shown());
+    this.count++;
+    return true;
+  }
+}
+
+interface Stepping {
+  readonly job: JobRow;
+  readonly taken: Taken;
+}
+
+interface Stepped extends Pick<JobStep, "change"> {
+  readonly scanned: number;
+  readonly isOver: boolean;
+  readonly cursor: Pick<JobRow, "events" | "letters" | "keys">;
+}
+
+function stepOf(parts: StepParts, stepping: Stepping): Stepped {
+  const { job } = stepping;
+  if (job.topicId === undefined) return keysStep(parts, stepping);
+  const topic = parts.model.catalog.byId(job.topicId);
+  if (topic === undefined) {
+    throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
+  }
+  if (topic.away !== undefined) throw movedAway(topic.name);
+  return (isOfDeadLetters(job) ? lettersStep : eventsStep)(parts, topic, stepping);
+}
+
+function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepped {
+  const keys = keysOf(job.namespaceId);
+  if (keys === undefined) throw namespaceRemoved();
+  const found: Key[] = [];
+  const take = taker(taken, found);
+  const scan = { ...keys, prefix: binary(job.filter.prefix ?? "") };
+  const { scanned, next } = scanKeySlice(shard.tip, scan, { from: job.keys ?? "", take });
+  const change = (tx: Transaction): void => {
+    tx.useReserve();
+    for (const key of found) deleteKey(tx, keys, key);
+  };
+  return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
+}
+
+function taker(taken: Taken, found: Key[]): (listed: ListedKey) => Taking {
+  return ({ key }) => (taken.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
+}
+
+function namespaceRemoved(): CronosError {
+  return new CronosError("NOT_FOUND", "The job's namespace was removed");
+}
+
+/** What is published, or dies, after this time is left alone. */
+function newestOf({ createdAt, asOf = Infinity }: JobRow): number {
+  return Math.min(createdAt, asOf);
+}
+
+function eventsStep(
+  { shard, model }: MonitorParts,
+  topic: Topic,
+  { job, taken }: Stepping,
+): Stepped {
+  const { action, filter, at = 0, events: cursor = [0] } = job;
+  const newest = newestOf(job);
+  const states = filter.states ?? unfinishedStates;
+  const scan = eventScan(model, topic, { ...filter, states, order: "life" });
+  if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
+  const places: Place[] = [];
+  const take = ({ event }: Found): boolean => {
+    const { bytes, start, end } = event;
+    // One that this job has moved may be met again.
+    const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
+    if (isThere || event.createdAt > newest) return true;
+    if (!taken.add(bytes.subarray(start, end), bytes)) return false;
+    places.push(event);
+    return true;
+  };
+  const { scanned, next } = scanSlice(shard.tip, scan, {
+    open: model.dispatcher.open,
+    cursor,
+    take,
+  });
+  const change = (tx: Transaction): void => {
+    // What is cancelled goes, but notes of it may be longer than a short event.
+    if (action === "cancel") tx.useReserve();
+    model.changes.changeAt(
+      tx,
+      places,
+      action === "move" ? { kind: "reschedule", at } : { kind: "cancel" },
+    );
+  };
+  return { scanned, isOver: next === undefined, cursor: { events: next }, change };
+}
+
+function lettersStep(parts: MonitorParts, topic: Topic, { job, taken }: Stepping): Stepped {
+  const { shard, model, clock } = parts;
+  const { action, filter, letters: cursor } = job;
+  const groups = groupsOf(model, [topic], filter);
+  requireIndexed(groups);
+  const to = Math.min(filter.to ?? Infinity, newestOf(job) + 1);
+  const letters: FoundLetter[] = [];
+  const take = (letter: FoundLetter): boolean => {
+    const { event } = letter.failed;
+    return taken.add(event, event) && letters.push(letter) > 0;
+  };
+  const slice = scanDeadSlice(shard.tip, deadScan(groups, { ...filter, to }, false), {
+    cursor,
+    take,
+  });
+  const change = (tx: Transaction): void => {
+    const how =
+      action === "retry"
+        ? ({ kind: "redriven", at: clock.now() } as const)
+        : ({ kind: "purged" } as const);
+    for (const letter of letters) {
+      changeDeadLetter(tx, { group: letter.group, letter, history: model.history }, how);
+    }
+  };
+  return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };
+}

@@ -1,0 +1,207 @@
+/** Keeps the jobs of a database (job.ts), and runs them. Dry runs are only in memory. */
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import { keyU32 } from "../../base/key.ts";
+import { jobPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import { isOver } from "./job.ts";
+import type { JobRequest, JobRow, JobState } from "./job.ts";
+import { nextStep, spreadStep } from "./job-step.ts";
+import type { StepParts } from "./job-step.ts";
+import type { AwayReads } from "./topic-reads.ts";
+
+/** Of real ones, and of dry runs. */
+const OPEN_JOBS_MAX = 32;
+const ENDED_JOBS_MAX = 100;
+/** Wait while the database takes no writes. */
+const RETRY_MS = 1000;
+
+export interface JobsParts extends StepParts {
+  readonly metrics: EngineMetrics;
+  /** See AwayReads. */
+  readonly awayStep?: AwayReads["step"];
+}
+
+export class Jobs {
+  readonly #parts: JobsParts;
+  /** Oldest first. */
+  #rows = new Map<number, JobRow>();
+  /** Resolves when the job rests: it is over or paused, or waits for its time. */
+  readonly #working = new Map<number, Promise<void>>();
+  readonly #timers = new Map<number, Timer>();
+  #lastId = 0;
+  #isStarted = false;
+
+  constructor(parts: JobsParts) {
+    this.#parts = parts;
+    this.rebuild(parts.shard.tip);
+  }
+
+  /** Goes on with the jobs that were running. */
+  start(): void {
+    this.#isStarted = true;
+    for (const id of this.#rows.keys()) this.#wake(id);
+  }
+
+  async close(): Promise<void> {
+    this.#isStarted = false;
+    for (const timer of this.#timers.values()) timer.cancel();
+    await Promise.all(this.#working.values());
+  }
+
+  rebuild(view: ReadView): void {
+    const stored = Array.from(view.range(jobPrefix, prefixEnd(jobPrefix)), ([, value]) => {
+      return readJson<JobRow>(value);
+    });
+    const dryRuns = this.all.filter(({ dryRun }) => dryRun === true);
+    const rows = [...stored, ...dryRuns].sort((a, b) => a.id - b.id);
+    this.#rows = new Map(rows.map((row) => [row.id, row]));
+    this.#lastId = Math.max(this.#lastId, rows.at(-1)?.id ?? 0);
+    for (const { id } of rows) this.#wakeAt(id, 0);
+  }
+
+  get all(): readonly JobRow[] {
+    return [...this.#rows.values()];
+  }
+
+  find(id: number): JobRow | undefined {
+    return this.#rows.get(id);
+  }
+
+  /** Resolves with its id when it is stored. */
+  async add(
+    place: Pick<JobRow, "namespaceId" | "topicId">,
+    request: JobRequest,
+    user: string,
+  ): Promise<number> {
+    const { shard } = this.#parts;
+    const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
+    if (alike.filter((job) => !isOver(job)).length >= OPEN_JOBS_MAX) {
+      const text = `Job cannot start: ${OPEN_JOBS_MAX} are running or paused, stop one first`;
+      throw new CronosError("OVERLOADED", text);
+    }
+    const id = ++this.#lastId;
+    const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
+    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...place };
+    const old = alike.filter(isOver).slice(0, -ENDED_JOBS_MAX);
+    await this.#save(row, (tx) => {
+      for (const each of old) tx.delete(jobPrefix + keyU32(each.id));
+    });
+    for (const each of old) this.#rows.delete(each.id);
+    this.#wake(id);
+    return id;
+  }
+
+  /** Pauses, resumes or stops a job. One that is over stays as it is. */
+  async setState(
+    id: number,
+    state: Extract<JobState, "running" | "paused" | "stopped">,
+  ): Promise<void> {
+    await this.#parts.shard.room();
+    const row = this.#rows.get(id);
+    if (row === undefined || isOver(row) || row.state === state) return;
+    const endedAt = state === "stopped" ? this.#parts.clock.now() : undefined;
+    await this.#save({ ...row, state, endedAt });
+    this.#wake(id);
+  }
+
+  /** Resolves when the job rests, or after so long. */
+  async rested(id: number, ms: number): Promise<void> {
+    let timer: Timer | undefined;
+    const late = new Promise<void>((resolve) => (timer = this.#parts.clock.after(ms, resolve)));
+    await Promise.race([this.#working.get(id), late]);
+    timer?.cancel();
+  }
+
+  /** Sets the row at once, together with `also`; resolves when that is durable. */
+  #save(row: JobRow, also?: (tx: Transaction) => void): Promise<void> {
+    const { shard } = this.#parts;
+    if (row.dryRun !== true) {
+      shard.run((tx) => {
+        const value = jsonValue(row);
+        also?.(tx);
+        tx.put(jobPrefix + keyU32(row.id), value);
+        // Jobs free space on a full disk.
+        tx.useReserve(value.length + 16);
+      });
+    }
+    this.#rows.set(row.id, row);
+    return row.dryRun === true ? Promise.resolve() : shard.tipDurable();
+  }
+
+  #wakeAt(id: number, time: number): void {
+    if (!this.#isStarted) return;
+    this.#timers.get(id)?.cancel();
+    this.#timers.set(
+      id,
+      this.#parts.clock.at(time, () => this.#wake(id)),
+    );
+  }
+
+  #wake(id: number): void {
+    if (this.#working.has(id)) return;
+    this.#timers.get(id)?.cancel();
+    this.#timers.delete(id);
+    if (!this.#isRunning(id)) return;
+    const work = this.#work(id).then((time) => {
+      this.#working.delete(id);
+      if (this.#isRunning(id)) this.#wakeAt(id, time);
+    });
+    this.#working.set(id, work);
+  }
+
+  #isRunning(id: number): boolean {
+    return this.#isStarted && this.#rows.get(id)?.state === "running";
+  }
+
+  /** Takes steps until the job has to wait; resolves with the time to go on at. */
+  async #work(id: number): Promise<number> {
+    const { shard, clock, model } = this.#parts;
+    try {
+      for (;;) {
+        await shard.room();
+        const job = this.#rows.get(id);
+        if (job === undefined || !this.#isRunning(id)) return 0;
+        const { action, dryRun = false, at = 0, perSecond } = job;
+        const now = clock.now();
+        if (action !== "move" && !dryRun && at > now) return at;
+        const count = await this.#step(job);
+        if (count > 0 && !dryRun && perSecond !== undefined) {
+          return Math.ceil(now + (count * 1000) / perSecond);
+        }
+        await model.reads.pause();
+      }
+    } catch (thrown) {
+      await this.#failed(id, toCronosError(thrown)).catch(() => {});
+      return clock.now() + RETRY_MS;
+    }
+  }
+
+  async #step(job: JobRow): Promise<number> {
+    const parts = this.#parts;
+    const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
+    const away = all === undefined ? parts.awayStep?.(job) : spreadStep(parts, job, all);
+    const step = away === undefined ? nextStep(parts, job) : { change() {}, ...(await away) };
+    const { row, count, change } = step;
+    // It was cancelled meanwhile.
+    if (away !== undefined && this.#rows.get(job.id) !== job) return count;
+    // What has only been looked at may be looked at again after a restart.
+    if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
+    else await this.#save(row, change);
+    const isCancelling = job.action === "cancel" && job.dryRun !== true;
+    if (isCancelling && count > 0) this.#parts.metrics.count("eventsCancelled", count);
+    return count;
+  }
+
+  async #failed(id: number, error: CronosError): Promise<void> {
+    const row = this.#rows.get(id);
+    if (row === undefined || isOver(row) || !this.#isStarted) return;
+    const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
+    // A quota may never have room for a whole step, and nobody would learn why the job waits.
+    if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
+    const endedAt = this.#parts.clock.now();
+    await this.#save({ ...row, state: "failed", error: error.message, endedAt });
+  }
+}

@@ -1,0 +1,54 @@
+/** A page of the changes that operators have made, as far as a viewer may know of them. */
+import { adminRequest } from "../auth/admin-request.ts";
+import type { Change, ChangeLog } from "../auth/change-log.ts";
+import { pageLimit } from "../common/page.ts";
+import { placeIn, tokenOf } from "./page-token.ts";
+import type { Viewer } from "./viewer.ts";
+
+export interface ChangesQuery {
+  readonly topic?: string | undefined;
+  readonly group?: string | undefined;
+  /** Of an event. */
+  readonly id?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly after?: string | undefined;
+}
+
+export interface ChangesPage {
+  /** Newest first. */
+  readonly changes: readonly Change[];
+  readonly next?: string | undefined;
+}
+
+/** Changes of no topic, such as those of users, are for their makers and for administrators. */
+export async function listChanges(
+  log: ChangeLog,
+  viewer: Viewer,
+  { topic, group, id, ...page }: ChangesQuery,
+): Promise<ChangesPage> {
+  viewer.require("listGroups", topic);
+  const isAdministrator = viewer.allows(adminRequest("acl|log"));
+  const { namespace, userName } = viewer;
+  const seen = new Map<string, boolean>();
+  const sees = (name: string): boolean => {
+    if (!seen.has(name)) seen.set(name, viewer.sees("listGroups", name));
+    return seen.get(name) === true;
+  };
+  const isWanted = (change: Change): boolean => {
+    if ((change.namespace ?? namespace) !== namespace) return false;
+    if (topic !== undefined && change.topic !== topic) return false;
+    if (group !== undefined && change.group !== group) return false;
+    if (id !== undefined && change.ids?.includes(id) !== true) return false;
+    if (change.topic !== undefined) return sees(change.topic);
+    return isAdministrator || change.user === userName;
+  };
+  const limit = pageLimit(page.limit);
+  const before = page.after === undefined ? undefined : placeIn(page.after, isNumber);
+  const found = await log.list(isWanted, { limit: limit + 1, before });
+  const last = found.length > limit ? found[limit - 1] : undefined;
+  return { changes: found.slice(0, limit), next: last && tokenOf(last.number) };
+}
+
+function isNumber(value: unknown): value is number {
+  return Number.isSafeInteger(value);
+}

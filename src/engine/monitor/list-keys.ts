@@ -1,0 +1,124 @@
+/** A page of the keys with a prefix that a viewer may read, and of the levels below it. */
+import { isUtf8 } from "node:buffer";
+import { globPrefix } from "../../base/glob.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { checkWellFormed } from "../../base/well-formed.ts";
+import { PageRoom } from "../../models/events/topics/page-size.ts";
+import { levelOf, neighbourOf, placeOf, scanKeySlice } from "../../models/keys/key-levels.ts";
+import type { KeyScan, KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
+import { Keyspace, LONG_BYTES } from "../../models/keys/rows.ts";
+import { ruleSetsOf } from "../auth/access.ts";
+import { binary } from "../auth/binary.ts";
+import { listKeysRequest } from "../operations/key-requests.ts";
+import { pageLimit } from "../common/page.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts } from "./budget.ts";
+import { placeIn, tokenOf } from "./page-token.ts";
+import type { Viewer } from "./viewer.ts";
+
+export interface KeysQuery {
+  readonly prefix?: string | undefined;
+  /** Absent: there are no levels. */
+  readonly separator?: string | undefined;
+  readonly after?: string | undefined;
+  /** Of levels and keys together. */
+  readonly limit?: number | undefined;
+}
+
+export interface KeysPage {
+  readonly levels: readonly Key[];
+  readonly items: readonly ListedKey[];
+  readonly next?: string | undefined;
+  /** If nothing has the prefix: the nearest keys. */
+  readonly before?: Key | undefined;
+  readonly behind?: Key | undefined;
+}
+
+export async function listKeys(
+  parts: MonitorParts,
+  viewer: Viewer,
+  query: KeysQuery,
+): Promise<KeysPage> {
+  const request = listKeysRequest(viewer.namespace);
+  viewer.requireAccess(request);
+  for (const name of ["prefix", "separator"] as const) checkWellFormed(`Key ${name}`, query[name]);
+  const prefix = binary(query.prefix ?? "");
+  const scan: KeyScan = { space: new Keyspace(viewer.namespaceId), now: parts.clock.now(), prefix };
+  const isWanted = (key: Key): boolean => viewer.access?.mayShow(key, request) !== false;
+  const page = new Page({ ...query, prefix }, isWanted);
+  const starts = readableStarts(viewer);
+  const budget = new Budget(parts);
+  const [all, place] = [parts.allKeys?.(), { namespace: viewer.namespace, prefix }];
+  const first = query.after === undefined ? placeOf(prefix) : placeIn(query.after, isPlace);
+  for (let from = readableFrom(first, starts); from !== undefined; ) {
+    const taking = { from, take: (key: ListedKey) => page.take(key) };
+    const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
+    const { next }: KeySlice = await slice;
+    from = next === undefined ? undefined : readableFrom(next, starts);
+    if (from !== undefined && (page.isFull || !(await budget.goOn()))) {
+      return { levels: page.levels, items: page.items, next: tokenOf(from) };
+    }
+  }
+  const { levels, items } = page;
+  if (levels.length + items.length > 0 || query.after !== undefined) return { levels, items };
+  const neighbours = [true, false].map(async (reverse) => {
+    const isShown = (key: Key): boolean => key.length < LONG_BYTES && isText(key) && isWanted(key);
+    const way = { reverse, isWanted: isShown };
+    return all === undefined ? neighbourOf(parts.shard.tip, scan, way) : all.neighbour(place, way);
+  });
+  const [before, behind] = await Promise.all(neighbours);
+  return { levels, items, before, behind };
+}
+
+class Page {
+  readonly levels: Key[] = [];
+  readonly items: ListedKey[] = [];
+  isFull = false;
+  readonly #room = new PageRoom();
+  readonly #prefix: Key;
+  readonly #separator: Key;
+  readonly #limit: number;
+  readonly #isWanted: (key: Key) => boolean;
+
+  constructor(query: KeysQuery & { readonly prefix: Key }, isWanted: (key: Key) => boolean) {
+    this.#prefix = query.prefix;
+    this.#separator = binary(query.separator ?? "");
+    this.#limit = pageLimit(query.limit);
+    this.#isWanted = isWanted;
+  }
+
+  take(listed: ListedKey): Taking {
+    if (!this.#isWanted(listed.key)) return "taken";
+    const found = levelOf(listed.key, this.#prefix, this.#separator);
+    // A level that is no text could not be asked for: its keys are listed instead.
+    const level = found !== undefined && isText(found) ? found : undefined;
+    const hasRoom = this.levels.length + this.items.length < this.#limit;
+    this.isFull = !hasRoom || !this.#room.take((level ?? listed.key).length + 64);
+    if (this.isFull) return "stop";
+    if (level === undefined) this.items.push(listed);
+    else this.levels.push(level);
+    return level === undefined ? "taken" : { level };
+  }
+}
+
+/** What the keys begin with that the viewer may read, in order. */
+function readableStarts({ access }: Viewer): readonly Key[] {
+  if (access === undefined) return [""];
+  const rules = ruleSetsOf(access.state).flatMap(({ keys }) => keys.filter(({ read }) => read));
+  return rules.map(({ pattern }) => placeOf(globPrefix(pattern))).sort();
+}
+
+/** Leaps over the keys of others; undefined: no key from there on is readable. */
+function readableFrom(place: Key, starts: readonly Key[]): Key | undefined {
+  if (starts.some((start) => place.startsWith(start))) return place;
+  return starts.find((start) => start > place);
+}
+
+function isText(key: Key): boolean {
+  return isUtf8(keyToBytes(key));
+}
+
+function isPlace(value: unknown): value is Key {
+  return typeof value === "string" && value.length <= LONG_BYTES && !/[\u0100-\uffff]/.test(value);
+}

@@ -1,0 +1,286 @@
+/**
+ * What an operator asks about events: who is behind, what is due when, what became of one, what
+ * fails; and jobs that change many. Every answer is bounded in rows and time, however many events
+ * there are, and shows nothing that is not durable.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { checkWellFormed } from "../../base/well-formed.ts";
+import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
+import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
+import { scheduleKey } from "../../models/events/topics/rows.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { deleteKeysRequest, listKeysRequest } from "../operations/key-requests.ts";
+import { asShown, hiddenText, showsPayloads } from "../operations/payload-rights.ts";
+import type { WithPayload } from "../operations/payload-rights.ts";
+import type { Users } from "../auth/users.ts";
+import { rescheduleTo } from "../events/event-queries.ts";
+import type { DeadLetter, Schedule } from "../events/events-api.ts";
+import type { MonitorParts } from "./budget.ts";
+import { checkTimes } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
+import { checkJob, operationOf } from "./job.ts";
+import type { Job, JobRequest, JobRow } from "./job.ts";
+import type { Jobs } from "./jobs.ts";
+import { listChanges } from "./list-changes.ts";
+import type { ChangesPage, ChangesQuery } from "./list-changes.ts";
+import { listKeys } from "./list-keys.ts";
+import type { KeysPage, KeysQuery } from "./list-keys.ts";
+import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
+import { readRates } from "./read-rates.ts";
+import type { Rates, RatesQuery } from "./read-rates.ts";
+import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
+import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
+import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
+import type { DeadQuery } from "./search-dead-letters.ts";
+import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
+import type { GroupStanding, TopicStanding } from "./standings.ts";
+import type { Timelines } from "./timelines.ts";
+import { readEach } from "./topic-reads.ts";
+import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
+import type { Viewer } from "./viewer.ts";
+
+/** Most jobs are done by then, and their answer says so. */
+const JOB_ANSWER_MS = 200;
+/** Of rates that were recorded before, or by another node. */
+const INTERVAL_MS_USUAL = 10_000;
+
+/** What the monitors of all viewers share. */
+export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
+  readonly reads: () => TopicReads;
+  readonly jobs: Jobs;
+  readonly rates: RateHistory;
+  readonly users: Users;
+}
+
+export interface TimelineQuery extends TimeAxis {
+  readonly topic?: string | undefined;
+  /** Most topics, and the one after which they begin. */
+  readonly limit: number;
+  readonly after?: string | undefined;
+}
+
+export class Monitor {
+  readonly #parts: SharedMonitor;
+  readonly #viewer: Viewer;
+
+  constructor(parts: SharedMonitor, viewer: Viewer) {
+    this.#parts = parts;
+    this.#viewer = viewer;
+  }
+
+  /** Of topics that the viewer was allowed to list; undefined for one that is gone meanwhile. */
+  topics(names: readonly string[]): Promise<readonly (TopicStanding | undefined)[]> {
+    return this.#parts.reads().topics(names.map((name) => this.#idOf(name)));
+  }
+
+  /** The same for groups. */
+  groups(
+    names: readonly { readonly topic: string; readonly group: string }[],
+  ): Promise<readonly (GroupStanding | undefined)[]> {
+    const places = names.map(({ topic, group }) => ({ topicId: this.#idOf(topic), group }));
+    return this.#parts.reads().groups(places);
+  }
+
+  async timeline(
+    query: TimelineQuery,
+  ): Promise<Timelines & { readonly next?: string | undefined }> {
+    const { after = "", limit } = query;
+    const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
+    const read = await this.#parts.reads().timeline(idsOf(topics.slice(0, limit)), query);
+    const next = read.topics.length < topics.length ? read.topics.at(-1)?.topic : undefined;
+    return this.#durable({ ...read, next });
+  }
+
+  async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const topics = this.#topicsOf("replay", query);
+    const filter = this.#allowedFilter("replay", topics, query);
+    return this.#shownPage("replay", await this.#parts.reads().search(idsOf(topics), filter));
+  }
+
+  /** Undefined: nothing is known of the id. */
+  async life(topicName: string, id: string): Promise<EventLife | undefined> {
+    this.#viewer.require("get", topicName);
+    checkWellFormed("Event id", id);
+    const life = await this.#parts.reads().life(this.#idOf(topicName), id);
+    if (life === undefined) return undefined;
+    const { whereabouts: found } = life;
+    const shown = found && { ...found, event: asShown(this.#viewer.access, "get", found.event) };
+    return this.#durable({ ...life, whereabouts: shown });
+  }
+
+  /** Tells what fires and settles from now on; the result ends that. */
+  watch(topic: string, watcher: Watcher): () => void {
+    this.#viewer.require("replay", topic);
+    return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
+  }
+
+  async deadLetters(query: DeadQuery): Promise<SearchPage<Listed<DeadLetter>>> {
+    const topics = this.#topicsOf("listDeadLetters", query);
+    const filter = this.#allowedFilter("listDeadLetters", topics, query);
+    const { places: _, ...page } = await this.#parts.reads().deadLetters(idsOf(topics), filter);
+    return this.#shownPage("listDeadLetters", page);
+  }
+
+  async deadErrors(query: Pick<EventFilter, "topic" | "group">): Promise<DeadErrors> {
+    const topics = this.#topicsOf("listDeadLetters", query);
+    return this.#durable(await this.#parts.reads().deadErrors(idsOf(topics), query));
+  }
+
+  async rates(query: RatesQuery): Promise<Rates> {
+    await this.#parts.reads().checkGroup(idsOf(this.#topicsOf("listPartitions", query)), query);
+    const { series, clock, rates } = this.#parts;
+    const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
+    return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
+  }
+
+  async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
+    const page = await listSchedules(this.#parts, this.#scheduleTopics(query), query);
+    const { access } = this.#viewer;
+    const schedules = page.schedules.map((each) => asShown(access, "listSchedules", each));
+    return this.#durable({ ...page, schedules });
+  }
+
+  /** Of schedules that the viewer was given. */
+  withLastRuns(schedules: readonly Schedule[]): Promise<readonly ListedSchedule[]> {
+    return readEach(this.#parts, schedules, (schedule) => {
+      const topic = this.#viewer.find(schedule.topic);
+      if (topic === undefined) return schedule;
+      return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topic.id, schedule.name));
+    });
+  }
+
+  async runs(query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
+    const topics = this.#scheduleTopics(query);
+    checkTimes(query, this.#parts.clock.now());
+    return this.#durable(await listRuns(this.#parts, topics, query));
+  }
+
+  async keys(query: KeysQuery): Promise<KeysPage> {
+    return this.#durable(await listKeys(this.#parts, this.#viewer, query));
+  }
+
+  async changes(query: ChangesQuery): Promise<ChangesPage> {
+    return this.#durable(await listChanges(this.#parts.users.changes, this.#viewer, query));
+  }
+
+  async startJob(request: JobRequest): Promise<Job> {
+    const { jobs, clock } = this.#parts;
+    const { action, filter, at } = request;
+    checkJob(request);
+    this.#requireAction(request);
+    // What a filter matches tells what the events hold.
+    const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
+    await this.#parts.reads().checkGroup(idsOf(topics), filter);
+    contentMatcher(filter);
+    if (at !== undefined) rescheduleTo(at, clock.now());
+    await this.#parts.shard.room();
+    const { namespaceId, userName } = this.#viewer;
+    const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;
+    const allowed = { ...request, filter: this.#allowedFilter("replay", topics, filter) };
+    const id = await jobs.add({ namespaceId, topicId }, allowed, userName);
+    await jobs.rested(id, JOB_ANSWER_MS);
+    return this.job(id);
+  }
+
+  /** Newest first, without dry runs. */
+  jobs(): Promise<readonly Job[]> {
+    this.#requireJobs();
+    const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
+    return this.#durable(shown.toReversed().map((job) => this.#shownJob(job)));
+  }
+
+  async job(id: number): Promise<Job> {
+    this.#requireJobs();
+    const job = this.#parts.jobs.find(id);
+    if (job !== undefined && this.#shows(job)) return this.#durable(this.#shownJob(job));
+    throw new CronosError("NOT_FOUND", `Job ${id} does not exist`, { details: { job: id } });
+  }
+
+  async setJobState(id: number, state: "running" | "paused" | "stopped"): Promise<Job> {
+    this.#requireAction(await this.job(id));
+    await this.#parts.jobs.setState(id, state);
+    return this.job(id);
+  }
+
+  #requireAction({ action, filter: { topic, prefix = "" } }: JobRequest): void {
+    const viewer = this.#viewer;
+    if (action !== "delete-keys") return viewer.require(operationOf[action], topic);
+    viewer.requireAccess(deleteKeysRequest(prefix, viewer.namespace));
+    viewer.requireAccess(listKeysRequest(viewer.namespace));
+  }
+
+  /** Jobs are for those who may look at events, or at keys. */
+  #requireJobs(): void {
+    const viewer = this.#viewer;
+    if (!viewer.allows(listKeysRequest(viewer.namespace))) viewer.require("replay");
+  }
+
+  #shows({ namespaceId, filter: { topic, prefix = "" } }: JobRow): boolean {
+    const viewer = this.#viewer;
+    if (namespaceId !== viewer.namespaceId) return false;
+    if (topic !== undefined) return viewer.may("replay", topic);
+    const { ranges = [] } = deleteKeysRequest(prefix, viewer.namespace);
+    return viewer.allows({ ...listKeysRequest(viewer.namespace), ranges });
+  }
+
+  /** The text that a job looks for in payloads tells what is in them. */
+  #shownJob(job: Job): Job {
+    const { topic = "", text, skipsPayloads = false } = job.filter;
+    if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return job;
+    return { ...job, filter: { ...job.filter, text: hiddenText } };
+  }
+
+  /** A search for text must not tell what is in payloads that are not shown. */
+  #allowedFilter<Filter extends EventFilter>(
+    operation: string,
+    topics: readonly Topic[],
+    filter: Filter,
+  ): Filter {
+    const { access } = this.#viewer;
+    if (access === undefined || filter.text === undefined) return filter;
+    const seesAll = topics.every(({ name }) => showsPayloads(access, operation, name));
+    return seesAll ? filter : { ...filter, skipsPayloads: true };
+  }
+
+  #shownPage<Item extends WithPayload>(
+    operation: string,
+    page: SearchPage<Item>,
+  ): Promise<SearchPage<Item>> {
+    const items = page.items.map((item) => asShown(this.#viewer.access, operation, item));
+    return this.#durable({ ...page, items });
+  }
+
+  /** A topic that does not exist has no schedules. */
+  #scheduleTopics({ topic }: SchedulesQuery): readonly Topic[] {
+    this.#viewer.require("listSchedules", topic);
+    const isMissing = topic !== undefined && this.#viewer.find(topic) === undefined;
+    return isMissing ? [] : this.#viewer.topics("listSchedules", topic);
+  }
+
+  #topicsOf(
+    operation: Parameters<Viewer["require"]>[0],
+    filter: Pick<EventFilter, "topic" | "from" | "to">,
+  ) {
+    this.#viewer.require(operation, filter.topic);
+    checkTimes(filter, this.#parts.clock.now());
+    return this.#viewer.topics(operation, filter.topic);
+  }
+
+  /** No topic has the id 0. */
+  #idOf(name: string): number {
+    return this.#viewer.find(name)?.id ?? 0;
+  }
+
+  /** It was read at the tip. Throws UNAVAILABLE if another node may lead. */
+  async #durable<Answer>(answer: Answer): Promise<Answer> {
+    const { shard } = this.#parts;
+    await shard.tipDurable();
+    void shard.current;
+    return answer;
+  }
+}
+
+function idsOf(topics: readonly Topic[]): number[] {
+  return topics.map(({ id }) => id);
+}

@@ -1,0 +1,29 @@
+/** The place at which a page ended, as text: JSON in base64url. */
+import { keyU48Max } from "../../base/key.ts";
+import { refuseToken } from "../common/page.ts";
+
+export function tokenOf(place: unknown): string {
+  return Buffer.from(JSON.stringify(place)).toString("base64url");
+}
+
+/** Throws INVALID_ARGUMENT unless the token holds what `isPlace` accepts. */
+export function placeIn<Place>(token: string, isPlace: (value: unknown) => value is Place): Place {
+  let value: unknown;
+  try {
+    value = JSON.parse(Buffer.from(token, "base64url").toString());
+  } catch {
+    refuseToken(token);
+  }
+  return isPlace(value) ? value : refuseToken(token);
+}
+
+/** Whether it is a list of integers from 0 to these. */
+export function areIntegers(value: unknown, maxima: readonly number[]): boolean {
+  if (!Array.isArray(value) || value.length !== maxima.length) return false;
+  return maxima.every((max, at) => {
+    const each: unknown = value[at];
+    return typeof each === "number" && Number.isInteger(each) && each >= 0 && each <= max;
+  });
+}
+
+export const placeMaxima = { time: keyU48Max - 1, group: 2 ** 32 - 1, partition: 0xffff } as const;

@@ -1,0 +1,184 @@
+/**
+ * The figures of topics and groups over time. They are points in the database `_server`, so that
+ * whatever draws time series draws them, too:
+ *
+ *   topics   tags namespace, topic          published, fired (in the interval); pending
+ *   lag      tags namespace, topic, group   acknowledged, failed, died (in the interval);
+ *                                           waiting, retrying, out, dead; age (seconds)
+ *
+ * A point has the time at which its interval began. One whose fields are all 0 is left out, so a
+ * server without events writes nothing. Beyond POINTS_MAX, the rest of each namespace is summed up
+ * in points without topic and group.
+ */
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { RareWarnings } from "../common/rare-warnings.ts";
+import type { Point } from "../series/results/point-lines.ts";
+import { serverDatabase } from "../series/state/server-database.ts";
+import type { SeriesApi } from "../series/statements/series-api.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts } from "./budget.ts";
+import { groupStanding } from "./standings.ts";
+import { sharedGroups } from "./viewer.ts";
+
+const KEPT = "7d";
+/** Of one interval: the oldest topics, with their groups. */
+export const POINTS_MAX = 2000;
+
+export interface RateHistoryParts extends MonitorParts {
+  readonly series: (database: string) => SeriesApi;
+  /** Undefined: it does not exist any more. */
+  readonly namespaceName: (id: number) => string | undefined;
+  readonly warnings: RareWarnings;
+  /** Of the topics of other shards. */
+  readonly awayPoints?: (time: number) => Promise<readonly Figures[]> | undefined;
+}
+
+type Totals = Readonly<Record<string, number>>;
+
+export interface Figures {
+  readonly measurement: string;
+  readonly tags: Readonly<Record<string, string>> & { readonly namespace: string };
+  readonly fields: Totals;
+  readonly time: number;
+}
+
+export class RateHistory {
+  /** 0: nothing is recorded. */
+  intervalMs = 0;
+  readonly #parts: RateHistoryParts;
+  /** As they were when the interval began. */
+  readonly #totals = new WeakMap<Topic | Group, Totals>();
+  #timer: Timer | undefined;
+  #writing: Promise<void> | undefined;
+  #lastTime = 0;
+
+  constructor(parts: RateHistoryParts) {
+    this.#parts = parts;
+  }
+
+  record(intervalMs: number): void {
+    const { model } = this.#parts;
+    this.#timer?.cancel();
+    this.intervalMs = intervalMs;
+    if (intervalMs === 0) return;
+    for (const topic of model.catalog.topics()) {
+      this.#totals.set(topic, totalsOf(topic));
+      for (const group of sharedGroups(model, topic)) this.#totals.set(group, { ...group.totals });
+    }
+    this.#wait();
+  }
+
+  async close(): Promise<void> {
+    this.record(0);
+    await this.#writing;
+  }
+
+  #wait(): void {
+    const { clock, warnings } = this.#parts;
+    const { intervalMs } = this;
+    this.#timer = clock.after(intervalMs - (clock.now() % intervalMs), () => {
+      const time = (Math.round(clock.now() / intervalMs) - 1) * intervalMs;
+      this.#writing = this.#write(time)
+        .catch((thrown: unknown) => {
+          // That nothing can be written is in the log already.
+          if (this.#parts.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
+          warnings.tell("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
+        })
+        .then(() => {
+          this.#timer?.cancel();
+          if (this.intervalMs > 0) this.#wait();
+        });
+    });
+  }
+
+  /** Of the topics of this shard, for the interval that began at this time and is over. */
+  async pointsAt(time: number): Promise<Figures[]> {
+    const budget = new Budget(this.#parts, Infinity);
+    const points: Figures[] = [];
+    const rests = new Map<string, Figures>();
+    for (const topic of Array.from(this.#parts.model.catalog.topics())) {
+      const own = this.#pointsOf(topic, time);
+      if (points.length < POINTS_MAX) points.push(...own);
+      else for (const each of own) add(rests, ofNamespace(each));
+      await budget.goOn();
+    }
+    return [...points, ...rests.values()];
+  }
+
+  async #write(time: number): Promise<void> {
+    // The timer may be a moment early: the next one would be for the same interval.
+    if (time === this.#lastTime) return;
+    this.#lastTime = time;
+    const own = await this.pointsAt(time);
+    // Each shard has a point for its part of a divided topic.
+    const sums = new Map<string, Figures>();
+    const others = (await this.#parts.awayPoints?.(time)) ?? [];
+    for (const point of [...own, ...others]) add(sums, point);
+    const points: Point[] = [...sums.values()];
+    if (points.length === 0) return;
+    const database = this.#parts.series(serverDatabase);
+    await database.write(points).catch(async (error: unknown) => {
+      if (!isCronosError(error, "NOT_FOUND")) throw error;
+      await database.query(`CREATE DATABASE ${serverDatabase} WITH DURATION ${KEPT} NAME week`);
+      await database.write(points);
+    });
+  }
+
+  #pointsOf(topic: Topic, time: number): Figures[] {
+    const { model, clock, namespaceName } = this.#parts;
+    const tags = { namespace: namespaceName(topic.namespaceId) ?? "", topic: tagText(topic.name) };
+    // What came before a move or a restart of another shard was counted then.
+    const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
+    if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
+    const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
+    const groups = sharedGroups(model, topic).map((group) => {
+      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStanding(
+        this.#parts,
+        group,
+      );
+      const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
+      const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
+      return { measurement: "lag", tags: { ...tags, group: tagText(group.name) }, fields, time };
+    });
+    const points = [{ measurement: "topics", tags, fields: own, time }, ...groups];
+    return points.filter(({ fields }) => Object.values(fields).some((value) => value !== 0));
+  }
+
+  #growth(of: Topic | Group, totals: Totals): Totals {
+    const before = this.#totals.get(of) ?? {};
+    this.#totals.set(of, totals);
+    const entries = Object.entries(totals);
+    return Object.fromEntries(
+      entries.map(([name, sum]) => [name, Math.max(0, sum - (before[name] ?? 0))]),
+    );
+  }
+}
+
+function ofNamespace(point: Figures): Figures {
+  return { ...point, tags: { namespace: point.tags.namespace } };
+}
+
+function add(points: Map<string, Figures>, point: Figures): void {
+  const key = JSON.stringify([point.measurement, point.tags]);
+  const before = points.get(key)?.fields ?? {};
+  const sums = Object.entries(point.fields).map(([name, value]) => {
+    const sum = before[name] ?? 0;
+    return [name, name === "age" ? Math.max(sum, value) : sum + value] as const;
+  });
+  points.set(key, { ...point, fields: Object.fromEntries(sums) });
+}
+
+function totalsOf({ partitions }: Topic): Totals {
+  return {
+    published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
+    fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
+  };
+}
+
+/** A name as the value of a tag, which line protocol cannot give these characters. */
+export function tagText(name: string): string {
+  return name.replaceAll(/[\\\n\r]/g, "\ufffd");
+}

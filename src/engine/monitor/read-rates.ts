@@ -1,0 +1,106 @@
+/** Reads what rate-history.ts has recorded, summed over the topics that a viewer sees. */
+import { isCronosError } from "../../base/errors.ts";
+import { serverDatabase } from "../series/state/server-database.ts";
+import type { SeriesApi } from "../series/statements/series-api.ts";
+import { tagText } from "./rate-history.ts";
+import type { Viewer } from "./viewer.ts";
+
+/** By measurement: what is counted in each interval, and what is looked at when it ends. */
+const recorded = {
+  topics: { counts: ["published", "fired"], levels: ["pending"] },
+  lag: { counts: ["acknowledged", "failed", "died"], levels: ["waiting", "out", "dead", "age"] },
+} as const;
+
+type Measurement = keyof typeof recorded;
+export type RateName = (typeof recorded)[Measurement]["counts" | "levels"][number];
+
+export interface RatesQuery {
+  readonly topic?: string | undefined;
+  readonly group?: string | undefined;
+  readonly from: number;
+  readonly to: number;
+  /** At most so many. */
+  readonly bins: number;
+}
+
+/** Counts are per second; levels are the highest of a bin. */
+export type Rates = Readonly<Record<RateName, readonly number[]>> & {
+  /** Where the first bin begins. Each has whole intervals, the last of which has ended. */
+  readonly from: number;
+  readonly stepMs: number;
+};
+
+export interface RatesSource {
+  readonly series: (database: string) => SeriesApi;
+  readonly intervalMs: number;
+  readonly now: number;
+}
+
+export async function readRates(
+  source: RatesSource,
+  viewer: Viewer,
+  query: RatesQuery,
+): Promise<Rates> {
+  const { intervalMs, now } = source;
+  const to = Math.floor(Math.min(query.to, now) / intervalMs) * intervalMs;
+  const stepMs = Math.max(1, Math.ceil((to - query.from) / query.bins / intervalMs)) * intervalMs;
+  const bins = Math.max(1, Math.ceil((to - query.from) / stepMs));
+  const from = to - bins * stepMs;
+  const sums = new Map<RateName, number[]>();
+  for (const measurement of ["topics", "lag"] as const) {
+    const { counts, levels } = recorded[measurement];
+    for (const name of [...counts, ...levels])
+      sums.set(
+        name,
+        Array.from({ length: bins }, () => 0),
+      );
+    const results = await ask(source, { ...query, measurement, viewer, from, to, stepMs });
+    for (const row of results.flatMap(({ tags, rows }) =>
+      viewer.sees("listPartitions", tags["topic"] ?? "") ? rows : [],
+    )) {
+      const bin = (row.time - from) / stepMs;
+      for (const name of [...counts, ...levels]) {
+        const values = sums.get(name) as number[];
+        const value = (row[name] ?? 0) / (counts.some((each) => each === name) ? stepMs / 1000 : 1);
+        const sum = values[bin] ?? 0;
+        values[bin] = name === "age" ? Math.max(sum, value) : sum + value;
+      }
+    }
+  }
+  return { from, stepMs, ...(Object.fromEntries(sums) as Record<RateName, number[]>) };
+}
+
+interface Question extends RatesQuery {
+  readonly measurement: Measurement;
+  readonly viewer: Viewer;
+  readonly stepMs: number;
+}
+
+async function ask({ series }: RatesSource, question: Question) {
+  const { measurement, viewer, topic, from, to, stepMs } = question;
+  const { counts, levels } = recorded[measurement];
+  const group = measurement === "lag" ? question.group : undefined;
+  const columns = [
+    ...counts.map((name) => `sum("${name}") AS "${name}"`),
+    ...levels.map((name) => `max("${name}") AS "${name}"`),
+  ];
+  const text =
+    `SELECT ${columns.join(", ")} FROM ${measurement} WHERE namespace = $namespace` +
+    (topic === undefined ? "" : " AND topic = $topic") +
+    (group === undefined ? "" : ` AND "group" = $group`) +
+    ` AND time >= ${from}ms AND time < ${to}ms` +
+    ` GROUP BY time(${stepMs}ms, ${to % stepMs}ms), * fill(none)`;
+  const params = {
+    namespace: viewer.namespace,
+    topic: tagText(topic ?? ""),
+    group: tagText(group ?? ""),
+  };
+  type Row = Readonly<Partial<Record<RateName, number | null>>> & { readonly time: number };
+  return series(serverDatabase)
+    .query<Row>(text, { params })
+    .catch((error: unknown) => {
+      // Nothing was recorded yet.
+      if (isCronosError(error, "NOT_FOUND")) return [];
+      throw error;
+    });
+}

@@ -1,0 +1,188 @@
+/** Pages of schedules, in the order of topic and name, and the runs of each around now. */
+import type { Key } from "../../base/key.ts";
+import { nextInstant } from "../../models/events/schedules/cron.ts";
+import { pastRuns } from "../../models/events/schedules/past-runs.ts";
+import type { Run } from "../../models/events/schedules/past-runs.ts";
+import { readSchedule } from "../../models/events/schedules/schedules.ts";
+import { answerBytes, PageRoom } from "../../models/events/topics/page-size.ts";
+import { scheduleKey } from "../../models/events/topics/rows.ts";
+import { scheduleKeyName, scheduleKeyTopic } from "../../models/events/topics/rows.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { pageLimit } from "../common/page.ts";
+import type { Schedule } from "../events/events-api.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts } from "./budget.ts";
+import { placeIn, tokenOf } from "./page-token.ts";
+
+export const RUN_SCHEDULES_MAX = 50;
+/** Of a schedule: past ones, and as many planned ones. */
+const RUNS_MAX = 100;
+/** Names that are looked at between two looks at the clock. */
+const SLICE_NAMES = 1024;
+
+export interface SchedulesQuery {
+  readonly topic?: string | undefined;
+  readonly name?: string | undefined;
+  /** In the name or the topic, in any letter case. */
+  readonly search?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly after?: string | undefined;
+}
+
+export interface SchedulesPage<Item> {
+  readonly schedules: readonly Item[];
+  readonly next?: string | undefined;
+  /** Of all pages. */
+  readonly total: number;
+}
+
+export type LastRun = Pick<Run, "at" | "outcome">;
+export type ListedSchedule = Schedule & { readonly lastRun?: LastRun };
+
+export interface ScheduleRuns {
+  readonly topic: string;
+  readonly name: string;
+  /** Oldest first. */
+  readonly runs: readonly Run[];
+  /** There were or will be more in the span. */
+  readonly isCut: boolean;
+}
+
+export interface RunsQuery extends SchedulesQuery {
+  readonly from: number;
+  readonly to: number;
+}
+
+type Place = readonly [topic: string, name: string];
+
+export function listSchedules(
+  parts: MonitorParts,
+  topics: readonly Topic[],
+  query: SchedulesQuery,
+): Promise<SchedulesPage<ListedSchedule>> {
+  const room = new PageRoom();
+  return pageOf(parts, { topics, query }, (schedule, key) => {
+    const fits = room.take(answerBytes({ ...schedule, id: schedule.name }));
+    return fits ? withLastRun(parts.shard.tip, schedule, key) : undefined;
+  });
+}
+
+export function listRuns(
+  parts: MonitorParts,
+  topics: readonly Topic[],
+  { limit = RUN_SCHEDULES_MAX, ...span }: RunsQuery,
+): Promise<SchedulesPage<ScheduleRuns>> {
+  const query = { ...span, limit: Math.min(limit, RUN_SCHEDULES_MAX) };
+  return pageOf(parts, { topics, query }, (schedule, key) => {
+    const past = runsBefore(pastRuns(parts.shard.tip, { ...schedule, key }, span.to), span.from);
+    const planned = plannedRuns(schedule, span);
+    const runs = [...past.runs, ...planned.runs].sort((a, b) => a.at - b.at);
+    return { topic: schedule.topic, name: schedule.name, runs, isCut: past.isCut || planned.isCut };
+  });
+}
+
+export function withLastRun(view: ReadView, schedule: Schedule, key: Key): ListedSchedule {
+  const [last] = pastRuns(view, { ...schedule, key }, Infinity);
+  if (last === undefined) return schedule;
+  return { ...schedule, lastRun: { at: last.at, outcome: last.outcome } };
+}
+
+type SomeRuns = Pick<ScheduleRuns, "runs" | "isCut">;
+
+function runsBefore(latestFirst: Generator<Run, boolean>, from: number): SomeRuns {
+  const runs: Run[] = [];
+  for (;;) {
+    const next = latestFirst.next();
+    if (next.done === true) return { runs, isCut: next.value };
+    if (next.value.at < from) return { runs, isCut: false };
+    if (runs.length === RUNS_MAX) return { runs, isCut: true };
+    runs.push(next.value);
+  }
+}
+
+function plannedRuns(schedule: Schedule, { from, to }: Pick<RunsQuery, "from" | "to">): SomeRuns {
+  const { nextAt } = schedule;
+  const runs: Run[] = [];
+  let at = nextAt === undefined || nextAt >= from ? nextAt : nextInstant(schedule, from - 1);
+  for (; at !== undefined && at < to; at = nextInstant(schedule, at)) {
+    if (runs.length === RUNS_MAX) return { runs, isCut: true };
+    runs.push({ at, outcome: "planned" });
+  }
+  return { runs, isCut: false };
+}
+
+interface Search {
+  readonly topics: readonly Topic[];
+  readonly query: SchedulesQuery;
+}
+
+/** `itemOf` returns undefined if the page is full. A page also ends when its time is over. */
+async function pageOf<Item>(
+  parts: MonitorParts,
+  search: Search,
+  itemOf: (schedule: Schedule, key: Key) => Item | undefined,
+): Promise<SchedulesPage<Item>> {
+  const limit = pageLimit(search.query.limit);
+  const { found, total } = await firstNames(parts, search, limit + 1);
+  const budget = new Budget(parts);
+  const schedules: Item[] = [];
+  let taken = 0;
+  for (const { topic, name } of found.slice(0, limit)) {
+    const key = scheduleKey(topic.id, name);
+    const schedule = readSchedule(parts.shard.tip, key);
+    const item = schedule && itemOf(schedule, key);
+    if (schedule !== undefined && item === undefined) break;
+    if (item !== undefined) schedules.push(item);
+    taken++;
+    if (!(await budget.goOn())) break;
+  }
+  const last = taken < found.length ? found[taken - 1] : undefined;
+  return { schedules, total, next: last && tokenOf([last.topic.name, last.name] satisfies Place) };
+}
+
+interface Named {
+  readonly topic: Topic;
+  readonly name: string;
+}
+
+/** From the names in memory, of which there are at most 100,000: rows have payloads. */
+async function firstNames(parts: MonitorParts, { topics, query }: Search, count: number) {
+  const after = query.after === undefined ? undefined : placeIn(query.after, isPlace);
+  const text = query.search?.toLowerCase() ?? "";
+  const has = (name: string): boolean => text === "" || name.toLowerCase().includes(text);
+  const byId = new Map(topics.map((topic) => [topic.id, { topic, hasText: has(topic.name) }]));
+  const budget = new Budget(parts, Infinity);
+  let found: Named[] = [];
+  /** The last of the first ones so far. */
+  let edge: Named | undefined;
+  let [total, looked] = [0, 0];
+  for (const key of parts.model.schedules.keys) {
+    if (++looked % SLICE_NAMES === 0) await budget.goOn();
+    const { topic, hasText } = byId.get(scheduleKeyTopic(key)) ?? {};
+    if (topic === undefined) continue;
+    const name = scheduleKeyName(key);
+    if ((query.name ?? name) !== name || !(hasText === true || has(name))) continue;
+    total++;
+    if (after !== undefined && compare(topic.name, name, after) <= 0) continue;
+    if (edge !== undefined && inOrder({ topic, name }, edge) > 0) continue;
+    if (found.push({ topic, name }) < 2 * count) continue;
+    found = found.sort(inOrder).slice(0, count);
+    edge = found.at(-1);
+  }
+  return { found: found.sort(inOrder).slice(0, count), total };
+}
+
+function inOrder(a: Named, b: Named): number {
+  return compare(a.topic.name, a.name, [b.topic.name, b.name]);
+}
+
+function compare(topic: string, name: string, [otherTopic, otherName]: Place): number {
+  if (topic !== otherTopic) return topic < otherTopic ? -1 : 1;
+  return Number(name > otherName) - Number(name < otherName);
+}
+
+function isPlace(value: unknown): value is Place {
+  const isPair = Array.isArray(value) && value.length === 2;
+  return isPair && value.every((each) => typeof each === "string");
+}

@@ -1,0 +1,91 @@
+/** Dead letters of any groups: a page of them by the time of their death, and their errors. */
+import type { Group } from "../../models/events/groups/group.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadCursor, FoundLetter } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadLetter } from "../events/events-api.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts } from "./budget.ts";
+import { deadScan, requireIndexed } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
+import { areIntegers, placeIn, placeMaxima, tokenOf } from "./page-token.ts";
+import { PageItems } from "./search-events.ts";
+import type { Listed, PageQuery, SearchPage } from "./search-events.ts";
+
+const ERRORS_MAX = 1000;
+
+export interface DeadQuery extends Omit<EventFilter, "states">, PageQuery {
+  readonly order?: "oldest" | "newest" | undefined;
+}
+
+/** The dead letters of a group whose errors have one pattern. */
+export interface DeadError {
+  readonly topic: string;
+  readonly group: string;
+  readonly pattern: string;
+  readonly count: number;
+  readonly firstAt: number;
+  readonly lastAt: number;
+  readonly example: string;
+}
+
+export interface DeadPage extends SearchPage<Listed<DeadLetter>> {
+  /** Of the items. */
+  readonly places: readonly DeadCursor[];
+}
+
+export async function searchDeadLetters(
+  parts: MonitorParts,
+  groups: readonly Group[],
+  query: DeadQuery,
+): Promise<DeadPage> {
+  requireIndexed(groups);
+  const scan = deadScan(groups, query, query.order !== "oldest");
+  const page = new PageItems<DeadLetter>(query);
+  const places: DeadCursor[] = [];
+  const take = (found: FoundLetter): boolean => {
+    const { failed, group, partition, offset } = found;
+    const textBytes = Buffer.byteLength(failed.error) + Buffer.byteLength(failed.stack ?? "");
+    if (!page.add(deadLetterOf(found), textBytes)) return false;
+    return places.push([failed.deadAt, group.id, partition, offset]) > 0;
+  };
+  const budget = new Budget(parts);
+  let cursor = query.after === undefined ? undefined : placeIn(query.after, isCursor);
+  let scanned = 0;
+  for (;;) {
+    const slice = scanDeadSlice(parts.shard.tip, scan, { cursor, take });
+    scanned += slice.scanned;
+    cursor = slice.next;
+    if (slice.isOver) return { items: page.items, places, scanned, complete: true };
+    const complete = page.isFull || page.hasLimit;
+    if (complete || !(await budget.goOn())) {
+      return { items: page.items, places, next: tokenOf(cursor), scanned, complete };
+    }
+  }
+}
+
+/** From the tallies of the groups, the most frequent first. */
+export function deadErrors(groups: readonly Group[]): DeadError[] {
+  const errors = groups.flatMap(({ topic, name, deadTally }) => {
+    return Array.from(deadTally?.sums.byPattern ?? [], ([pattern, counted]) => {
+      return { topic: topic.name, group: name, pattern, ...counted };
+    });
+  });
+  return mostFrequent(errors);
+}
+
+export function mostFrequent(errors: readonly DeadError[]): DeadError[] {
+  return errors.toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt).slice(0, ERRORS_MAX);
+}
+
+export function deadLetterOf({ group, partition, offset, failed }: FoundLetter): DeadLetter {
+  const { event: bytes, createdAt, failures, error, stack, deadAt } = failed;
+  const event = decodeEvent({ bytes, partition, offset, createdAt });
+  const letter = { ...event, group: group.name, attempts: failures, lastError: error, deadAt };
+  return stack === undefined ? letter : { ...letter, stack };
+}
+
+export function isCursor(value: unknown): value is DeadCursor {
+  const { time, group, partition } = placeMaxima;
+  return areIntegers(value, [time, group, partition, time]);
+}

@@ -1,0 +1,194 @@
+/** A page of the events that match a filter: as many as are found in the time of one answer. */
+import type { EventState } from "../../models/events/changes/event-state.ts";
+import { findById } from "../../models/events/dedup/find-event.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { whereabouts } from "../../models/events/monitor/event-life.ts";
+import { rankOf, scanSlice } from "../../models/events/monitor/event-scan.ts";
+import type {
+  EventScan,
+  Found,
+  ScanCursor,
+  Slice,
+} from "../../models/events/monitor/event-scan.ts";
+import { answerBytes, PageRoom } from "../../models/events/topics/page-size.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { pageLimit } from "../common/page.ts";
+import type { Page, StoredEvent } from "../events/events-api.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts } from "./budget.ts";
+import { eventScan } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
+import { areIntegers, placeIn, placeMaxima, tokenOf } from "./page-token.ts";
+
+export interface PageQuery {
+  readonly limit?: number | undefined;
+  readonly after?: string | undefined;
+  /** Payloads are cut to so many bytes. */
+  readonly payloadBytesMax?: number | undefined;
+}
+
+export interface SearchQuery extends EventFilter, PageQuery {
+  readonly order?: "oldest" | "newest" | "any" | undefined;
+}
+
+export interface SearchPage<Item> extends Page<Item> {
+  /** Events that were looked at for this page. */
+  readonly scanned: number;
+  /** False: the time was over before the page was full. `next` goes on. */
+  readonly complete: boolean;
+}
+
+/** `payloadBytes` is the length of the whole payload. */
+export type Listed<Event> = Event & { readonly payloadBytes: number };
+
+interface Stated extends StoredEvent {
+  readonly state: EventState;
+  readonly dueAt: number;
+}
+
+export type FoundEvent = Listed<Stated>;
+
+/** The items of a page, as long as there is room. */
+export class PageItems<Event extends StoredEvent> {
+  readonly items: Listed<Event>[] = [];
+  isFull = false;
+  readonly #room = new PageRoom();
+  readonly #limit: number;
+  readonly #payloadBytesMax: number;
+
+  constructor({ limit, payloadBytesMax = Infinity }: PageQuery) {
+    this.#limit = pageLimit(limit);
+    this.#payloadBytesMax = payloadBytesMax;
+  }
+
+  /** False: it belongs to the next page. */
+  add(event: Event, moreBytes = 0): boolean {
+    // A copy: a view would keep its whole block.
+    const payload = Buffer.from(event.payload.subarray(0, this.#payloadBytesMax));
+    const item = { ...event, payload, payloadBytes: event.payload.length };
+    const isTaken =
+      this.items.length < this.#limit && this.#room.take(answerBytes(item) + moreBytes);
+    if (isTaken) this.items.push(item);
+    else this.isFull = true;
+    return isTaken;
+  }
+
+  get hasLimit(): boolean {
+    return this.items.length >= this.#limit;
+  }
+}
+
+type Place = readonly [topic: string, ...cursor: ScanCursor];
+
+/** `topics` are in the order of their names, and searched one after the other. */
+export async function searchEvents(
+  parts: MonitorParts,
+  topics: readonly Topic[],
+  query: SearchQuery & { readonly onFound?: (behind: ScanCursor) => unknown },
+): Promise<SearchPage<FoundEvent>> {
+  const { shard, model } = parts;
+  const page = new PageItems<Stated>(query);
+  const [firstTopic, ...firstCursor] =
+    query.after === undefined ? (["", 0] as const) : placeIn(query.after, isPlace);
+  const budget = new Budget(parts);
+  const take = (found: Found, behind: ScanCursor): boolean => {
+    const isTaken = page.add(foundEvent(found));
+    if (isTaken) query.onFound?.(behind);
+    return isTaken;
+  };
+  let scanned = 0;
+  let isInTime = true;
+  for (const topic of topics.filter(({ name }) => name >= firstTopic)) {
+    const scan = eventScan(model, topic, { ...query, order: query.order ?? "oldest" });
+    if (scan === undefined) continue;
+    let cursor: ScanCursor | undefined = topic.name === firstTopic ? firstCursor : [0];
+    while (cursor !== undefined && model.catalog.byId(topic.id) === topic) {
+      if (page.isFull || page.hasLimit || !isInTime) {
+        const next = tokenOf([topic.name, ...cursor]);
+        return { items: page.items, next, scanned, complete: page.isFull || page.hasLimit };
+      }
+      const known: Slice | false =
+        cursor.length === 1 && cursor[0] === 0 && findByIndex(parts, scan, { id: query.id, page });
+      const slice: Slice =
+        known || scanSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
+      scanned += slice.scanned;
+      cursor = slice.next;
+      isInTime = await budget.goOn();
+    }
+  }
+  return { items: page.items, scanned, complete: true };
+}
+
+/** A place in the search of a divided topic. */
+export interface RankedPlace {
+  readonly rank: string;
+  readonly token: string;
+}
+
+/** A page of the partitions that one shard has. */
+export interface PartPage extends SearchPage<FoundEvent> {
+  /** Behind each item. Undefined: it was found by its id. */
+  readonly places: readonly RankedPlace[] | undefined;
+  /** Of `next`. */
+  readonly end: RankedPlace | undefined;
+}
+
+export async function searchPart(
+  parts: MonitorParts,
+  topic: Topic,
+  query: SearchQuery,
+): Promise<PartPage> {
+  const cursors: ScanCursor[] = [];
+  const onFound = (cursor: ScanCursor): number => cursors.push(cursor);
+  const page = await searchEvents(parts, [topic], { ...query, onFound });
+  const scan = eventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
+  const ranked = (cursor: ScanCursor): RankedPlace => {
+    const rank = scan === undefined ? "" : rankOf(scan, cursor);
+    return { rank, token: tokenOf([topic.name, ...cursor]) };
+  };
+  const [, ...next] = page.next === undefined ? [] : placeIn(page.next, isPlace);
+  const places = cursors.length === page.items.length ? cursors.map(ranked) : undefined;
+  return { ...page, places, end: next.length === 0 ? undefined : ranked(next) };
+}
+
+/** An exact id needs no scan where the index of ids is sure of it. False: it is not. */
+function findByIndex(
+  { shard: { tip, now }, model, clock }: MonitorParts,
+  scan: EventScan,
+  { id, page }: { readonly id: string | undefined; readonly page: PageItems<Stated> },
+): Slice | false {
+  if (id === undefined) return false;
+  const { topic, groups, group, states, from, to, matches } = scan;
+  const { places, hasMore } = findById({ tip, view: tip }, model.dedup.index, { topic, id });
+  const mayBeForgotten = places.length === 0 && topic.createdAt + topic.settings.dedupTtlMs <= now;
+  if (hasMore || mayBeForgotten || places.length > 1) return false;
+  const [place] = places;
+  const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
+  const over = { scanned: places.length, next: undefined };
+  if (found === undefined || found.dueAt < from || found.dueAt >= to) return over;
+  const own = found.groups.find((each) => each.group === group?.name);
+  const state = group === undefined ? found.state : own?.state;
+  if (state === undefined || !states.has(state)) return over;
+  if (matches?.(found.bytes, 0, found.bytes.length) === false) return over;
+  return page.add({ ...found.event, state, dueAt: found.dueAt }) ? over : { scanned: 0, next: [0] };
+}
+
+function foundEvent({ event, state }: Found): Stated {
+  const { bytes, start, end, partition, offset, createdAt, due } = event;
+  const source = {
+    bytes: bytes.subarray(start, end),
+    partition: partition.number,
+    offset,
+    createdAt,
+  };
+  return { ...decodeEvent(source), state, dueAt: due };
+}
+
+function isPlace(value: unknown): value is Place {
+  if (!Array.isArray(value) || value.length > 3) return false;
+  const [topic, walk, place] = value as readonly unknown[];
+  if (typeof topic !== "string" || !areIntegers([walk], [8])) return false;
+  const { time, partition } = placeMaxima;
+  if (typeof place === "string") return place.length <= 2048 && !/[^\0-\xff]/.test(place);
+  return value.length === 2 || areIntegers(place, [time, partition, time]);
+}

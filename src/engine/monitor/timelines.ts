@@ -1,0 +1,68 @@
+/** How many events are due when, for one topic or many. */
+import { FiredTimes } from "../../models/events/monitor/fired-times.ts";
+import { deadTally, dueTallies } from "../../models/events/monitor/tallies.ts";
+import { binEdges } from "../../models/events/monitor/time-bins.ts";
+import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
+import { timelineOf } from "../../models/events/monitor/timeline.ts";
+import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
+import type { Partition } from "../../models/events/topics/partition.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { Budget } from "./budget.ts";
+import type { MonitorParts, TallyReader } from "./budget.ts";
+import { sharedGroups } from "./viewer.ts";
+
+/** Whatever is left of the topics after so long is on the next page. */
+const ANSWER_MS_MAX = 1000;
+
+export interface Timelines {
+  readonly now: number;
+  readonly edges: readonly number[];
+  readonly topics: readonly (TopicTimeline & { readonly topic: string })[];
+  /** False: events are still being counted, for the first time since the start. */
+  readonly complete: boolean;
+}
+
+export class TimelineReader {
+  readonly #parts: MonitorParts;
+  readonly #tallies: TallyReader;
+  #firedTimes = new WeakMap<Partition, FiredTimes>();
+
+  constructor(parts: MonitorParts, tallies: TallyReader) {
+    this.#parts = parts;
+    this.#tallies = tallies;
+  }
+
+  /** The tip has rolled back. */
+  rebuild(): void {
+    this.#firedTimes = new WeakMap();
+  }
+
+  /** Of the first of the topics, as many as there is time for. `at`: what is now for the axis. */
+  async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<Timelines> {
+    const { shard, clock, model } = this.#parts;
+    const budget = new Budget(this.#parts, ANSWER_MS_MAX);
+    const groups = topics.flatMap((topic) => sharedGroups(model, topic));
+    const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadTally)];
+    const isCounted = await this.#tallies.read(tallies, new Budget(this.#parts));
+    const now = at ?? clock.now();
+    const edges = binEdges(axis, now);
+    const read: Timelines["topics"][number][] = [];
+    for (const topic of topics) {
+      const sequences = new Map<number, readonly number[]>();
+      for (const each of topic.partitions) {
+        sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
+      }
+      const source = { topic, groups: sharedGroups(model, topic), edges, sequences };
+      read.push({ topic: topic.name, ...timelineOf(shard.tip, source) });
+      if (!(await budget.goOn())) break;
+    }
+    const complete = isCounted && groups.every(({ isIndexed }) => isIndexed);
+    return { now, edges, topics: read, complete };
+  }
+
+  #timesOf(partition: Partition): FiredTimes {
+    const times = this.#firedTimes.get(partition) ?? new FiredTimes(partition);
+    this.#firedTimes.set(partition, times);
+    return times;
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * What a monitor reads of topics, on the shard that has them. Arguments and results are plain data,
+ * and the viewer's rights are checked before. A topic that is gone is left out.
+ */
+import { findById } from "../../models/events/dedup/find-event.ts";
+import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import { whereabouts } from "../../models/events/monitor/event-life.ts";
+import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts";
+import { deadTally } from "../../models/events/monitor/tallies.ts";
+import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
+import type { TimedNote } from "../../models/events/topics/note.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { Budget, TallyReader } from "./budget.ts";
+import { groupsOf } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
+import { nextStep } from "./job-step.ts";
+import type { JobStep, StepParts } from "./job-step.ts";
+import type { JobRow } from "./job.ts";
+import type { Figures, RateHistory } from "./rate-history.ts";
+import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
+import type { DeadError, DeadPage, DeadQuery } from "./search-dead-letters.ts";
+import { searchEvents, searchPart } from "./search-events.ts";
+import type { FoundEvent, PartPage, SearchPage, SearchQuery } from "./search-events.ts";
+import { groupStanding, topicStanding } from "./standings.ts";
+import type { GroupStanding, TopicStanding } from "./standings.ts";
+import { TimelineReader } from "./timelines.ts";
+import type { Timelines } from "./timelines.ts";
+import { sharedGroups } from "./viewer.ts";
+
+const HISTORY_NOTES_MAX = 200;
+
+export type Ids = readonly number[];
+type GroupFilter = Pick<EventFilter, "topic" | "group">;
+
+export interface GroupPlace {
+  readonly topicId: number;
+  readonly group: string;
+}
+
+export interface EventLife {
+  /** Undefined: it was cancelled, or retention has removed it. */
+  readonly whereabouts: EventWhereabouts | undefined;
+  /** Oldest first. */
+  readonly history: readonly TimedNote[];
+}
+
+export interface DeadErrors {
+  readonly errors: readonly DeadError[];
+  readonly complete: boolean;
+}
+
+/** Where ids are a list, they are in the order of the topics' names. */
+export interface TopicReads {
+  topics(ids: Ids): Promise<readonly (TopicStanding | undefined)[]>;
+  groups(places: readonly GroupPlace[]): Promise<readonly (GroupStanding | undefined)[]>;
+  timeline(ids: Ids, axis: TimeAxis, now?: number): Promise<Timelines>;
+  search(ids: Ids, query: SearchQuery): Promise<SearchPage<FoundEvent>>;
+  life(topicId: number, id: string): Promise<EventLife | undefined>;
+  deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage>;
+  deadErrors(ids: Ids, filter: GroupFilter): Promise<DeadErrors>;
+  /** Throws NOT_FOUND if the filter names a topic and a group that it does not have. */
+  checkGroup(ids: Ids, filter: GroupFilter): Promise<void>;
+  /** Tells what fires and settles from now on; the result ends that. */
+  watch(topicId: number, watcher: Watcher): () => void;
+}
+
+/** What is asked of other shards beside these. */
+export interface AwayReads {
+  /** Undefined: the job's topic is on this shard. What the step changes is durable. */
+  step(job: JobRow): Promise<Omit<JobStep, "change">> | undefined;
+  /** See RateHistory. */
+  points(time: number): Promise<readonly Figures[]>;
+}
+
+export class OwnReads implements TopicReads {
+  readonly #parts: StepParts;
+  readonly #rates: RateHistory;
+  readonly #tallies: TallyReader;
+  readonly #timelines: TimelineReader;
+
+  constructor(parts: StepParts, rates: RateHistory) {
+    this.#parts = parts;
+    this.#rates = rates;
+    this.#tallies = new TallyReader(parts);
+    this.#timelines = new TimelineReader(parts, this.#tallies);
+    parts.shard.attach(this.#timelines);
+  }
+
+  topics(ids: Ids) {
+    return readEach(this.#parts, ids, (id) => {
+      const [topic] = this.#find([id]);
+      return topic && topicStanding(this.#parts, topic);
+    });
+  }
+
+  groups(places: readonly GroupPlace[]) {
+    return readEach(this.#parts, places, ({ topicId, group: name }) => {
+      const [topic] = this.#find([topicId]);
+      const group = topic && this.#parts.model.groups.of(topic).get(name);
+      return group && groupStanding(this.#parts, group);
+    });
+  }
+
+  timeline(ids: Ids, axis: TimeAxis, now?: number) {
+    return this.#timelines.read(this.#find(ids), axis, now);
+  }
+
+  async search(ids: Ids, query: SearchQuery) {
+    await this.checkGroup(ids, query);
+    return searchEvents(this.#parts, this.#find(ids), query);
+  }
+
+  /** Of a divided topic. */
+  async searchPart(topicId: number, query: SearchQuery): Promise<PartPage | undefined> {
+    await this.checkGroup([topicId], query);
+    const [topic] = this.#find([topicId]);
+    return topic && searchPart(this.#parts, topic, query);
+  }
+
+  async life(topicId: number, id: string) {
+    const { shard, model, clock } = this.#parts;
+    const [topic] = this.#find([topicId]);
+    if (topic === undefined) return undefined;
+    const stored = await model.changes.find(topic.ref, id);
+    const { tip } = shard;
+    // Retention may have left only its dead letter.
+    const place =
+      stored ?? findById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
+    const groups = sharedGroups(model, topic);
+    const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
+    const { rows, recentAcks } = model.history;
+    const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
+    const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
+    if (found === undefined && notes.length === 0) return undefined;
+    return { whereabouts: found, history: notes.sort((a, b) => a.time - b.time) };
+  }
+
+  async deadLetters(ids: Ids, query: DeadQuery) {
+    const groups = groupsOf(this.#parts.model, this.#find(ids), query);
+    return searchDeadLetters(this.#parts, groups, query);
+  }
+
+  async deadErrors(ids: Ids, filter: GroupFilter) {
+    const groups = groupsOf(this.#parts.model, this.#find(ids), filter);
+    const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
+    const isCounted = await this.#tallies.read(dying.map(deadTally), new Budget(this.#parts));
+    const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
+    return { errors: deadErrors(dying), complete };
+  }
+
+  async checkGroup(ids: Ids, filter: GroupFilter): Promise<void> {
+    if (filter.topic !== undefined) groupsOf(this.#parts.model, this.#find(ids), filter);
+  }
+
+  watch(topicId: number, watcher: Watcher): () => void {
+    const [topic] = this.#find([topicId]);
+    return topic === undefined ? () => {} : this.#parts.model.history.watchers.add(topic, watcher);
+  }
+
+  /** For a job that another shard keeps. */
+  async step(job: JobRow): Promise<Omit<JobStep, "change">> {
+    const { shard } = this.#parts;
+    await shard.room();
+    const { row, count, change } = nextStep(this.#parts, job);
+    if (count > 0 && job.dryRun !== true) await shard.execute(change);
+    return { row, count };
+  }
+
+  points(time: number): Promise<readonly Figures[]> {
+    return this.#rates.pointsAt(time);
+  }
+
+  #find(ids: Ids): Topic[] {
+    return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
+  }
+}
+
+/** Others have their turns meanwhile. */
+export async function readEach<Item, Result>(
+  parts: Pick<StepParts, "shard" | "clock" | "model">,
+  items: readonly Item[],
+  read: (item: Item) => Result,
+): Promise<Result[]> {
+  const budget = new Budget(parts, Infinity);
+  const results: Result[] = [];
+  for (const item of items) {
+    results.push(read(item));
+    await budget.goOn();
+  }
+  return results;
+}

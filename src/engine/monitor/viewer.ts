@@ -1,0 +1,123 @@
+/**
+ * Who looks at the events of a namespace. Looking and jobs have no rules of their own: each needs
+ * what the operation of the events interface needs that shows or does the same.
+ */
+import type { Group } from "../../models/events/groups/group.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { AccessRequest } from "../auth/access-request.ts";
+import type { Access } from "../auth/access.ts";
+import { ruleOf } from "../operations/event-operations.ts";
+import { requireAccess } from "../auth/request-auth.ts";
+import { requestFor, requireEvents } from "../operations/guarded-events.ts";
+import { binary } from "../auth/binary.ts";
+import { showsPayloads } from "../operations/payload-rights.ts";
+import type { Account } from "../auth/users.ts";
+import type { EventsApi } from "../events/events-api.ts";
+
+export interface ViewerParts {
+  readonly model: EventsModel;
+  readonly namespace: string;
+  /** Throws NOT_FOUND. */
+  readonly namespaceId: () => number;
+  /** Undefined: may do everything. */
+  readonly account: Account | undefined;
+}
+
+/** Operations whose first argument is a topic; that of the others has one. */
+const byName: ReadonlySet<string> = new Set([
+  "get",
+  "listGroups",
+  "listPartitions",
+  "listSchedules",
+]);
+
+function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[] {
+  if (name === "createGroup") return ["", topic];
+  return [byName.has(name) ? topic : { topic }];
+}
+
+export class Viewer {
+  readonly #parts: ViewerParts;
+
+  constructor(parts: ViewerParts) {
+    this.#parts = parts;
+  }
+
+  get namespace(): string {
+    return this.#parts.namespace;
+  }
+
+  get namespaceId(): number {
+    return this.#parts.namespaceId();
+  }
+
+  get userName(): string {
+    return Buffer.from(this.#parts.account?.name ?? "", "latin1").toString("utf8");
+  }
+
+  /** Undefined: may do everything. */
+  get access(): Access | undefined {
+    return this.#parts.account?.access;
+  }
+
+  allows(request: AccessRequest): boolean {
+    return this.access?.denial(request) === undefined;
+  }
+
+  /** Throws PERMISSION_DENIED. */
+  requireAccess(request: AccessRequest): void {
+    if (this.#parts.account !== undefined) requireAccess(this.#parts.account, request);
+  }
+
+  /** Throws PERMISSION_DENIED unless the operation is allowed, on the topic if one is named. */
+  require(name: keyof EventsApi, topic?: string): void {
+    const { account, namespace } = this.#parts;
+    if (account === undefined) return;
+    const args = argumentsOf(name, topic);
+    requireEvents({ account, namespace }, { name, args, topicOfDelivery: undefined });
+  }
+
+  /** Whether the operation is allowed on the topic. */
+  may(name: keyof EventsApi, topic: string): boolean {
+    const { account, namespace } = this.#parts;
+    if (account === undefined) return true;
+    const request = requestFor(name, argumentsOf(name, topic), namespace);
+    return account.access.denial(request) === undefined;
+  }
+
+  /** Whether a list of the operation may have the topic. */
+  sees(name: keyof EventsApi, topic: string): boolean {
+    const { account } = this.#parts;
+    return account === undefined || account.access.mayShow(binary(topic), ruleOf(name, []));
+  }
+
+  /** Whether the payloads of the topic are shown in searches. */
+  seesPayloads(topic: string): boolean {
+    return this.access === undefined || showsPayloads(this.access, "replay", topic);
+  }
+
+  find(name: string): Topic | undefined {
+    return this.#parts.model.catalog.find(topicRef(this.namespaceId, name));
+  }
+
+  /** Throws NOT_FOUND. */
+  topic(name: string): Topic {
+    return this.#parts.model.catalog.get(topicRef(this.namespaceId, name));
+  }
+
+  /** The one that is named, or all that the viewer sees, by name. */
+  topics(operation: keyof EventsApi, name: string | undefined): Topic[] {
+    if (name !== undefined) return [this.topic(name)];
+    return Array.from(this.#parts.model.catalog.topicsIn(this.namespaceId))
+      .filter((topic) => topic.awaited === undefined && this.sees(operation, topic.name))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+}
+
+/** The groups of a topic that are not private, oldest first. */
+export function sharedGroups({ groups }: EventsModel, topic: Topic): Group[] {
+  const all = Array.from(groups.of(topic).values());
+  return all.filter(({ ephemeral }) => !ephemeral).sort((a, b) => a.id - b.id);
+}

@@ -1,0 +1,163 @@
+/**
+ * Makes a data directory one of a cluster's node, whatever it was:
+ *
+ *   empty                  stays empty: the node copies what the others have
+ *   of this cluster        stays as it is
+ *   of a database alone    its log moves to the cluster (cluster/move-log.ts)
+ *   of another cluster     refused
+ *
+ * Moving: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until the
+ * last step the directory can be opened alone, and every step can be done again.
+ */
+import type { Deadlines } from "../../cluster/deadlines.ts";
+import { historyFile } from "../../cluster/history.ts";
+import { LeaderLease } from "../../cluster/leader-lease.ts";
+import { moveLog } from "../../cluster/move-log.ts";
+import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
+import type { StoppedAt } from "../../cluster/node-file.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { CronosError } from "../../base/errors.ts";
+import { logIndex } from "../../base/ids.ts";
+import { incompleteError } from "../../base/incomplete.ts";
+import { isPassing } from "../../log/jetstream/fetch-message.ts";
+import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
+import { sleep } from "../../log/jetstream/sleep.ts";
+import { removeLog } from "../../log/segments/begin-log.ts";
+import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
+import { openSegmentLog } from "../../log/segments/segment-log.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { Random } from "../../ports/random.ts";
+import { openReplica } from "../../shard/replica.ts";
+import { replay } from "../../shard/replay.ts";
+import type { BaseTree, ReadView } from "../../store/base-tree.ts";
+import { databaseId } from "../common/database-id.ts";
+import { readIdentity } from "../layout/rows.ts";
+
+/** The servers may be electing a leader for the stream of the lease. */
+const LOOK_MS_MAX = 30_000;
+const LOOK_AGAIN_MS = 250;
+
+export interface EnterOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly base: BaseTree;
+  readonly memtableBytesMax: number;
+  readonly log: ShardStream;
+  readonly leases: ShardStream;
+  /** When the stream of the log was made. */
+  readonly logMadeAt: string;
+  readonly databaseId?: () => string | undefined;
+  readonly node: string;
+  readonly deadlines?: Deadlines | undefined;
+  readonly info: (message: string) => void;
+}
+
+/** `path` is locked. Throws INVALID_ARGUMENT when it has another database than the cluster. */
+export async function enterCluster(path: string, options: EnterOptions): Promise<void> {
+  const { disk, base, logMadeAt, info } = options;
+  const file = nodeFile(disk, path);
+  if ((await findLogDirectory(disk, path)) === undefined) {
+    const before = await file.read();
+    const isOtherLog = before !== undefined && !isSameLog(before.log, logMadeAt);
+    if (base.appliedIndex > 0 && (isOtherLog || (await isOtherDatabase(options)))) {
+      throw otherLog(path, options.log.name);
+    }
+    if (base.appliedIndex > 0 && before === undefined) await refuseWithoutLog(disk, path);
+    await completeHistory(path, before?.stopped, options);
+    await file.write({ log: logMadeAt });
+    return;
+  }
+  const head = await moveOwnLog(path, options);
+  await file.write({ log: logMadeAt });
+  // What is left by an earlier version first: it would be taken for the log without the other one.
+  await removeLog(disk, `${path}/log`);
+  await removeLog(disk, `${path}/records`);
+  // Which handlers of the last process had events: nobody will ask.
+  if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
+  info(`The database in ${path} is that of the cluster now, with all of its ${head} records`);
+}
+
+/** Undefined while the rows do not have it yet, or cannot be read. */
+export function databaseIdOf(rows: ReadView, shard: number): string | undefined {
+  try {
+    return shard === META ? databaseId(rows) : readIdentity(rows)?.database;
+  } catch {
+    // The lease must be renewed all the same. Whoever needs the row reports the error.
+    return undefined;
+  }
+}
+
+/** Streams that were made at the same time may still be those of another cluster. */
+async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
+  const own = options.databaseId?.();
+  if (own === undefined) return false;
+  const lease = new LeaderLease({ ...options, stream: options.leases });
+  const until = options.clock.monotonic() + LOOK_MS_MAX;
+  for (;;) {
+    try {
+      await lease.look();
+      return (lease.claim.database ?? own) !== own;
+    } catch (error) {
+      if (!isPassing(error) || options.clock.monotonic() > until) throw error;
+      await sleep(options.clock, LOOK_AGAIN_MS);
+    }
+  }
+}
+
+/** Earlier releases, and the alignment of shards, write rows without the file `history`. */
+async function completeHistory(
+  path: string,
+  stopped: StoppedAt | undefined,
+  { disk, base }: EnterOptions,
+): Promise<void> {
+  const file = historyFile(disk, path);
+  if (((await file.read())?.index ?? 0) >= base.appliedIndex) return;
+  const { index, chain: crc = 0 } = stopped?.position ?? {};
+  await (index === base.appliedIndex && crc !== 0 ? file.write({ index, crc }) : file.remove());
+}
+
+/**
+ * Nodes of earlier versions have no file `node`, but never had a log either: what is left of one
+ * belongs to a database that stood alone, whose newest records are missing.
+ */
+async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
+  for (const name of ["records", "log", "in-work"]) {
+    if (!(await disk.exists(`${path}/${name}`))) continue;
+    const state = `Database in ${path} has no log: ${path}/records holds no segments`;
+    throw incompleteError(state, `${path}/records`, { isRepairable: true });
+  }
+}
+
+/** Resolves with the newest record: it is in the base tree and in the stream. */
+async function moveOwnLog(path: string, options: EnterOptions): Promise<number> {
+  const { disk, base, memtableBytesMax, log: stream, info } = options;
+  const directory = await openLogDirectory(disk, path);
+  const own = await openSegmentLog(directory, options);
+  try {
+    const replica = openReplica(base, memtableBytesMax);
+    await replay(own, replica, async () => true);
+    replica.store.freeze(replica.index);
+    await replica.store.flush(replica.index);
+    info(`Moving the log of ${path} to stream ${stream.name} of the cluster`);
+    await moveLog({ ...options, own, stream });
+    await base.write([], own.head);
+    const crc = await own.crcBefore(logIndex(own.head + 1));
+    await historyFile(disk, path).write({ index: own.head, crc });
+    return own.head;
+  } finally {
+    await own.close();
+  }
+}
+
+function otherLog(path: string, stream: string): CronosError {
+  return new CronosError(
+    "INVALID_ARGUMENT",
+    `Directory ${path} belongs to another log than stream ${stream}. Check --cluster and ` +
+      "--cluster-name. If the NATS servers have lost the log, this directory may be the last " +
+      "copy: keep it, and see `cronosdb cluster rebuild`. If the cluster has been rebuilt from " +
+      "another node, give this one a new --data-dir",
+    { details: { path, stream } },
+  );
+}

@@ -1,0 +1,124 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedNode } from "../../../test/support/simulated-node.ts";
+import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
+import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { copyBegins } from "../../cluster/copy-rows.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
+import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
+import type { Log } from "../../log/log.ts";
+import { openReplica } from "../../shard/replica.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+import { openMemoryTree } from "../../store/memory/memory-tree.ts";
+import { detachNode, settleRows } from "./leave-cluster.ts";
+import type { DetachOptions } from "./leave-cluster.ts";
+import { withRuns } from "./open-file-tree.ts";
+
+/** A node, the log of its cluster, and what detaching it says. */
+class World {
+  readonly node = new SimulatedNode(1);
+  readonly stream = new SimulatedStream();
+  readonly said: string[] = [];
+
+  get connection() {
+    const { clock, random } = this.node;
+    return {
+      log: this.stream.connect({ clock, random, faults: noFaults }),
+      logMadeAt: "today",
+      close: async () => {},
+    };
+  }
+
+  /** The log as a leader has it. */
+  async lead(count: number): Promise<Log> {
+    const { clock, random } = this.node;
+    const { log: stream } = this.connection;
+    const opening = openStreamLog({ stream, clock, random, epoch: epoch(4) });
+    const log = await untilSettled(clock, opening);
+    for (let added = 0; added < count; added++) {
+      const index = logIndex(log.head + 1);
+      await untilSettled(clock, log.append({ index, time: 7, epoch: epoch(4), chunks: [] }));
+    }
+    return log;
+  }
+
+  detach(options: Partial<DetachOptions> = {}): Promise<void> {
+    const { clock, disk, random } = this.node;
+    const detached = detachNode("data", {
+      disk,
+      clock,
+      random,
+      memtableBytesMax: 10_000,
+      openStore: () => openStore(this.node),
+      info: (message) => void this.said.push(message),
+      warn: (message) => void this.said.push(`warning: ${message}`),
+      ...options,
+    });
+    return untilSettled(clock, detached);
+  }
+}
+
+function openStore({ disk, storage }: SimulatedNode): Promise<BaseTree> {
+  return withRuns(openMemoryTree(storage), { disk, directory: "data/store", warn: () => {} });
+}
+
+async function stoppedAt(world: World, index: number): Promise<void> {
+  const { node, connection } = world;
+  await node.disk.makeDirectory("data");
+  const replica = openReplica(await openStore(node), 10_000);
+  replica.index = logIndex(index);
+  const place = { disk: node.disk, clock: node.clock, path: "data" };
+  await untilSettled(node.clock, settleRows(place, replica, connection));
+}
+
+test("detachNode() goes on where the node stopped, and tells what is missing", async () => {
+  const world = new World();
+  await world.lead(5);
+  await stoppedAt(world, 3);
+  await world.detach();
+  const missing = "warning: Records 4 to 5, which the cluster had acknowledged, are not in data";
+  assert.equal(world.said[0], "data is detached from its cluster, with all records up to 3");
+  assert.ok(world.said[1]?.startsWith(missing), world.said[1]);
+  const engine = await world.node.open();
+  await engine.keys.set("k", "v");
+  assert.equal((await engine.admin.logStatus()).lastIndex, 4);
+  await engine.close();
+  // Once more, by a flag that was left in a script: nothing happens.
+  await world.detach();
+  assert.equal(world.said.length, 2);
+});
+
+test("detachNode() reads the rest of the log if it may", async () => {
+  const world = new World();
+  await world.lead(5);
+  await stoppedAt(world, 3);
+  // It was started again, and killed.
+  await nodeFile(world.node.disk, "data").write({ log: "today" });
+  await assert.rejects(world.detach(), /not stopped in order.*Add --cluster/);
+  const other = async () => ({ ...world.connection, logMadeAt: "tomorrow" });
+  await assert.rejects(world.detach({ connect: other }), /have another log/);
+  await world.detach({ connect: async () => world.connection });
+  assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
+});
+
+test("detachNode() refuses a node that was killed before it had written any rows", async () => {
+  const world = new World();
+  await world.lead(5);
+  await world.node.disk.makeDirectory("data");
+  await nodeFile(world.node.disk, "data").write({ log: "today" });
+  await assert.rejects(world.detach(), /not stopped in order: records behind 0 /);
+  await world.detach({ connect: async () => world.connection });
+  assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
+});
+
+test("detachNode() refuses rows that are not whole, or too old to be completed", async () => {
+  const world = new World();
+  const log = await world.lead(9);
+  await stoppedAt(world, 3);
+  await untilSettled(world.node.clock, log.trim(logIndex(7)));
+  const connect = async () => world.connection;
+  await assert.rejects(world.detach({ connect }), /does not reach back/);
+  await copyPlaceFile(world.node.disk, "data").write(copyBegins);
+  await assert.rejects(world.detach(), /still copying the rows/);
+});

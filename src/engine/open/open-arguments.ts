@@ -1,0 +1,44 @@
+/** The arguments of open(). */
+import type { OpenOptions } from "./open.ts";
+import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import {
+  checkShape,
+  fields,
+  func,
+  object,
+  oneOf,
+  optional,
+  orNull,
+  text,
+} from "../common/shape.ts";
+import type { FieldShapes, Shape } from "../common/shape.ts";
+
+const amount: Shape = {
+  expected: "an integer, 0 or more",
+  accepts: (value) => Number.isSafeInteger(value) && Number(value) >= 0,
+};
+const others = { nodeId: optional(text), fsyncMode: optional(oneOf(fsyncModes)) };
+const names = Object.keys(defaultEngineSettings);
+/** Numbers are all that is left. */
+const settingShapes = Object.fromEntries(names.map((name) => [name, optional(amount)]));
+const settings = fields<EngineSettings>({
+  ...(settingShapes as FieldShapes<EngineSettings>),
+  ...others,
+});
+
+const options = optional(
+  fields<OpenOptions>({
+    settings: orNull(settings),
+    metrics: orNull(object),
+    warn: orNull(func),
+    info: orNull(func),
+    sendPoints: orNull(func),
+    clock: orNull(oneOf(["real", "simulated"])),
+  }),
+);
+
+export function checkOpen(path: unknown, given: unknown): void {
+  checkShape(text, path, "open() path");
+  checkShape(options, given, "open() options");
+}

@@ -1,0 +1,314 @@
+/**
+ * Opens a directory as a node of a cluster: its rows are here, its log is a stream that all nodes
+ * share. A database is open only while the node leads.
+ *
+ *   <path>/LOCK      as of a database that stands alone
+ *   <path>/store/    the base tree
+ *   <path>/copying   there while the rows are copied from another node
+ *   <path>/history   the newest record that the rows may have (cluster/history.ts)
+ *   <path>/node      which log the rows are of (cluster/node-file.ts)
+ */
+import { must } from "../../base/assert.ts";
+import { ClusterNode } from "../../cluster/cluster-node.ts";
+import { connectNode } from "../../cluster/connect-node.ts";
+import type { BrokerReport } from "../../cluster/broker-report.ts";
+import { connectPatiently } from "../../cluster/connect-patiently.ts";
+import type { NodeConnection, NodePlace } from "../../cluster/connect-node.ts";
+import type { ClusterView } from "../../cluster/cluster-view.ts";
+import { defaultDeadlines } from "../../cluster/deadlines.ts";
+import { historyFile } from "../../cluster/history.ts";
+import type { HeldLog } from "../../cluster/log-holds.ts";
+import type { ClusterNodeOptions, Leader } from "../../cluster/node-options.ts";
+import type { NodeStream } from "../../cluster/node-stream.ts";
+import { NodeStreams } from "../../cluster/node-streams.ts";
+import { FindingsReporter } from "../../cluster/report-findings.ts";
+import { refuseDouble } from "../../cluster/node-request.ts";
+import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { toCronosError } from "../../base/errors.ts";
+import { catchUp } from "../../cluster/catch-up.ts";
+import { ReplicaProcess } from "../../cluster/replica-process.ts";
+import { peerName } from "../../cluster/roster.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { verifyReplicas } from "../../cluster/verify-replicas.ts";
+import type { Verification } from "../../cluster/verify-replicas.ts";
+import { StopPatience } from "../../cluster/stop-patience.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
+import { RealRandom } from "../../ports/real-random.ts";
+import type { Random } from "../../ports/random.ts";
+import type { FollowedRows } from "../../shard/following-shard.ts";
+import type { DiskSpace } from "../../shard/disk-reserve.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+import { inDirectory } from "../common/data-directory.ts";
+import { Engine } from "../engine.ts";
+import type { EngineParts } from "../engine.ts";
+import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
+import { settleRows } from "./leave-cluster.ts";
+import { openFileTree } from "./open-file-tree.ts";
+import { setAside } from "./set-aside.ts";
+import type { AsideParts } from "./set-aside.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
+
+/** What the owner of the database says of it. */
+export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
+
+export interface OpenNodeOptions extends Pick<
+  ClusterNodeOptions,
+  "onRole" | "onPause" | "onCutOff" | "onError" | "addresses" | "deadlines"
+> {
+  readonly clock: Clock;
+  readonly settings: EngineSettings;
+  readonly place: NodePlace;
+  readonly warn: (message: string) => void;
+  /** How long the NATS servers may take to answer at first; see connect-patiently.ts. */
+  readonly patienceMs?: number | undefined;
+  readonly info?: (message: string) => void;
+  /** Serves the database that `open` gives, until it is told to close. */
+  readonly lead: (open: (reports: LeadingReports) => Promise<Engine>) => Promise<Leader>;
+  /** The same with what the node has while it follows: it can be read, and may be old. */
+  readonly follow?: (
+    open: (reports: LeadingReports) => Engine,
+    rows: Pick<FollowedRows, "isEmpty">,
+  ) => Promise<Leader>;
+  /** Whether it is one of the processes that a node has for its shards. */
+  readonly isShard?: boolean;
+  /** Takes a client's connection that another node passes on; false: nobody takes it. */
+  readonly onStream: (port: string, stream: NodeStream) => boolean;
+}
+
+/** A node that runs. */
+export interface OpenNode {
+  /** The node that leads, as far as is known. */
+  readonly leader: string | undefined;
+  /** The cluster as this node sees it. */
+  readonly view: ClusterView;
+  /** See ClusterNode.transfer(). */
+  transfer(to?: string, isAwaited?: boolean): Promise<string>;
+  /** See verifyReplicas(). */
+  verify(after?: string): Promise<Verification>;
+  /** See catchUp(). */
+  catchUp(): Promise<boolean>;
+  /** See ClusterNode.holdLog(). */
+  holdLog(after?: number): HeldLog;
+  /** What the NATS servers are like now. Rejects without an answer. */
+  report(): Promise<BrokerReport>;
+  /** With `isShard`. */
+  readonly process: ReplicaProcess | undefined;
+  /** The same as holdLog() for another shard of this node. */
+  holdLogOf(shard: number, after?: number): Promise<HeldLog>;
+  /** Connections to other nodes. */
+  readonly streams: NodeStreams;
+  /** See ClusterNode.retire(). */
+  retire(): Promise<boolean>;
+  /** Ends in order; another node can lead at once. */
+  close(): Promise<void>;
+}
+
+export async function openNode(path: string, options: OpenNodeOptions): Promise<OpenNode> {
+  const { clock, settings, place, warn } = options;
+  const disk = new RealDisk();
+  await inDirectory(path, disk.makeDirectory(path));
+  const unlock = await inDirectory(path, disk.lockDirectory(path, warn));
+  // Given back in this order, whether the node ran or not.
+  const closers: (() => Promise<void>)[] = [unlock];
+  const close = async (): Promise<void> => {
+    for (const closer of closers.toReversed()) await closer();
+  };
+  try {
+    await refuseUnfinishedCopy(disk, path);
+    const openStore = (directory: string) => openFileTree(disk, directory, { warn });
+    const base = await openStore(`${path}/store`);
+    closers.push(() => base.close());
+    const connection = await connectPatiently(() => connectNode(place, warn), options);
+    closers.push(() => connection.close());
+    await refuseDouble(connection.peers, place.node);
+    connection.watch(warn);
+    // The other shards are on the same servers.
+    if (place.shard === String(META)) {
+      const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
+      closers.push(async () => findings.close());
+    }
+    const random = new RealRandom();
+    const memtableBytesMax = settings.memtableBytes;
+    const shard = Number(place.shard);
+    await enterCluster(path, {
+      databaseId: () => databaseIdOf(base, shard),
+      ...connection,
+      disk,
+      clock,
+      random,
+      base,
+      memtableBytesMax,
+      node: place.node,
+      deadlines: options.deadlines,
+      info: options.info ?? (() => {}),
+    });
+    const streams = new NodeStreams({ ...options, ...connection, random, node: place.node });
+    closers.push(async () => streams.close());
+    const space = spaceOf(disk, path, settings);
+    const { follow: _, ...told } = options;
+    const node = await ClusterNode.start({
+      ...told,
+      ...connection,
+      ...databases(options, { base, disk: space, random }),
+      name: place.node,
+      databaseIdOf: (rows) => databaseIdOf(rows, shard),
+      random,
+      base,
+      ...filesOf(path, { disk, base, openStore, connection }, options),
+      memtableBytesMax,
+      disk: space,
+    });
+    const process = processOf(node, connection, options);
+    const stop = stopOf(node, { connection, streams, process }, options);
+    closers.push(...stop.closers);
+    return opened(node, { close, retire: stop.retire, streams, process, connection }, options);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** What the node keeps in its directory beside the rows. */
+function filesOf(
+  path: string,
+  { connection, ...parts }: AsideParts & { readonly connection: NodeConnection },
+  { clock, warn }: OpenNodeOptions,
+): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
+  const { disk } = parts;
+  return {
+    copyPlace: copyPlaceFile(disk, path),
+    historyFile: historyFile(disk, path),
+    setAside: () => setAside(path, parts),
+    onRowsLeft: async (replica, history) => {
+      try {
+        await history.save();
+        await settleRows({ disk, clock, path }, replica, connection);
+      } catch (error) {
+        warn(`Rows are not all on disk, only in the log: ${toCronosError(error).message}`);
+      }
+    },
+  };
+}
+
+interface OpenedParts extends Pick<OpenNode, "close" | "retire" | "streams" | "process"> {
+  readonly connection: NodeConnection;
+}
+
+function opened(
+  node: ClusterNode,
+  { connection, ...rest }: OpenedParts,
+  { clock, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+): OpenNode {
+  return {
+    ...rest,
+    report: () => connection.report(),
+    catchUp: () => catchUp(node, { peers: connection.peers, clock, timeoutMs }),
+    transfer: (to, isAwaited) => node.transfer(to, isAwaited),
+    verify: (after) => {
+      const { process } = rest;
+      const shards = process?.roster.replicas.map(({ shard }) => shard) ?? [];
+      const nodes = node.view.nodes.map(({ name }) => name);
+      const compare = (shard: number, start: string) => {
+        return process?.compare(shard, start) ?? node.check.compare(start);
+      };
+      const shardCount = Math.max(0, ...shards) + 1;
+      return verifyReplicas({ clock, shardCount, nodes, compare }, after);
+    },
+    holdLog: (after) => node.holdLog(after),
+    holdLogOf: async (shard, after) => {
+      const stream = await connection.logOf(shard);
+      return { ...(await must(rest.process).holdLog(shard, after)), stream };
+    },
+    get leader() {
+      return node.leader;
+    },
+    get view() {
+      const { view } = node;
+      const all = [view, ...(rest.process?.roster.replicas ?? [])];
+      return { ...view, differing: [...new Set(all.flatMap((each) => each.differing ?? []))] };
+    },
+  };
+}
+
+/** The steps with which a node stops, the last one first. */
+function stopOf(
+  node: ClusterNode,
+  { connection, streams, process }: Pick<OpenedParts, "connection" | "streams" | "process">,
+  { clock, warn, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+) {
+  const giveUp = (): void => {
+    warn("The NATS servers do not answer: the node stops without them");
+    streams.close();
+    connection.close().catch(() => undefined);
+  };
+  const patience = new StopPatience({ clock, leases: connection.leases, timeoutMs, giveUp });
+  const begin = async (): Promise<void> => {
+    patience.begin();
+    process?.stopping();
+  };
+  const end = async (): Promise<void> => {
+    patience.end();
+    process?.close();
+  };
+  const closers = [end, () => node.close(), () => streams.finish(), begin];
+  return { closers, retire: () => begin().then(() => node.retire()) };
+}
+
+function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {
+  const { place, clock, isShard = false } = options;
+  if (!isShard) return undefined;
+  const [shard, name] = [Number(place.shard), place.node];
+  const peers = connection.allPeers(peerName({ shard, node: name }));
+  return new ReplicaProcess({ shard, name, node, peers, clock, random: new RealRandom() });
+}
+
+function spaceOf(disk: RealDisk, path: string, settings: EngineSettings): DiskSpace {
+  return {
+    reserveBytes: settings.diskReserveBytes,
+    measure: async () => ({
+      freeBytes: await disk.freeBytes(path),
+      totalBytes: await disk.totalBytes(path),
+    }),
+  };
+}
+
+/** What is opened while the node leads, and while it follows. */
+function databases(
+  { clock, settings, lead, follow }: OpenNodeOptions,
+  parts: { readonly base: BaseTree; readonly disk: DiskSpace; readonly random: Random },
+): Pick<ClusterNodeOptions, "lead" | "follow"> {
+  // Rows are flushed every few seconds. Without this the log would be trimmed as often, and a node
+  // or a client that was away for a moment would not find its records.
+  const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
+  const leadingSettings = { ...settings, logKeptBytes };
+  const release = async (): Promise<void> => {};
+  const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
+  return {
+    lead: (log, leading) => leadOn(lead, (reports) => {
+      const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
+      return Engine.start({ ...given, release, freeBytes });
+    }),
+    ...(follow && {
+      follow: (rows: FollowedRows) => follow((reports) => {
+        return Engine.follow({ ...reports, ...parts, rows, clock, settings });
+      }, rows),
+    }),
+  };
+}
+
+/** What serves, with the database on which it does. */
+async function leadOn(
+  lead: OpenNodeOptions["lead"],
+  start: (reports: LeadingReports) => Promise<Engine>,
+): Promise<Leader> {
+  let engine: Engine | undefined;
+  const leader = await lead(async (reports) => (engine = await start(reports)));
+  return {
+    prepare: async () => engine?.prepareStart(),
+    flush: async () => engine?.flush(),
+    durableRows: () => engine?.durableRows,
+    close: () => leader.close(),
+  };
+}

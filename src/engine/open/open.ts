@@ -1,0 +1,274 @@
+/**
+ * Opening a database: chooses the parts and puts them together.
+ *
+ *   <path>/LOCK      the process that has it open (ports/lock-holder.ts); LOCK.* show that it runs
+ *   <path>/records/  the log: segment files (log/segments)
+ *   <path>/in-work   which events handlers of that process have (events/deliveries/in-work.ts)
+ *   <path>/shards/N/ the same for each further shard, if there are several
+ *   <path>/store/    the base tree (store/lmdb), in runs/ the rows of time series (store/runs)
+ */
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import { incompleteError } from "../../base/incomplete.ts";
+import { MemoryLog } from "../../log/memory/memory-log.ts";
+import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
+import { openSegmentLog } from "../../log/segments/segment-log.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Disk, FileWriter } from "../../ports/disk.ts";
+import type { Random } from "../../ports/random.ts";
+import { noAccessError } from "../../ports/no-access.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
+import { RealRandom } from "../../ports/real-random.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { untraced } from "../../ports/tracing.ts";
+import type { BaseTree, ReadView } from "../../store/base-tree.ts";
+import { openMemoryTree } from "../../store/memory/memory-tree.ts";
+import { DamageReports } from "./damage-reports.ts";
+import { closeToOthers } from "./close-to-others.ts";
+import { inDirectory } from "../common/data-directory.ts";
+import { openFileTree } from "./open-file-tree.ts";
+import { Engine } from "../engine.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import { noMetrics } from "../common/metrics.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import type { SendPoints } from "../series/standing/subscription-sender.ts";
+import { recoveryReport } from "./recovery-report.ts";
+import { engineSettings } from "../common/settings.ts";
+import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
+import { checkWhole, readIdentity, storedShards } from "../layout/rows.ts";
+
+/** How open() opens a database. */
+export interface OpenOptions {
+  /**
+   * Which clock to use: the machine's, or one that stands still until `db.clock.advance()` moves
+   * it. Default: "simulated" in memory, "real" in a directory.
+   */
+  readonly clock?: "real" | "simulated";
+  readonly settings?: Partial<EngineSettings>;
+  readonly metrics?: EngineMetrics;
+  /** Receives warnings for the operator; default: standard error. */
+  readonly warn?: (message: string) => void;
+  /**
+   * Receives a report of the recovery: where the log ends, what was replayed and cut. Default:
+   * none.
+   */
+  readonly info?: (message: string) => void;
+  /** Sends points of subscriptions (CREATE SUBSCRIPTION); without it they wait. */
+  readonly sendPoints?: SendPoints;
+}
+
+/** For the server and its commands. */
+export interface ShardOpenOptions extends OpenOptions {
+  /** It may be one of several shards of a database: the caller knows what it does not see. */
+  readonly isShard?: boolean;
+}
+
+/** The parts that a simulation passes in instead of the machine's. */
+export interface OpenComponents {
+  readonly clock: Clock;
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly openBaseTree: (directory: string) => Promise<BaseTree>;
+}
+
+export type InRealTime = OpenOptions & { readonly clock: "real" };
+export type Simulated = OpenOptions & { readonly clock: "simulated" };
+
+/** A database whose clock moves only through advance(). */
+export interface MemoryDatabase extends Engine {
+  readonly clock: SimulatedClock;
+}
+
+/** Opens the database in the directory `path`, which is created if missing, or in memory. */
+export function open(path: ":memory:", options: InRealTime): Promise<Engine>;
+export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
+export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
+export function open(path: string, options?: ShardOpenOptions): Promise<Engine>;
+export async function open(path: string, options: OpenOptions = {}): Promise<Engine> {
+  if (typeof path !== "string" || path === "") {
+    throw new CronosError(
+      "INVALID_ARGUMENT",
+      `Path must be a directory or ":memory:": got ${path}`,
+    );
+  }
+  const { clock: time = path === ":memory:" ? "simulated" : "real" } = options;
+  if (time !== "simulated" && time !== "real") {
+    const text = `Clock must be "real" or "simulated": got ${String(time)}`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  if (time === "real") return untraced(() => openWith(new RealClock(), path, options))();
+  const clock = new SimulatedClock(new RealClock().now());
+  const engine = await untraced(() => openWith(clock, path, options))();
+  return Object.assign(engine, { clock });
+}
+
+/** The same with any clock. */
+export async function openWith(clock: Clock, path: string, options: OpenOptions): Promise<Engine> {
+  if (path === ":memory:") return openMemory(clock, options);
+  const { metrics, warn } = reporting(options);
+  const damage = new DamageReports({ clock, metrics, warn });
+  let isOpen = false;
+  try {
+    const engine = await openDirectory(path, realComponents({ clock, damage, warn }), options);
+    isOpen = true;
+    return engine;
+  } catch (error) {
+    throw (await noAccessError(error, path)) ?? error;
+  } finally {
+    damage.startEnded({ isOpen });
+  }
+}
+
+/** Opens a database in a directory with the given parts. */
+export async function openDirectory(
+  path: string,
+  components: OpenComponents,
+  options: ShardOpenOptions = {},
+): Promise<Engine> {
+  const { disk, clock, random } = components;
+  const settings = engineSettings(options.settings);
+  await inDirectory(path, disk.makeDirectory(path));
+  const unlock = await inDirectory(path, disk.lockDirectory(path, reporting(options).warn));
+  try {
+    await closeToOthers(disk, path, reporting(options).warn);
+    await refuseUnfinishedCopy(disk, path);
+    await refuseWithoutLog(disk, path);
+    const logDirectory = await openLogDirectory(disk, path);
+    const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
+    const { head } = log;
+    if (clock instanceof SimulatedClock && options.clock === "simulated") {
+      // Where it was when the directory was closed, if it had been moved.
+      clock.step(Math.max(log.headTime - clock.now(), 0));
+    }
+    const base = await components.openBaseTree(`${path}/store`).catch(async (error: unknown) => {
+      await log.close();
+      throw error;
+    });
+    const { appliedIndex: applied } = base;
+    const startedMs = clock.monotonic();
+    const engine = await Engine.start({
+      log,
+      base,
+      clock,
+      random,
+      settings,
+      ...reporting(options),
+      sendPoints: options.sendPoints,
+      release: unlock,
+      marks: openMarks(disk, `${path}/in-work`, reporting(options).warn),
+      freeBytes: () => disk.freeBytes(path),
+      disk: {
+        reserveBytes: settings.diskReserveBytes,
+        measure: async () => ({
+          freeBytes: await disk.freeBytes(path),
+          totalBytes: await disk.totalBytes(path),
+        }),
+      },
+    });
+    const durationMs = clock.monotonic() - startedMs;
+    try {
+      if (options.isShard !== true) await checkAlone(engine.shardParts.shard.tip, disk, path);
+    } catch (error) {
+      await engine.close();
+      throw error;
+    }
+    options.info?.(recoveryReport({ head, applied, durationMs, tornTail: log.tornTail }));
+    return engine;
+  } catch (error) {
+    await unlock();
+    throw error;
+  }
+}
+
+async function checkAlone(view: ReadView, disk: Disk, path: string): Promise<void> {
+  const count = readIdentity(view) === undefined ? storedShards(view) : 1;
+  if (count > 1) {
+    const { checkShardsThere } = await import("./own-directories.ts");
+    await checkShardsThere(disk, path, count);
+  }
+  checkWhole(view, path);
+}
+
+/**
+ * Throws if there is a store without a log. The log is created before the store, so its files are
+ * lost, and with them all writes that had not reached the store.
+ */
+async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
+  const store = `${path}/store`;
+  if ((await findLogDirectory(disk, path)) !== undefined) return;
+  if (!(await disk.exists(store)) || (await disk.list(store)).length === 0) return;
+  if (await disk.exists(`${path}/node`)) throw nodeError(path);
+  const state = `Database in ${path} has no log: ${path}/records holds no segments`;
+  throw incompleteError(state, `${path}/records`, { isRepairable: true });
+}
+
+function nodeError(path: string): CronosError {
+  return new CronosError(
+    "INVALID_ARGUMENT",
+    `Directory ${path} belongs to a node of a cluster: start it with --cluster, or with --detach ` +
+      "to go on alone with its database",
+    { details: { path } },
+  );
+}
+
+/** Nothing that is wrong with this file keeps a database from opening. */
+function openMarks(
+  disk: Disk,
+  path: string,
+  warn: (message: string) => void,
+): FileWriter | undefined {
+  try {
+    return disk.openWriter(path);
+  } catch (error) {
+    warn(`Attempts that end the process will not count as failed: ${toCronosError(error).message}`);
+    return undefined;
+  }
+}
+
+function openMemory(clock: Clock, options: OpenOptions): Promise<Engine> {
+  return Engine.start({
+    log: new MemoryLog(),
+    base: openMemoryTree(),
+    clock,
+    random: new RealRandom(),
+    settings: engineSettings(options.settings),
+    ...reporting(options),
+    sendPoints: options.sendPoints,
+    release: async () => {},
+    freeBytes: async () => 0,
+  });
+}
+
+function realComponents({
+  clock,
+  damage,
+  warn,
+}: {
+  readonly clock: Clock;
+  readonly damage: DamageReports;
+  readonly warn: (message: string) => void;
+}): OpenComponents {
+  const disk = new RealDisk();
+  return {
+    clock,
+    disk,
+    random: new RealRandom(),
+    openBaseTree: async (directory) => {
+      const tree = await openFileTree(disk, directory, { warn, nameDamage: damage.name });
+      damage.view = tree;
+      return tree;
+    },
+  };
+}
+
+interface Reports {
+  readonly metrics: EngineMetrics;
+  readonly warn: (message: string) => void;
+}
+
+export function reporting(options: OpenOptions): Reports {
+  return {
+    metrics: options.metrics ?? noMetrics,
+    warn: options.warn ?? ((message) => process.emitWarning(message, "CronosDB")),
+  };
+}

@@ -1,0 +1,26 @@
+/** Describes the recovery of a database's log, in one line. */
+import type { TornTail } from "../../log/segments/open-segments.ts";
+
+export interface Recovery {
+  /** The newest record. */
+  readonly head: number;
+  /** The newest one that the store had. */
+  readonly applied: number;
+  readonly durationMs: number;
+  /** What was cut after the newest record. */
+  readonly tornTail: TornTail | undefined;
+}
+
+export function recoveryReport({ head, applied, durationMs, tornTail }: Recovery): string {
+  const replayed = Math.max(0, head - applied);
+  const text =
+    `Log ends at record ${head}: ${replayed} records were not in the store yet and were ` +
+    `replayed, in ${Math.round(durationMs)} ms`;
+  if (tornTail === undefined) return text;
+  const { bytesCut, file, offset } = tornTail;
+  // The log would not have opened if that write had been acknowledged.
+  return (
+    `${text}. ${bytesCut} bytes behind it were cut, at offset ${offset} of ${file}: a write that ` +
+    "had not finished when the process or the power went, and was never answered"
+  );
+}

@@ -1,0 +1,38 @@
+/**
+ * Keeps the rows of a node that has diverged from its cluster, in `<path>/diverged-<record>`. That
+ * is the directory of a node again, which `cronosdb repair --yes` turns into a single server's.
+ */
+import { copyRows } from "../../cluster/copy-rows.ts";
+import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { historyFile } from "../../cluster/history.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
+import { pageOf } from "../../cluster/row-pages.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+
+export interface AsideParts {
+  readonly disk: Disk;
+  readonly base: BaseTree;
+  readonly openStore: (directory: string) => Promise<BaseTree>;
+}
+
+/** Resolves with the directory. After a crash it goes on with the same one. */
+export async function setAside(path: string, parts: AsideParts): Promise<string> {
+  const { disk, base, openStore } = parts;
+  // The checksum keeps two histories with the same length apart.
+  const crc = ((await historyFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");
+  const directory = `${path}/diverged-${base.appliedIndex}-${crc}`;
+  await disk.makeDirectory(directory);
+  await disk.syncDirectory(path);
+  await nodeFile(disk, directory).write({ log: (await nodeFile(disk, path).read())?.log ?? "" });
+  const file = copyPlaceFile(disk, directory);
+  const copy = await openStore(`${directory}/store`);
+  try {
+    const ask = async (question: Buffer): Promise<Buffer> => pageOf(base, question);
+    await copyRows({ base: copy, file, ask, newestIndex: () => base.appliedIndex });
+  } finally {
+    await copy.close();
+  }
+  await file.remove();
+  return directory;
+}

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { atOnce, checkedBy, gives, takes, takesMany } from "./check-calls.ts";
+import { number, text } from "../../common/shape.ts";
+
+interface Inner {
+  double(value: number): Promise<number>;
+}
+interface Outer {
+  readonly name: string;
+  join(first: string, ...others: string[]): Promise<string>;
+  size(value: string): number;
+  inner(): Inner;
+  readonly part: Inner;
+}
+
+const innerRows = { double: takes({ value: number }) };
+const inner: Inner = { double: async (value) => value * 2 };
+const checked = checkedBy<Outer>("outer", {
+  name: "data",
+  join: takesMany(takes({ first: text }), "others", text),
+  size: atOnce(takes({ value: text })),
+  inner: gives(takes(), checkedBy<Inner>("inner", innerRows)),
+  part: innerRows,
+})({
+  name: "n",
+  join: async (...all) => all.join("-"),
+  size: (value) => value.length,
+  inner: () => inner,
+  part: inner,
+});
+
+test("what checkedBy() makes takes right arguments, without its object, too", async () => {
+  const { join, size } = checked;
+  assert.deepEqual([checked.name, await join("a", "b", "c"), size("abc")], ["n", "a-b-c", 3]);
+  assert.deepEqual([await checked.inner().double(2), await checked.part.double(3)], [4, 6]);
+});
+
+test("what checkedBy() makes rejects, or throws, and names the argument", async () => {
+  const call = (method: unknown, ...args: unknown[]): unknown => {
+    assert.ok(typeof method === "function");
+    return Reflect.apply(method, undefined, args);
+  };
+  const rejected: readonly (readonly [unknown, unknown[], string])[] = [
+    [checked.join, [5], "Invalid outer.join() first 5: expected text"],
+    [checked.join, ["a", "b", 5], "Invalid outer.join() others[1] 5: expected text"],
+    [checked.inner().double, ["2"], 'Invalid inner.double() value "2": expected a number'],
+    [checked.part.double, [], "Invalid outer.part.double() value undefined: expected a number"],
+  ];
+  for (const [method, args, message] of rejected) {
+    const answer = call(method, ...args) as Promise<unknown>;
+    await assert.rejects(answer, { code: "INVALID_ARGUMENT", message });
+  }
+  assert.throws(() => call(checked.size, 5), { message: /outer\.size\(\) value 5: expected text/ });
+});

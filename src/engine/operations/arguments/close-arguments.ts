@@ -1,0 +1,24 @@
+/** The options of db.close(). */
+import type { CloseOptions } from "../../library/database-api.ts";
+import { checkDelay } from "../../events/check-delay.ts";
+import { checkShape, fields, number, optional } from "../../common/shape.ts";
+
+/** How long close() waits for running handlers. */
+const CLOSE_MS_DEFAULT = 30_000;
+
+const closeOptions = fields<CloseOptions>({ timeoutMs: optional(number) });
+
+/**
+ * Throws INVALID_ARGUMENT. What is no plain object is ignored: programs pass `db.close` itself as a
+ * listener, which is then called with the name of a signal, or with an event.
+ */
+export function closeTimeoutMs(given: unknown): number {
+  const isObject = typeof given === "object" && given !== null;
+  const prototype: unknown = isObject ? Reflect.getPrototypeOf(given) : undefined;
+  const isPlain = isObject && (prototype === null || Object.getPrototypeOf(prototype) === null);
+  if (!isPlain) return CLOSE_MS_DEFAULT;
+  checkShape(closeOptions, given, "db.close() options");
+  const { timeoutMs = CLOSE_MS_DEFAULT }: CloseOptions = given;
+  checkDelay("db.close() timeoutMs", timeoutMs);
+  return timeoutMs;
+}

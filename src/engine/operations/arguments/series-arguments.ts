@@ -1,0 +1,75 @@
+/** The arguments of the functions on time series. Points are checked where they become lines. */
+import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../../series/statements/series-api.ts";
+import type { SeriesRunOptions, SeriesStreamOptions } from "../../series/statements/series-api.ts";
+import type { SeriesWriteOptions } from "../../series/statements/series-api.ts";
+import type { Point } from "../../series/results/point-lines.ts";
+import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import { anything, fields, object, oneOf, optional, orNull } from "../../common/shape.ts";
+import { refusalOf, signal, text } from "../../common/shape.ts";
+import type { FieldShapes, Shape } from "../../common/shape.ts";
+
+/** What is in them is checked where they become lines. */
+const pointFields: FieldShapes<Point> = {
+  measurement: text,
+  tags: optional(object),
+  fields: object,
+  time: optional(anything),
+};
+const point = fields<Point>(pointFields);
+const pointNames = new Set(Object.keys(pointFields));
+
+/** There may be a million: what has fields and no other names needs no closer look. */
+function isPoint(given: unknown): boolean {
+  if (typeof given !== "object" || given === null) return false;
+  for (const name in given) if (!pointNames.has(name)) return point.accepts(given);
+  const { tags, fields: values } = given as Partial<Point>;
+  return object.accepts(values) && tags !== null;
+}
+
+/** Points, or lines. */
+const input: Shape = {
+  expected: "a list of points, or text or bytes of the line protocol",
+  accepts: (given) => {
+    if (Array.isArray(given)) return given.every(isPoint);
+    return typeof given === "string" || ArrayBuffer.isView(given);
+  },
+  refusal: (given, field) => {
+    const at = Array.isArray(given) ? given.findIndex((each) => !isPoint(each)) : -1;
+    return at < 0 ? undefined : refusalOf(point, Reflect.get(given, at), `${field}[${at}]`);
+  },
+};
+const write = takes({
+  input,
+  options: orNull(
+    fields<SeriesWriteOptions>({ policy: optional(text), precision: optional(text) }),
+  ),
+});
+
+const query = {
+  params: optional(object),
+  policy: optional(text),
+  times: optional(oneOf(["ms", "ns"])),
+};
+const run = takes({
+  text,
+  options: optional(fields<SeriesRunOptions>({ ...query, signal: orNull(signal) })),
+});
+type NewKey = Parameters<SeriesKeysApi["create"]>[0];
+
+export const checkedSeries = checkedBy<SeriesApi>("series()", {
+  write,
+  query: run,
+  rows: atOnce(run),
+  stream: takes({
+    text,
+    options: optional(fields<SeriesStreamOptions>({ ...query, token: optional(text) })),
+  }),
+  createDatabase: takes(),
+  keys: {
+    create: takes({ key: fields<NewKey>({ name: text, access: text, pattern: optional(text) }) }),
+    list: takes(),
+    revoke: takes({ name: text }),
+  },
+});
+
+export const checkedSeriesScope = checkedBy<SeriesScope>("tx.series()", { write }, "values");

@@ -1,0 +1,101 @@
+/**
+ * The database as open() and connect() return it. Its functions check their arguments before they
+ * do anything, and errors name what is wrong. The tables of allowed arguments are in arguments/.
+ *
+ * Protocols do not use this: they check types when they decode a request.
+ */
+import { bucketName, checkedBucket } from "./arguments/bucket-arguments.ts";
+import { checkedBy, gives, takes } from "./arguments/check-calls.ts";
+import { closeTimeoutMs } from "./arguments/close-arguments.ts";
+import { checkedKeys, checkedNamespaces, checkedZMap } from "./arguments/data-arguments.ts";
+import { keyRows, mapRows } from "./arguments/data-arguments.ts";
+import { checkedEvents, eventRows } from "./arguments/event-arguments.ts";
+import { checkedSeries } from "./arguments/series-arguments.ts";
+import { func, namespaceName, optional, refusalOf, text } from "../common/shape.ts";
+import { checkedScope } from "./arguments/transaction-arguments.ts";
+import type { Database, TransactionScope } from "../library/database-api.ts";
+import type { Namespace } from "../library/database-api.ts";
+import { showOthers } from "../common/show-others.ts";
+
+const bucket = gives(takes({ name: bucketName }), checkedBucket);
+
+const checkedNamespace = checkedBy<Namespace>("namespace()", {
+  name: "data",
+  events: eventRows,
+  keys: keyRows,
+  zmap: mapRows,
+  bucket,
+});
+
+/** All but transactions, which are others over the network. */
+type Members = Omit<Database, "transact">;
+
+type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series">;
+
+const checkedFunctions = checkedBy<Functions>("db", {
+  namespace: gives(takes({ name: namespaceName }), checkedNamespace),
+  bucket,
+  zmap: gives(takes({ namespace: optional(namespaceName) }), checkedZMap),
+  series: gives(takes({ database: text }), checkedSeries),
+});
+
+/** The database with checks. */
+export function checkedDatabase(db: Database): Database {
+  const checked = Object.assign(checkedMembers(db), {
+    // Not async: inside another transaction it throws, and leaves no promise that nobody awaits.
+    transact: <T>(operation: (tx: TransactionScope) => T): Promise<T> => {
+      if (!func.accepts(operation)) {
+        return Promise.reject(refusalOf(func, operation, "db.transact() operation"));
+      }
+      return db.transact((tx) => operation(checkedScope(tx)));
+    },
+  });
+  return showOthers(db, checked);
+}
+
+export function checkedMembers(db: Members): Members {
+  const eventsOf = remembered(checkedEvents);
+  const keysOf = remembered(checkedKeys);
+  const namespacesOf = remembered(checkedNamespaces);
+  const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db);
+  const close = async (options?: unknown): Promise<void> => {
+    return db.close({ timeoutMs: closeTimeoutMs(options) });
+  };
+  return {
+    clock: db.clock,
+    // They are requested each time: the database says when they may not be used.
+    get events() {
+      return eventsOf(db.events);
+    },
+    get keys() {
+      return keysOf(db.keys);
+    },
+    get namespaces() {
+      return namespacesOf(db.namespaces);
+    },
+    namespace,
+    bucket: bucketOf,
+    zmap,
+    series,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+/**
+ * Makes the same of the same. It has its functions as fields, which is where test doubles are put
+ * in their place.
+ */
+function remembered<Api extends object>(check: (api: Api) => Api): (api: Api) => Api {
+  let last: { readonly api: Api; readonly checked: Api } | undefined;
+  return (api) => {
+    if (last?.api !== api) last = { api, checked: withFields(check(api)) };
+    return last.checked;
+  };
+}
+
+function withFields<Api extends object>(api: Api): Api {
+  const fields: Partial<Api> = {};
+  for (const name in api) fields[name] = api[name];
+  return fields as Api;
+}

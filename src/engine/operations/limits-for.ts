@@ -1,0 +1,32 @@
+/** Which limits a sender may see: administrators all, others those that their requests can meet. */
+import { globPrefix } from "../../base/glob.ts";
+import { adminRequest } from "../auth/admin-request.ts";
+import { authorize } from "../auth/authorize.ts";
+import { binary } from "../auth/binary.ts";
+import type { SeriesAccess } from "./series-access.ts";
+import type { SeriesPrincipal } from "../series/access/series-principal.ts";
+import type { Account } from "../auth/users.ts";
+import type { SubjectName } from "../limits/limit-names.ts";
+import type { LimitReport, Limits } from "../limits/limits.ts";
+
+export function limitsFor(
+  sender: SeriesPrincipal,
+  { limits, access }: { readonly limits: Limits; readonly access: Pick<SeriesAccess, "sees"> },
+): readonly LimitReport[] {
+  const { account, key } = sender;
+  if (account !== undefined && authorize(account, adminRequest("config|get")) === undefined) {
+    return limits.list();
+  }
+  return limits.list(({ kind, name }: SubjectName) => {
+    if (kind === "databases") return access.sees(sender, name);
+    if (kind === "keys") return key !== undefined && limits.nameOfKey(key) === name;
+    if (account === undefined) return false;
+    return kind === "users" ? account.name === binary(name) : worksIn(account, binary(name));
+  });
+}
+
+/** In the namespace, or in one below it. */
+function worksIn({ access }: Account, namespace: string): boolean {
+  const isBelow = (rule: string): boolean => globPrefix(rule).startsWith(`${namespace}.`);
+  return access.mayEnter(namespace) || access.state.namespaces.some(isBelow);
+}

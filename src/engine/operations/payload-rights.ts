@@ -1,0 +1,90 @@
+/**
+ * Who sees payloads. @observe allows to look at events and schedules without them. They are shown
+ * if the operation is allowed without @observe, too, or by +@payloads; -@payloads hides them.
+ */
+import type { RequestedCommand } from "../auth/access-request.ts";
+import type { Access } from "../auth/access.ts";
+import { ruleOf } from "./event-operations.ts";
+
+export const lookingCategories = ["observe", "payloads"] as const;
+
+/** Commands of RESP that only look. */
+const looking = /^(?:event\.(?:pending|get|state|replay)|bucket\.(?:list|locate|index\|list))$/i;
+
+/** The category @observe, if the command is in it. */
+export function observing(command: string): readonly string[] {
+  return looking.test(command) ? ["observe"] : [];
+}
+
+/** In the place of a payload that is not shown. Encoders know it by its identity. */
+export const hiddenPayload = new Uint8Array(0);
+
+/** In the place of a text that somebody has looked for in payloads. */
+export const hiddenText = "(hidden)";
+
+const commands = new Map<string, RequestedCommand>();
+
+/** Whether the answers of an operation of EventsApi have the payloads of a topic. */
+export function showsPayloads(access: Access, operation: string, topic: string): boolean {
+  if (access.isUnrestricted) return true;
+  let asked = commands.get(operation);
+  if (asked === undefined) {
+    const { command, categories } = ruleOf(operation, []);
+    const rules = ["+@payloads", "-@payloads"];
+    asked = { command, categories: categories.filter((each) => each !== "observe"), rules };
+    commands.set(operation, asked);
+  }
+  return access.mayShowBy(Buffer.from(topic).toString("latin1"), asked);
+}
+
+export interface WithPayload {
+  readonly topic: string;
+  readonly payload: Uint8Array;
+}
+
+/** The event or schedule as the answer of the operation may have it. */
+export function asShown<Item extends WithPayload>(
+  access: Access | undefined,
+  operation: string,
+  item: Item,
+): Item {
+  if (access === undefined || showsPayloads(access, operation, item.topic)) return item;
+  return { ...item, payload: hiddenPayload };
+}
+
+/** The same for all that an operation of EventsApi returns. */
+export function shownAnswer(access: Access, operation: string, answer: unknown): unknown {
+  const shown = (item: WithPayload): WithPayload => asShown(access, operation, item);
+  switch (operation) {
+    case "get":
+    case "pauseSchedule":
+      return (answer as Promise<WithPayload | undefined>).then((item) => item && shown(item));
+    case "listSchedules":
+      return (answer as Promise<readonly WithPayload[]>).then((items) => items.map(shown));
+    case "listPending":
+    case "listDeadLetters":
+      return (answer as Promise<{ readonly items: readonly WithPayload[] }>).then((page) => {
+        return { ...page, items: page.items.map(shown) };
+      });
+    case "replay":
+      return mapped(answer as AsyncIterable<WithPayload>, shown);
+    default:
+      return answer;
+  }
+}
+
+/** No generator: one that waits for its next item cannot be ended. */
+function mapped<T>(items: AsyncIterable<T>, map: (item: T) => T): AsyncIterable<T> {
+  return {
+    [Symbol.asyncIterator]() {
+      const source = items[Symbol.asyncIterator]();
+      return {
+        next: async () => {
+          const next = await source.next();
+          return next.done === true ? next : { value: map(next.value) };
+        },
+        return: async (value: unknown) => (await source.return?.(value)) ?? { done: true, value },
+      };
+    },
+  };
+}

@@ -1,0 +1,278 @@
+/**
+ * Authenticates requests on time series and decides what they may do. Errors have the words of
+ * InfluxDB 1.x.
+ *
+ *   no authentication         the default user needs no password and may do everything, and
+ *                             `requireCredentials` was not called: all requests are the default
+ *                             user's, whatever credentials they bring, as with 1.x without auth
+ *   no user yet               credentials are required, but none exist yet: all that may be
+ *                             done is to create the first administrator
+ *   otherwise                 a user's password or an API key decides
+ *
+ * Denied requests are added to the log of denials (Users.denials).
+ */
+import { CronosError } from "../../base/errors.ts";
+import { changesSomething } from "../../influxql/changes-something.ts";
+import type { Statement } from "../../influxql/ast.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
+import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
+import { measurementsOfLines } from "../../models/series/lines/line-measurements.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { QueryAsker } from "../series/results/query-asker.ts";
+import type { SeriesCredentials } from "../series/access/series-credentials.ts";
+import type { SeriesKeys } from "../series/access/series-keys.ts";
+import type { SeriesPrincipal } from "../series/access/series-principal.ts";
+import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
+import { measurementsRead, requirementsOf } from "../series/access/series-privileges.ts";
+import { mayConsume } from "./work-rights.ts";
+import type { Account, Users } from "../auth/users.ts";
+
+/** "nobody": there is no user yet. */
+export type SeriesCaller = SeriesPrincipal | "nobody";
+
+export interface SeriesAccessOptions {
+  readonly users: Users;
+  readonly keys: Pick<SeriesKeys, "find" | "onDropped">;
+  readonly catalog: { database(name: string): SeriesDatabase | undefined };
+  readonly clock: Pick<Clock, "now">;
+}
+
+export class SeriesAccess {
+  readonly #options: SeriesAccessOptions;
+  #isRequired = false;
+
+  constructor(options: SeriesAccessOptions) {
+    this.#options = options;
+  }
+
+  /** From now on credentials are required, even if the default user has no password. */
+  requireCredentials(): void {
+    this.#isRequired = true;
+  }
+
+  /** Finds out whether a password is right, as Users.verify(): to be awaited first. */
+  verify(credentials: SeriesCredentials, client: string): Promise<void> | undefined {
+    const { users } = this.#options;
+    if (credentials.kind !== "password" || this.#isOpenToAll) return undefined;
+    return users.verify(credentials.name, credentials.password, client);
+  }
+
+  /** The sender of a request. Throws UNAUTHENTICATED. `client` describes the client for the log. */
+  authenticate(credentials: SeriesCredentials, client: string): SeriesCaller {
+    const { users, keys } = this.#options;
+    const { state } = users.default.access;
+    const isOpen = !this.#isRequired && state.isOn && state.noPassword;
+    if (this.#isOpenToAll || (isOpen && credentials.kind === "none")) {
+      return userPrincipal(users.default);
+    }
+    if (!isOpen && !users.some((account) => this.#isUser(account))) return "nobody";
+    const refuse = (text: string): never => {
+      this.#log({ reason: "auth", object: "series", user: nameIn(credentials), client });
+      throw new CronosError("UNAUTHENTICATED", text);
+    };
+    switch (credentials.kind) {
+      case "none":
+        return refuse("unable to parse authentication credentials");
+      case "key": {
+        const key = keys.find(credentials.key);
+        return key === undefined ? refuse("authorization failed") : keyPrincipal(key);
+      }
+      case "login": {
+        const account = users.logins.find(credentials.token) && users.find(credentials.name);
+        return (account && this.principalOf(account)) ?? refuse("authorization failed");
+      }
+      case "password": {
+        const { name, password } = credentials;
+        if (name === "") return refuse("username required");
+        const account = users.authenticate(name, password);
+        const isAnyone = account?.access.state.noPassword === true;
+        if (account === undefined || (this.#isRequired && isAnyone)) {
+          return refuse("authorization failed");
+        }
+        return userPrincipal(account);
+      }
+    }
+  }
+
+  /** Whether requests without credentials can do nothing. */
+  get isProtected(): boolean {
+    const { users } = this.#options;
+    const { isOn, noPassword } = users.default.access.state;
+    if (!this.#isRequired && isOn && noPassword) return false;
+    return users.some((account) => this.#isUser(account));
+  }
+
+  /** Who a user that has logged in is to time series; undefined: it needs a password for them. */
+  principalOf(account: Account): SeriesPrincipal | undefined {
+    if (this.#isOpenToAll) return userPrincipal(this.#options.users.default);
+    return this.#isRequired && account.access.state.noPassword ? undefined : userPrincipal(account);
+  }
+
+  /** The sender of requests on a connection of this account. Throws UNAUTHENTICATED. */
+  callerOver(account: Account, client: string): SeriesPrincipal {
+    if (!this.#isRequired || !account.access.state.noPassword) return userPrincipal(account);
+    this.#log({ reason: "auth", object: "series", user: account.name, client });
+    const text = "Time series need a user with a password here: AUTH first";
+    throw new CronosError("UNAUTHENTICATED", text);
+  }
+
+  /**
+   * The default user exists from the start, and counts once it has a password. As long as there is
+   * a user, strangers may not create an administrator, even if there is none left.
+   */
+  #isUser(account: Account): boolean {
+    return account !== this.#options.users.default || !account.access.state.noPassword;
+  }
+
+  /** Whether all requests are the default user's, whatever they bring. */
+  get #isOpenToAll(): boolean {
+    const { isAdministrator, state } = this.#options.users.default.access;
+    return !this.#isRequired && state.isOn && state.noPassword && isAdministrator;
+  }
+
+  /** Reports everything that may take rights away; the function returned ends it. */
+  onChange(listener: () => void): () => void {
+    const { users, keys } = this.#options;
+    const ends = [users.onChange(listener), keys.onDropped(listener)];
+    return () => ends.forEach((end) => end());
+  }
+
+  /** Throws PERMISSION_DENIED unless all statements may run. `database`: of the request. */
+  authorizeQuery(
+    caller: SeriesCaller,
+    statements: readonly Statement[],
+    { database, client }: { readonly database: string; readonly client: string },
+  ): void {
+    if (caller === "nobody") {
+      const [first, second] = statements;
+      const makesFirst = first?.kind === "create user" && first.isAdmin && second === undefined;
+      if (makesFirst) return;
+      const text = "create admin user first or disable authentication";
+      throw new CronosError("PERMISSION_DENIED", `error authorizing query: ${text}`);
+    }
+    for (const statement of statements) {
+      const missing = this.#missing(caller, statement, database);
+      if (missing === undefined) continue;
+      this.#log({ reason: "command", object: statement.kind, user: caller.label, client });
+      const text = `statement '${printStatement(statement)}', requires ${missing}`;
+      throw new CronosError(
+        "PERMISSION_DENIED",
+        `error authorizing query: ${caller.label} not authorized to execute ${text}`,
+      );
+    }
+  }
+
+  /** Throws PERMISSION_DENIED. A database that there is not is the writer's to refuse. */
+  authorizeWrite(
+    caller: SeriesCaller,
+    { database: name, lines, client, measurements }: {
+      readonly database: string;
+      /** Line protocol; read for callers that may not write to all measurements. */
+      readonly lines: Uint8Array;
+      /** Those of the lines, if they have been read already. */
+      readonly measurements?: Iterable<string> | undefined;
+      readonly client: string;
+    },
+  ): void {
+    const database = this.#options.catalog.database(name);
+    if (database === undefined) return;
+    const shown = JSON.stringify(name);
+    if (caller === "nobody") {
+      const text = `user is required to write to database ${shown}`;
+      throw new CronosError("PERMISSION_DENIED", text);
+    }
+    const refuse = (what: string): never => {
+      this.#log({ reason: "command", object: "write", user: caller.label, client });
+      const text = `${caller.writerLabel} is not authorized to write to ${what}`;
+      throw new CronosError("PERMISSION_DENIED", text);
+    };
+    if (!caller.may("WRITE", database)) refuse(`database ${shown}`);
+    if (caller.pattern === undefined) return;
+    for (const measurement of measurements ?? measurementsOfLines(lines)) {
+      if (!caller.pattern.matches(measurement)) {
+        refuse(`measurement ${JSON.stringify(measurement)} of database ${shown}`);
+      }
+    }
+  }
+
+  /** Whether the caller may know of a database: may read it or write to it. */
+  sees(caller: SeriesCaller, name: string): boolean {
+    const database = this.#options.catalog.database(name);
+    if (caller === "nobody" || database === undefined) return false;
+    return caller.may("READ", database) || caller.may("WRITE", database);
+  }
+
+  /** Whether the caller may read a database. */
+  #reads(caller: SeriesCaller, name: string): boolean {
+    const database = this.#options.catalog.database(name);
+    return caller !== "nobody" && database !== undefined && caller.may("READ", database);
+  }
+
+  /** What answers to the caller depend on. */
+  askerOf(caller: SeriesCaller, client?: string): QueryAsker {
+    const account = caller === "nobody" ? undefined : caller.account;
+    return {
+      id: caller === "nobody" ? caller : caller.id,
+      user: account === undefined || this.#isAnybody(account) ? undefined : account.name,
+      label: caller === "nobody" ? caller : caller.label,
+      client,
+      get isAdmin() {
+        return caller !== "nobody" && caller.isAdmin;
+      },
+      sees: (database) => this.sees(caller, database),
+      mayRead: (database) => this.#reads(caller, database),
+    };
+  }
+
+  /** Whether all requests run as this account, with all rights. */
+  #isAnybody(account: Account): boolean {
+    const { isAdministrator, state } = account.access;
+    const isOpen = !this.#isRequired && state.isOn && state.noPassword;
+    return account === this.#options.users.default && isOpen && isAdministrator;
+  }
+
+  /** What the caller would need and does not have. */
+  #missing(caller: SeriesPrincipal, statement: Statement, given: string): string | undefined {
+    if (caller.isAdmin) return this.#missingTopic(caller, statement);
+    for (const requirement of requirementsOf(statement)) {
+      if (requirement === "admin") return "admin privilege";
+      const name = requirement.database === "" ? given : requirement.database;
+      const database = this.#options.catalog.database(name);
+      const needed = `${requirement.privilege} on ${name}`;
+      // What a key writes are new points: no statement does that.
+      if (caller.account === undefined && changesSomething(statement)) {
+        return `a user with ${needed}: API keys read and write points, and change nothing`;
+      }
+      if (database === undefined || !caller.may(requirement.privilege, database)) return needed;
+    }
+    const { pattern } = caller;
+    if (pattern === undefined) return undefined;
+    const isWithin = measurementsRead(statement)?.every(({ name, regex }) => {
+      return regex === undefined && pattern.matches(name);
+    });
+    return isWithin === true ? undefined : `measurements by name that match /${pattern.source}/`;
+  }
+
+  /** A binding shows events of a topic to all who may read the database, maybe its creator. */
+  #missingTopic({ account }: SeriesPrincipal, statement: Statement): string | undefined {
+    if (statement.kind !== "create binding" || account === undefined) return undefined;
+    const { topic } = statement;
+    if (mayConsume(this.#options.users, account, topic)) return undefined;
+    return `the right to subscribe to topic ${topic}`;
+  }
+
+  #log(entry: {
+    readonly reason: "auth" | "command";
+    readonly object: string;
+    readonly user: string;
+    readonly client: string;
+  }): void {
+    const { users, clock } = this.#options;
+    users.denials.add({ ...entry, context: "toplevel", at: clock.now() });
+  }
+}
+
+/** Every statement but those that are known to read. */
+function nameIn(credentials: SeriesCredentials): string {
+  return "name" in credentials ? credentials.name : "";
+}

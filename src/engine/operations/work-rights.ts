@@ -1,0 +1,60 @@
+/**
+ * Background work of time series (continuous queries, subscriptions, bindings) runs in the name of
+ * the user who made it, for as long as that user has the rights to do the same.
+ */
+import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import { shownName } from "../auth/binary.ts";
+import type { WorkNeeds, WorkPermissions } from "../series/results/work-users.ts";
+import { consumerRequests } from "./guarded-events.ts";
+import { userPrincipal } from "../series/access/series-principal.ts";
+import type { Account, Users } from "../auth/users.ts";
+
+export class WorkRights implements WorkPermissions {
+  readonly #users: Users;
+  readonly #catalog: { database(name: string): SeriesDatabase | undefined };
+
+  constructor(users: Users, catalog: { database(name: string): SeriesDatabase | undefined }) {
+    this.#users = users;
+    this.#catalog = catalog;
+  }
+
+  refusal(user: string, { privileges, topic }: WorkNeeds): string | undefined {
+    const account = this.#users.find(user);
+    const shown = shownName(user);
+    if (account === undefined) return `there is no user ${shown}`;
+    if (!account.access.state.isOn) return `user ${shown} is off`;
+    const principal = userPrincipal(account);
+    for (const needed of privileges) {
+      if (needed === "admin" && !principal.isAdmin) return `${shown} is no administrator`;
+      if (needed === "admin") continue;
+      // That a database is gone is no matter of rights.
+      const database = this.#catalog.database(needed.database);
+      if (database === undefined || principal.may(needed.privilege, database)) continue;
+      return `${shown} has no ${needed.privilege} on ${needed.database}`;
+    }
+    if (topic === undefined || mayConsume(this.#users, account, topic)) return undefined;
+    return `${shown} may not subscribe to topic ${topic}`;
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#users.onChange(listener);
+  }
+}
+
+/**
+ * Whether a user may consume a topic's events. What clients without a password may do, every user
+ * may.
+ */
+export function mayConsume(
+  users: Pick<Users, "default">,
+  account: Account,
+  topic: string,
+): boolean {
+  const requests = consumerRequests(topic, globalNamespace.name);
+  const { isOn, noPassword } = users.default.access.state;
+  const accounts = isOn && noPassword ? [account, users.default] : [account];
+  return accounts.some(({ access }) => {
+    return requests.every((request) => access.denial(request) === undefined);
+  });
+}

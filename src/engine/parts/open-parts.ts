@@ -1,0 +1,75 @@
+/** From the parts of a database to its shard and its events, and the end of these parts. */
+import { epoch } from "../../base/ids.ts";
+import { EventsModel } from "../../models/events/events-model.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ShardOptions } from "../../shard/shard-options.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import type { FireLag } from "../events/fire-lag.ts";
+import { modelListener } from "../events/model-listener.ts";
+import { RareWarnings } from "../common/rare-warnings.ts";
+import { topicDefaults } from "../common/settings.ts";
+
+/** On a node of a cluster a start is a pause for all clients. */
+const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
+
+export async function closeParts(parts: EngineParts): Promise<void> {
+  const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
+  marks?.close();
+  const closing = [log.close(), isBaseLent ? undefined : base.close()];
+  const results = await Promise.allSettled(closing);
+  await release();
+  for (const result of results) if (result.status === "rejected") throw result.reason;
+}
+
+export function shardOptions(parts: EngineParts): ShardOptions {
+  const { log, base, clock, disk, settings, metrics, warn } = parts;
+  let flushError: string | undefined;
+  const rare = new RareWarnings(parts);
+  return {
+    log,
+    base,
+    clock,
+    disk,
+    epoch: epoch(log.headEpoch),
+    ...parts.leading,
+    groupCommit: settings.fsyncMode !== "every_event",
+    memtableBytesMax: settings.memtableBytes,
+    logKeptBytes: settings.logKeptBytes,
+    onCommit: (durationMs, operations) => metrics.observe("commit", durationMs, operations),
+    onFlush: (durationMs) => {
+      metrics.observe("memtableFlush", durationMs);
+      metrics.count("memtableFlushes");
+      flushError = undefined;
+    },
+    onFlushError: ({ message }) => {
+      // It is tried again every second: said once is enough.
+      if (message !== flushError) warn(`Memtable could not be written to disk: ${message}`);
+      flushError = message;
+    },
+    onRefused: () => metrics.count("writesRefused"),
+    onSnapshotEnded: ({ message }) => {
+      metrics.count("snapshotsEnded");
+      rare.tell("snapshots", message);
+    },
+    onStateChange: (cause) => {
+      if (cause === undefined) warn("Database can be written again");
+      else warn(`Database is read-only: ${cause.message}`);
+    },
+  };
+}
+
+export function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): EventsModel {
+  const { settings, clock, random, marks, leading } = parts;
+  return new EventsModel({
+    shard,
+    clock,
+    random,
+    listener: modelListener(parts, fireLag),
+    topicDefaults: topicDefaults(settings),
+    tickMs: settings.tickMs,
+    wheelSize: settings.wheelSize,
+    creditsMax: settings.maxCredits,
+    marks,
+    unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
+  });
+}

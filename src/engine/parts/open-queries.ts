@@ -1,0 +1,71 @@
+/** Joins the service of InfluxQL queries to the other services of an open database. */
+import { executeSelect } from "../../influxql/execute-select.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { SeriesKeys } from "../series/access/series-keys.ts";
+import type { SeriesUsers } from "../series/access/series-users.ts";
+import type { Users } from "../auth/users.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import type { Limits } from "../limits/limits.ts";
+import type { QueryMemory } from "../series/results/query-memory.ts";
+import type { SeriesWriteService } from "../series/results/write-service.ts";
+import { diagnosticsOf, statisticsOf } from "../series/show/server-figures.ts";
+import type { SeriesWork } from "../series/standing/series-work.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import type { DefiningKind } from "../series/statements/define.ts";
+import { QueryService } from "../series/statements/query-service.ts";
+import { queryLimits } from "../common/settings.ts";
+
+/** Kinds of statements after which points may be older than they are kept. */
+const changesPolicies: ReadonlySet<string> = new Set<DefiningKind>([
+  "create database",
+  "create retention policy",
+  "alter retention policy",
+]);
+
+/** Some are made later, and read only when a query runs. */
+interface Services {
+  readonly users: Users;
+  readonly limits: Limits;
+  readonly seriesModels: SeriesModels;
+  readonly seriesWrites: SeriesWriteService;
+  readonly seriesUsers: SeriesUsers;
+  readonly seriesKeys: SeriesKeys;
+  readonly seriesWork: SeriesWork;
+}
+
+interface QueryParts extends EngineParts {
+  readonly shard: Shard;
+  readonly memory: QueryMemory;
+  /** Retention policies may have changed. */
+  readonly onPolicies: () => void;
+}
+
+export function openQueries(engine: Services, parts: QueryParts): QueryService {
+  const { shard, memory, random, queryClock: clock = parts.clock } = parts;
+  const queries: QueryService = new QueryService({
+    shard,
+    clock,
+    random,
+    models: engine.seriesModels,
+    select: executeSelect,
+    write: async (request) => {
+      engine.limits.checkRoom(request.database);
+      return engine.seriesWrites.write(request);
+    },
+    access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
+    limits: queryLimits(parts.settings),
+    memory,
+    stats: () => statisticsOf(engine.seriesModels, queries.registry),
+    diagnostics: () => diagnosticsOf(clock),
+    work: {
+      state: (...work) => engine.seriesWork.users.state(...work),
+      reports: () => engine.seriesWork.reports(),
+    },
+    runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
+    onDefined: (kind) => {
+      engine.seriesWork.defined();
+      if (changesPolicies.has(kind) || kind === "alter measurement") parts.onPolicies();
+    },
+  });
+  return queries;
+}

@@ -1,0 +1,25 @@
+/** The figures of a shard's log, store and transactions. */
+import type { Shard } from "../../shard/shard.ts";
+import type { EngineParts } from "./engine-parts.ts";
+
+export async function shardFigures(shard: Shard, parts: EngineParts) {
+  const log = await parts.log.stats();
+  const store = parts.base.stats();
+  const { memtableBytes, transactions, ...ages } = shard.stats;
+  return {
+    logBytes: log.bytes,
+    logSegments: log.segments.length,
+    logFirstIndex: log.firstIndex,
+    logHeadIndex: log.headIndex,
+    memtableBytes,
+    transactionsOpen: transactions,
+    transactionAgeMsMax: ages.transactionAgeMsMax,
+    snapshotAgeMsMax: ages.snapshotAgeMsMax,
+    snapshotPinnedBytes: ages.snapshotPinnedBytes,
+    storeBytesOnDisk: store.bytesOnDisk,
+    storeBytesUsed: store.bytesUsed,
+    storeRows: store.rows,
+    readOnly: shard.cause === undefined ? 0 : 1,
+    clockBehindMs: shard.now - parts.clock.now(),
+  };
+}

@@ -1,0 +1,21 @@
+/** Warns when a database is opened whose newest record is of a time that has not come. */
+import type { Log } from "../../log/log.ts";
+import type { Clock } from "../../ports/clock.ts";
+
+/** How far the clock may be behind the newest record before a warning is logged. */
+const BEHIND_MS_MAX = 60_000;
+
+interface BehindParts {
+  readonly log: Pick<Log, "headTime">;
+  readonly clock: Pick<Clock, "now">;
+  readonly warn: (message: string) => void;
+}
+
+export function tellIfBehind({ log, clock, warn }: BehindParts): void {
+  if (log.headTime - clock.now() <= BEHIND_MS_MAX) return;
+  const [newest, now] = [log.headTime, clock.now()].map((ms) => new Date(ms).toISOString());
+  warn(
+    `The clock says ${now}, but the newest record was written at ${newest}: one of them is ` +
+      "wrong. What that means, and what to do: docs/operations/running.md, A clock that was wrong",
+  );
+}

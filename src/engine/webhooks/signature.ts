@@ -1,0 +1,48 @@
+/**
+ * The headers that prove where a post comes from, as the Standard Webhooks specification has them
+ * (standardwebhooks.com), so that its libraries verify them.
+ */
+import { createHash, createHmac } from "node:crypto";
+import { invalid } from "../../base/invalid-argument.ts";
+import type { Random } from "../../ports/random.ts";
+
+const PREFIX = "whsec_";
+const SECRET_BYTES = { min: 24, max: 64 } as const;
+
+export function newSecret(random: Random): string {
+  return PREFIX + Buffer.from(random.bytes(SECRET_BYTES.min)).toString("base64");
+}
+
+/** Throws INVALID_ARGUMENT, which does not repeat it. */
+export function checkSecret(secret: string): void {
+  const key = keyOf(secret);
+  const { min, max } = SECRET_BYTES;
+  const isWritten = PREFIX + key.toString("base64") === secret;
+  if (isWritten && key.length >= min && key.length <= max) return;
+  throw invalid("secret", undefined, `${PREFIX} and ${min} to ${max} random bytes in base64`);
+}
+
+/** The same for every attempt, and fit for a header whatever the names are. */
+export function messageId(names: readonly (string | number)[]): string {
+  return `msg_${createHash("sha256").update(JSON.stringify(names)).digest("hex").slice(0, 32)}`;
+}
+
+export function signedHeaders(
+  { id, now, body }: { readonly id: string; readonly now: number; readonly body: Buffer },
+  secrets: readonly string[],
+): Record<string, string> {
+  const timestamp = String(Math.floor(now / 1000));
+  const signatures = secrets.map((secret) => {
+    const hmac = createHmac("sha256", keyOf(secret)).update(`${id}.${timestamp}.`).update(body);
+    return `v1,${hmac.digest("base64")}`;
+  });
+  return {
+    "webhook-id": id,
+    "webhook-timestamp": timestamp,
+    "webhook-signature": signatures.join(" "),
+  };
+}
+
+function keyOf(secret: string): Buffer {
+  return Buffer.from(secret.slice(PREFIX.length), "base64");
+}

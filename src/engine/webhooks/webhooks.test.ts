@@ -1,0 +1,230 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { caller, failureOf } from "../../../test/support/recorded-spans.ts";
+import { RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
+import { CronosError } from "../../base/errors.ts";
+import { signedHeaders } from "./signature.ts";
+import type { Outbound, Post, PostAnswer, WebhookRequest } from "./webhook.ts";
+
+const everybody = { namespace: "global", account: undefined };
+const name = { topic: "t", group: "g" };
+const url = "https://a.example/hook/7?token=x";
+const names = { isCommand: () => true, isCategory: () => true };
+
+class Receiver implements Outbound {
+  readonly posts: Post[] = [];
+  /** For the next posts; then 204. */
+  readonly answers: (Partial<PostAnswer> | Error | "none")[] = [];
+  host = "a.example";
+
+  refusalOf({ host }: URL): string | undefined {
+    return host === this.host ? undefined : `${host} is not allowed`;
+  }
+
+  async post(post: Post): Promise<PostAnswer> {
+    this.posts.push(post);
+    const answer = this.answers.shift();
+    if (answer instanceof Error) throw answer;
+    if (answer !== "none") return { status: 204, text: "", retryAfter: undefined, ...answer };
+    return new Promise((_, reject) => post.signal.addEventListener("abort", reject));
+  }
+
+  /** "id/attempt" of what has come since the last call. */
+  take(): string[] {
+    const bodies = this.posts.splice(0).map(({ body }) => JSON.parse(body.toString()));
+    return bodies.map(({ id, attempt }) => `${id}/${attempt}`);
+  }
+}
+
+async function setUp(t: TestContext) {
+  const db = await EngineFixture.start(t, { topic: { maxAttempts: 4 } });
+  const receiver = new Receiver();
+  db.engine.webhooks.start(receiver);
+  const put = (more: Partial<WebhookRequest> = {}) => {
+    return db.engine.webhooks.put(everybody, name, { url, ...more });
+  };
+  const publish = async (id: string): Promise<void> => {
+    await db.publish(id);
+    await db.advance(100);
+  };
+  return { db, receiver, put, publish };
+}
+
+test("signatures are those of the example of Standard Webhooks", () => {
+  const body = Buffer.from('{"test": 2432232314}');
+  const message = { id: "msg_p5jXN8AQM9LWM0D4loKWxJek", now: 1_614_265_330_999, body };
+  assert.deepEqual(signedHeaders(message, ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"]), {
+    "webhook-id": message.id,
+    "webhook-timestamp": "1614265330",
+    "webhook-signature": "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=",
+  });
+});
+
+test("an event is posted when it is due, signed, and once", async (t) => {
+  const { db, receiver, put } = await setUp(t);
+  const { secret = "" } = await put();
+  const [createdAt, at] = [db.now, db.now + 5000];
+  await db.publish("a", at, { payload: new Uint8Array([255]), meta: { k: "v" } });
+  await db.advance(4999);
+  assert.deepEqual(receiver.take(), []);
+  await db.advance(1);
+  const [{ body, headers } = assert.fail("Not posted")] = receiver.posts;
+  const event = { id: "a", at, payloadBase64: "/w==", meta: { k: "v" }, createdAt, attempt: 1 };
+  assert.deepEqual(JSON.parse(body.toString()), { namespace: "global", ...name, ...event });
+  const id = String(headers["webhook-id"]);
+  assert.deepEqual(headers, signedHeaders({ id, now: at, body }, [secret]));
+  await db.advance(3_600_000);
+  assert.deepEqual(receiver.take(), ["a/1"]);
+  assert.equal((await put()).secret, undefined);
+});
+
+test("failed posts are repeated with one id, and end as a dead letter", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  await put();
+  receiver.answers.push(
+    { status: 429, retryAfter: "600" },
+    new CronosError("UNAVAILABLE", "No answer"),
+    { status: 302 },
+    { status: 500, text: "Out of\r\n ink\n" },
+  );
+  await publish("a");
+  await db.advance(599_000);
+  assert.equal(receiver.posts.length, 1);
+  for (let turn = 0; turn < 4; turn++) await db.advance(60_000);
+  assert.equal(new Set(receiver.posts.map(({ headers }) => headers["webhook-id"])).size, 1);
+  assert.deepEqual(receiver.take(), ["a/1", "a/2", "a/3", "a/4"]);
+  const { errors } = await db.engine.monitors.of("global").deadErrors({});
+  assert.deepEqual(
+    errors.map(({ pattern }) => pattern),
+    ["HTTP 500: Out of ink"],
+  );
+});
+
+test("a webhook goes on after a kill with the post that had no answer", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  await put({ concurrency: 1 });
+  await publish("a");
+  receiver.answers.push("none");
+  await publish("b");
+  await publish("c");
+  assert.deepEqual(receiver.take(), ["a/1", "b/1"]);
+  await db.kill();
+  db.engine.webhooks.start(receiver);
+  await db.advance(100);
+  assert.deepEqual(receiver.take(), ["b/1", "c/1"]);
+});
+
+test("an old secret signs for a day more", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  await put();
+  await put({ secret: `whsec_${"A".repeat(32)}` });
+  await publish("a");
+  await db.advance(86_400_000);
+  await publish("b");
+  const signatures = receiver.posts.map(({ headers }) => String(headers["webhook-signature"]));
+  assert.deepEqual(
+    signatures.map((each) => each.split(" ").length),
+    [2, 1],
+  );
+});
+
+test("events wait while the host or the user is not allowed", async (t) => {
+  const { db, receiver, publish } = await setUp(t);
+  const { users, webhooks } = db.engine;
+  const rules = (user: string, text: string) => users.change(user, text.split(" "), names);
+  await rules("ann", "on >x +@all ~*");
+  await webhooks.put({ ...everybody, account: users.find("ann") }, name, { url });
+  const status = (): unknown => webhooks.list(everybody)[0]?.status;
+  await rules("ann", "resetkeys");
+  await db.advance(100);
+  await publish("a");
+  assert.match(String(status()), /^stopped: .*ann.* may not use topic t$/);
+  await rules("ann", "~t");
+  webhooks.start(Object.assign(receiver, { host: "b.example" }));
+  await publish("b");
+  assert.deepEqual([status(), receiver.take()], ["stopped: a.example is not allowed", []]);
+  webhooks.start(Object.assign(receiver, { host: "a.example" }));
+  await db.advance(100);
+  assert.deepEqual([status(), receiver.take()], ["running", ["a/1", "b/1"]]);
+
+  await rules("bob", "on >x +@all %R~*");
+  const [seen] = webhooks.list({ ...everybody, account: users.find("bob") });
+  assert.equal(seen?.url, "https://a.example/…");
+  assert.equal(webhooks.list(everybody)[0]?.url, "https://a.example/hook/7?token=[REDACTED]");
+});
+
+test("a webhook ends with itself, its group and its topic", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  const { webhooks } = db.engine;
+  const ends = [
+    () => webhooks.delete(everybody, name),
+    () => db.events.deleteGroup("g", "t"),
+    () => db.events.deleteTopic("t"),
+  ];
+  for (const [at, end] of ends.entries()) {
+    await put();
+    await db.advance(100);
+    receiver.take();
+    await end();
+    await db.advance(100);
+    await db.events.createGroup("g", "t");
+    await publish(`e${at}`);
+    assert.deepEqual([webhooks.list(everybody), receiver.take()], [[], []]);
+  }
+  assert.equal(await webhooks.delete(everybody, name), false);
+});
+
+test("what is wrong is refused before a group is made", async (t) => {
+  const { db, put } = await setUp(t);
+  await assert.rejects(put({ url: "a.example/x" }), /url.*begins with https:\/\//);
+  await assert.rejects(put({ url: "ftp://a.example/x" }), { code: "INVALID_ARGUMENT" });
+  await assert.rejects(put({ url: "https://b.example" }), { code: "PERMISSION_DENIED" });
+  await assert.rejects(put({ secret: "hunter2" }), /^(?!.*hunter2).*whsec_ and 24 to 64/);
+  assert.deepEqual(await db.events.listGroups("t"), []);
+});
+
+test("a post has the trace context of its event, if that is one", async (t) => {
+  const { db, receiver, put } = await setUp(t);
+  await put({ concurrency: 1 });
+  const { traceparent, tracestate } = caller;
+  await db.publish("a", db.now + 1, { meta: { traceparent, tracestate } });
+  await db.publish("b", db.now + 2, { meta: { traceparent: "x\r\ny: z", tracestate } });
+  await db.advance(100);
+  assert.deepEqual(
+    receiver.posts.map(({ headers }) => [headers["traceparent"], headers["tracestate"]]),
+    [[traceparent, tracestate], [undefined, undefined]],
+  );
+});
+
+test("where the server traces, a post is a span of that trace", async (t) => {
+  const spans = new RecordedSpans(t);
+  const { receiver, put, publish } = await setUp(t);
+  await put();
+  receiver.answers.push({ status: 503 });
+  await publish("a");
+  const post = await spans.ended("POST");
+  assert.match(spans.tree(await spans.ended("send t")), /process t\(.*POST/);
+  assert.equal(receiver.posts[0]?.headers["traceparent"], traceparentOf(post));
+  assert.equal(failureOf(post), "503");
+  assert.doesNotMatch(spans.text, /token|hook/);
+});
+
+test("the log names each webhook that is stopped, once", async (t) => {
+  const lines: string[] = [];
+  const { engine } = await memoryEngine(undefined, (line) => lines.push(line));
+  t.after(() => engine.close());
+  const allow = (host: string) => engine.webhooks.start(Object.assign(new Receiver(), { host }));
+  allow("a.example");
+  for (const group of ["g", "h"]) await engine.webhooks.put(everybody, { ...name, group }, { url });
+  const stopped = ["g", "h"].map((group) => {
+    const title = `Webhook of group ${group} of t in namespace global`;
+    return `${title} is stopped: a.example is not allowed`;
+  });
+  for (const host of ["b.example", "c.example"]) allow(host);
+  assert.deepEqual(lines.splice(0), stopped);
+  for (const host of ["a.example", "b.example"]) allow(host);
+  assert.deepEqual(lines, stopped);
+});

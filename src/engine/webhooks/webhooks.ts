@@ -1,0 +1,265 @@
+/**
+ * The webhooks of a database: which there are, and a worker for each that may run. That depends on
+ * the hosts that the operator allows and on the rights of the user who made it, as they are now.
+ * The events of one that is stopped wait in their group.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { maskedUrl } from "../../base/masked-url.ts";
+import { checkWellFormed } from "../../base/well-formed.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import { readWebhookKey, webhookKey, webhookPrefix } from "../../models/events/topics/rows.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { bindingUser, workRefusal } from "../operations/binding-rights.ts";
+import { requireAccess } from "../auth/request-auth.ts";
+import { consumerRequests } from "../operations/guarded-events.ts";
+import type { Account, Users } from "../auth/users.ts";
+import type { RareWarnings } from "../common/rare-warnings.ts";
+import type { EventsApi, EventWorker } from "../events/events-api.ts";
+import { Viewer } from "../monitor/viewer.ts";
+import { postEvent } from "./post-event.ts";
+import { checkSecret, newSecret } from "./signature.ts";
+import { urlOf } from "./webhook.ts";
+import type { Outbound, WebhookInfo, WebhookRequest, WebhookRow } from "./webhook.ts";
+
+const WEBHOOKS_MAX = 1000;
+const defaults = { concurrency: 8, timeoutMs: 15_000 } as const;
+const OLD_SECRET_MS = 86_400_000;
+/** For posts on their way when a webhook ends; they are made again as the same attempt. */
+const CLOSE_MS = 5000;
+
+export interface WebhooksParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly model: EventsModel;
+  readonly users: Users;
+  readonly warnings: RareWarnings;
+  readonly warn: (message: string) => void;
+  readonly eventsOf: (namespace: string) => EventsApi;
+  readonly namespaceName: (id: number) => string | undefined;
+  /** Throws NOT_FOUND. */
+  readonly namespaceId: (name: string) => number;
+}
+
+export interface WebhookCaller {
+  readonly namespace: string;
+  /** Undefined: may do everything. */
+  readonly account: Account | undefined;
+}
+
+export interface GroupName {
+  readonly topic: string;
+  readonly group: string;
+}
+
+interface Stored {
+  readonly group: Group;
+  readonly namespace: string;
+  readonly row: WebhookRow;
+}
+
+export class Webhooks {
+  readonly #parts: WebhooksParts;
+  /** By the id of the group and the text of the row. */
+  readonly #running = new Map<string, EventWorker>();
+  readonly #ending = new Set<Promise<void>>();
+  /** What the log has said of those that are stopped: each is named, and once. */
+  #toldStopped = new Set<string>();
+  /** Undefined: none runs. */
+  #outbound: Outbound | undefined;
+  #isLooking = false;
+
+  constructor(parts: WebhooksParts) {
+    this.#parts = parts;
+    parts.users.onChange(() => this.#lookSoon());
+    parts.model.consumers.onGroupEnded = () => this.#lookSoon();
+    parts.shard.attach({ rebuild: () => this.#lookSoon() });
+  }
+
+  /** On a server that leads; again when the hosts that it allows have changed. */
+  start(outbound: Outbound): void {
+    this.#outbound = outbound;
+    for (const key of this.#running.keys()) this.#end(key);
+    this.#look();
+  }
+
+  async close(): Promise<void> {
+    this.#outbound = undefined;
+    for (const key of this.#running.keys()) this.#end(key);
+    await Promise.all(this.#ending);
+  }
+
+  list(caller: WebhookCaller): WebhookInfo[] {
+    const viewer = this.#viewerOf(caller);
+    viewer.require("listGroups");
+    const shown = this.#stored().filter(({ group: { topic } }) => {
+      return topic.namespaceId === viewer.namespaceId && viewer.sees("listGroups", topic.name);
+    });
+    return shown.map((each) => {
+      const info = this.#infoOf(each);
+      // The path of many a receiver is all that one needs to post to it.
+      const mayChange = viewer.may("createGroup", each.group.topic.name);
+      return mayChange ? info : { ...info, url: `${new URL(each.row.url).origin}/…` };
+    });
+  }
+
+  /** Creates the group if it is new, and sets or changes its webhook. */
+  async put(caller: WebhookCaller, name: GroupName, request: WebhookRequest): Promise<WebhookInfo> {
+    const { shard, model, clock, random } = this.#parts;
+    const { namespace, account } = caller;
+    const viewer = this.#allowedToChange(caller, name);
+    if (account !== undefined) {
+      for (const need of consumerRequests(name.topic, namespace)) requireAccess(account, need);
+    }
+    const refusal = this.#hostRefusal(urlOf(request.url));
+    if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
+    if (request.secret !== undefined) checkSecret(request.secret);
+    await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
+    await model.consumers.claim(viewer.topic(name.topic));
+    return shard.execute((tx) => {
+      const topic = model.catalog.get(topicRef(viewer.namespaceId, name.topic));
+      const group = model.groups.get(topic, name.group);
+      const all = this.#stored();
+      const old = all.find((each) => each.group === group)?.row;
+      if (old === undefined && all.length >= WEBHOOKS_MAX) {
+        throw new CronosError("TOO_LARGE", `Database must have at most ${WEBHOOKS_MAX} webhooks`);
+      }
+      const secret = request.secret ?? old?.secret ?? newSecret(random);
+      const replaced = old && { secret: old.secret, until: clock.now() + OLD_SECRET_MS };
+      const row: WebhookRow = {
+        url: request.url,
+        secret,
+        before: old?.secret === secret ? old.before : replaced,
+        concurrency: request.concurrency ?? defaults.concurrency,
+        timeoutMs: request.timeoutMs ?? defaults.timeoutMs,
+        user: bindingUser(account),
+      };
+      tx.put(webhookKey(topic.id, group.name), jsonValue(row));
+      tx.onDurable(() => this.#look());
+      const isMade = old === undefined && request.secret === undefined;
+      return { ...this.#infoOf({ group, namespace, row }), secret: isMade ? secret : undefined };
+    });
+  }
+
+  /** The group stays. False: it had none. */
+  async delete(caller: WebhookCaller, name: GroupName): Promise<boolean> {
+    const viewer = this.#allowedToChange(caller, name);
+    return this.#parts.shard.execute((tx) => {
+      const topic = viewer.find(name.topic);
+      const key = topic && webhookKey(topic.id, name.group);
+      if (key === undefined || tx.get(key) === undefined) return false;
+      tx.delete(key);
+      tx.onApplied(() => this.#lookSoon());
+      return true;
+    });
+  }
+
+  #allowedToChange(caller: WebhookCaller, { topic, group }: GroupName): Viewer {
+    const viewer = this.#viewerOf(caller);
+    viewer.require("createGroup", topic);
+    checkWellFormed("Group", group);
+    return viewer;
+  }
+
+  #viewerOf(caller: WebhookCaller): Viewer {
+    const { model, namespaceId } = this.#parts;
+    return new Viewer({ ...caller, model, namespaceId: () => namespaceId(caller.namespace) });
+  }
+
+  #stored(): Stored[] {
+    const { shard, model, namespaceName } = this.#parts;
+    const rows = Array.from(shard.tip.range(webhookPrefix, prefixEnd(webhookPrefix)));
+    return rows.flatMap(([key, value]) => {
+      const { topicId, name } = readWebhookKey(key);
+      const topic = model.catalog.byId(topicId);
+      const group = topic && model.groups.of(topic).get(name);
+      const namespace = topic && namespaceName(topic.namespaceId);
+      if (group === undefined || namespace === undefined) return [];
+      return [{ group, namespace, row: readJson<WebhookRow>(value) }];
+    });
+  }
+
+  #infoOf(stored: Stored): WebhookInfo {
+    const { group, row } = stored;
+    const { url, concurrency, timeoutMs, user } = row;
+    const refusal = this.#refusalOf(stored);
+    return {
+      topic: group.topic.name,
+      group: group.name,
+      url: maskedUrl(url),
+      concurrency,
+      timeoutMs,
+      user: user && Buffer.from(user, "latin1").toString("utf8"),
+      status: refusal === undefined ? "running" : `stopped: ${refusal}`,
+    };
+  }
+
+  #refusalOf({ group, namespace, row }: Stored): string | undefined {
+    const needs = consumerRequests(group.topic.name, namespace);
+    return this.#hostRefusal(new URL(row.url)) ?? workRefusal(this.#parts.users, row.user, needs);
+  }
+
+  #hostRefusal(url: URL): string | undefined {
+    const outbound = this.#outbound;
+    return outbound === undefined ? "only a server that leads posts" : outbound.refusalOf(url);
+  }
+
+  #lookSoon(): void {
+    if (this.#isLooking || this.#outbound === undefined) return;
+    this.#isLooking = true;
+    this.#parts.clock.soon(() => this.#look());
+  }
+
+  /** Starts what may run and does not; ends what is no longer so. */
+  #look(): void {
+    this.#isLooking = false;
+    const outbound = this.#outbound;
+    if (outbound === undefined) return;
+    const wanted = new Map<string, Stored>();
+    const stopped = new Set<string>();
+    for (const stored of this.#stored()) {
+      const { group, namespace, row } = stored;
+      const refusal = this.#refusalOf(stored);
+      if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
+      else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);
+    }
+    for (const text of stopped) if (!this.#toldStopped.has(text)) this.#parts.warn(text);
+    this.#toldStopped = stopped;
+    for (const key of this.#running.keys()) if (!wanted.has(key)) this.#end(key);
+    for (const [key, stored] of wanted) {
+      if (!this.#running.has(key)) this.#running.set(key, this.#work(stored, outbound));
+    }
+  }
+
+  #work({ group, namespace, row }: Stored, outbound: Outbound): EventWorker {
+    const { clock, eventsOf } = this.#parts;
+    const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
+    const posting = { namespace, group: group.name, row, outbound, clock, onFailure };
+    const { concurrency } = row;
+    const options = { topic: group.topic.name, group: group.name, concurrency, onFailure() {} };
+    const worker = eventsOf(namespace).work(options, (event) => postEvent(event, posting));
+    worker.done.catch((error: unknown) => this.#warn(group, `has ended: ${String(error)}`));
+    return worker;
+  }
+
+  #end(key: string): void {
+    const closed = this.#running.get(key)?.close({ timeoutMs: CLOSE_MS });
+    this.#running.delete(key);
+    if (closed === undefined) return;
+    const ended = closed.catch(() => {}).then(() => void this.#ending.delete(ended));
+    this.#ending.add(ended);
+  }
+
+  #warn(group: Group, what: string): void {
+    this.#parts.warnings.tell("webhooks", `${titleOf(group)} ${what}`);
+  }
+}
+
+function titleOf({ name, topic }: Group): string {
+  return `Webhook of group ${name} of ${topic.name}`;
+}
