@@ -1,6 +1,6 @@
 /** The arguments of transact() and of the function of a remote transaction. */
-import { bucketName } from "../engine/operations/arguments/bucket-arguments.ts";
-import { checkedBy } from "../engine/operations/arguments/check-calls.ts";
+import { bucketName } from "../engine/operations/document-operations.ts";
+import { checkedBy } from "../engine/operations/check-calls.ts";
 import { keyRows, mapRows } from "../engine/operations/arguments/data-arguments.ts";
 import { checkShape, fields, flag, func, namespaceName } from "../engine/common/shape.ts";
 import { listOf, number, optional, text } from "../engine/common/shape.ts";

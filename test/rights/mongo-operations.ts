@@ -68,7 +68,10 @@ export const mongoOperations: readonly Operation[] = [
   {
     does: "insert documents",
     needs: "@write, writes the key",
-    mongo: [{ insert: "{key}", documents: [{ size: 2 }] }],
+    mongo: [
+      { insert: "{key}", documents: [{ size: 2 }] },
+      ["admin", { bulkWrite: 1, ops: [{ insert: 0, document: {} }], nsInfo: [{ ns }] }],
+    ],
   },
   {
     does: "change and delete documents",
@@ -76,7 +79,7 @@ export const mongoOperations: readonly Operation[] = [
     mongo: [
       { update: "{key}", updates: [{ q: {}, u: { $inc: { size: 1 } } }] },
       { findAndModify: "{key}", query: {}, update: { $inc: { size: 1 } } },
-      ["admin", { bulkWrite: 1, ops: [{ insert: 0, document: {} }], nsInfo: [{ ns }] }],
+      ["admin", { bulkWrite: 1, ops: [{ delete: 0, filter: {} }], nsInfo: [{ ns }] }],
       { delete: "{key}", deletes: [{ q: {}, limit: 1 }] },
     ],
   },

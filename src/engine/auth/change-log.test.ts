@@ -5,14 +5,14 @@ import { CronosError } from "../../base/errors.ts";
 import { ChangeLog, CHANGES_MAX, REPEATS_MAX } from "./change-log.ts";
 
 const all = (log: ChangeLog) => log.list(() => true, { limit: Infinity });
-const deed = { operation: "paused the topic" };
+const entry = { operation: "paused the topic" };
 
 test("the newest changes are kept, in memory as in the rows", async () => {
   const { shard, clock } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
   const log = new ChangeLog(shard, clock);
   assert.deepEqual(await all(log), []);
-  const doer = { name: "ann", isAtConsole: true };
-  await Promise.all(Array.from({ length: CHANGES_MAX + 150 }, () => log.note(doer, deed)));
+  const actor = { name: "ann", isAtConsole: true };
+  await Promise.all(Array.from({ length: CHANGES_MAX + 150 }, () => log.note(actor, entry)));
   const kept = await all(log);
   assert.deepEqual([kept[0]?.number, kept.length], [CHANGES_MAX + 150, CHANGES_MAX - 49]);
   assert.equal(JSON.stringify(await all(new ChangeLog(shard, clock))), JSON.stringify(kept));
@@ -21,11 +21,11 @@ test("the newest changes are kept, in memory as in the rows", async () => {
 test("a program that repeats an operation does not push out the rest", async () => {
   const { shard, clock } = await openTestShard();
   const log = new ChangeLog(shard, clock);
-  for (let count = 0; count < 2 * REPEATS_MAX; count++) await log.note({ name: "app" }, deed);
-  await log.note({ name: "ann" }, deed);
+  for (let count = 0; count < 2 * REPEATS_MAX; count++) await log.note({ name: "app" }, entry);
+  await log.note({ name: "ann" }, entry);
   await log.note({ name: "app" }, { operation: "deleted the topic" });
   await clock.advance(60_000);
-  await log.note({ name: "app" }, deed);
+  await log.note({ name: "app" }, entry);
   assert.equal((await all(log)).length, REPEATS_MAX + 3);
 });
 
@@ -34,6 +34,6 @@ test("a note that cannot be written fails nothing, and is not listed", async () 
   const log = new ChangeLog(shard, clock);
   assert.deepEqual(await all(log), []);
   disk.failNext(new CronosError("IO", "Broken"));
-  await log.note({ name: "ann" }, deed);
+  await log.note({ name: "ann" }, entry);
   assert.deepEqual(await all(log), []);
 });

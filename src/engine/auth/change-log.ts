@@ -24,7 +24,7 @@ const REPEATS_MS = 60_000;
 const TEXT_CHARACTERS_MAX = 500;
 const IDS_MAX = 10;
 
-export interface Deed {
+export interface AuditEntry {
   /** A few plain words: "paused the group". */
   readonly operation: string;
   /** Absent: it is about the server. */
@@ -36,14 +36,14 @@ export interface Deed {
   readonly detail?: string | undefined;
 }
 
-export interface Doer {
+export interface Actor {
   /** Binary. */
   readonly name: string;
   /** A person at the console, not a program. */
   readonly isAtConsole?: boolean;
 }
 
-export interface Change extends Deed {
+export interface Change extends AuditEntry {
   /** Larger for each new one. */
   readonly number: number;
   readonly time: number;
@@ -65,11 +65,11 @@ export class ChangeLog {
   }
 
   /** Resolves when it is durable. Never rejects: the change itself has been made. */
-  async note(doer: Doer, deed: Deed): Promise<void> {
-    if (doer.isAtConsole !== true && this.#isRepeated(`${doer.name} ${deed.operation}`)) return;
-    const user = Buffer.from(doer.name, "latin1").toString("utf8");
-    const ids = deed.ids?.slice(0, IDS_MAX).map(cut);
-    const noted = { ...deed, ids, detail: deed.detail && cut(deed.detail), user };
+  async note(actor: Actor, entry: AuditEntry): Promise<void> {
+    if (actor.isAtConsole !== true && this.#isRepeated(`${actor.name} ${entry.operation}`)) return;
+    const user = Buffer.from(actor.name, "latin1").toString("utf8");
+    const ids = entry.ids?.slice(0, IDS_MAX).map(cut);
+    const noted = { ...entry, ids, detail: entry.detail && cut(entry.detail), user };
     // It may be called from a hook of the shard.
     const written = Promise.resolve().then(() => this.#shard.execute((tx) => this.#add(tx, noted)));
     await written.catch(() => undefined);

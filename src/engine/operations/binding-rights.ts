@@ -5,7 +5,7 @@
 import { deniedKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import type { BoundPlaces } from "../documents/bindings/document-bindings.ts";
-import { bucketRequest } from "./bucket-requests.ts";
+import { documentOperations } from "./document-operations.ts";
 import { consumerRequests } from "./guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
 import { shownName } from "../auth/binary.ts";
@@ -15,10 +15,8 @@ export function bindingRequests({
   target,
   isUpdate,
 }: BoundPlaces): readonly AccessRequest[] {
-  const use = isUpdate
-    ? ({ command: "update", use: "read and write" } as const)
-    : ({ command: "insert", use: "write" } as const);
-  return [...consumerRequests(topic.name, topic.namespace), bucketRequest({ ...target, ...use })];
+  const write = documentOperations[isUpdate ? "updateOne" : "insert"];
+  return [...consumerRequests(topic.name, topic.namespace), ...write.needs([], target)];
 }
 
 /** Why work with these needs may not run as a user, whose name is binary; undefined: it may. */

@@ -4,8 +4,8 @@
  *
  * Protocols do not use this: they check types when they decode a request.
  */
-import { bucketName, checkedBucket } from "./arguments/bucket-arguments.ts";
-import { checkedBy, gives, takes } from "./arguments/check-calls.ts";
+import { bucketName, checkedBucket } from "./document-operations.ts";
+import { checkedBy, gives, takes } from "./check-calls.ts";
 import { closeTimeoutMs } from "./arguments/close-arguments.ts";
 import { checkedKeys, checkedNamespaces, checkedZMap } from "./arguments/data-arguments.ts";
 import { keyRows, mapRows } from "./arguments/data-arguments.ts";

@@ -7,8 +7,8 @@ test("changes are noted; not what fails, changes nothing, or programs do all day
   const db = await EngineFixture.start(t);
   const { changes } = db.engine.users;
   const as = (isAtConsole: boolean) => {
-    const doer = { name: "ann", isAtConsole };
-    return notedEvents(db.events, { changes, doer, namespace: "global" });
+    const actor = { name: "ann", isAtConsole };
+    return notedEvents(db.events, { changes, actor, namespace: "global" });
   };
   const [program, person] = [as(false), as(true)];
   await db.publishRange(0, 5, T0 + 60_000);

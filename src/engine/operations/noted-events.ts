@@ -1,23 +1,23 @@
 /** Events whose changes by an operator are noted: which operations those are, and their words. */
 import type { EventSelector, EventsApi } from "../events/events-api.ts";
-import type { ChangeLog, Deed, Doer } from "../auth/change-log.ts";
+import type { ChangeLog, AuditEntry, Actor } from "../auth/change-log.ts";
 
 export interface Noting {
   readonly changes: ChangeLog;
-  readonly doer: Doer;
+  readonly actor: Actor;
   readonly namespace: string;
 }
 
 type Words<Name extends keyof EventsApi> = (
   args: Parameters<EventsApi[Name]>,
   result: Awaited<ReturnType<EventsApi[Name]>>,
-  doer: Doer,
-) => Deed | false;
+  actor: Actor,
+) => AuditEntry | false;
 
 const verb = (isPaused: boolean): string => (isPaused ? "paused" : "resumed");
 
 /** False: nothing has changed, or it is what programs do all day. */
-const deeds: { readonly [Name in keyof EventsApi]?: Words<Name> } = {
+const entries: { readonly [Name in keyof EventsApi]?: Words<Name> } = {
   configureTopic: ([topic, settings]) => {
     return { operation: "configured the topic", topic, detail: fieldsText(settings) };
   },
@@ -38,11 +38,11 @@ const deeds: { readonly [Name in keyof EventsApi]?: Words<Name> } = {
   deleteGroup: ([group, topic], isDone) => {
     return isDone && { operation: "deleted the group", topic, group };
   },
-  cancelEvents: ([selector], { changed }, doer) => {
-    return eventsDeed({ selector, count: changed }, doer);
+  cancelEvents: ([selector], { changed }, actor) => {
+    return eventsEntry({ selector, count: changed }, actor);
   },
-  rescheduleEvents: ([selector, at], { changed }, doer) => {
-    return eventsDeed({ selector, count: changed, at }, doer);
+  rescheduleEvents: ([selector, at], { changed }, actor) => {
+    return eventsEntry({ selector, count: changed, at }, actor);
   },
   redriveDeadLetters: ([{ topic, group, ids }], count) => {
     const detail = counted(count, "dead letter");
@@ -68,17 +68,17 @@ const deeds: { readonly [Name in keyof EventsApi]?: Words<Name> } = {
 
 /** An operation resolves when its change is noted, too. */
 export function notedEvents<Events extends EventsApi>(events: Events, noting: Noting): Events {
-  const { changes, doer, namespace } = noting;
+  const { changes, actor, namespace } = noting;
   return new Proxy(events, {
     get(_target, name) {
       const value: unknown = Reflect.get(events, name, events);
       if (typeof value !== "function") return value;
-      if (!Object.hasOwn(deeds, name)) return value.bind(events);
+      if (!Object.hasOwn(entries, name)) return value.bind(events);
       return async (...args: readonly unknown[]): Promise<unknown> => {
         const result: unknown = await Reflect.apply(value, events, args);
-        const words = Reflect.get(deeds, name) as (...given: readonly unknown[]) => Deed | false;
-        const deed = words(args, result, doer);
-        if (deed !== false) await changes.note(doer, { ...deed, namespace });
+        const words = Reflect.get(entries, name) as (...given: unknown[]) => AuditEntry | false;
+        const entry = words(args, result, actor);
+        if (entry !== false) await changes.note(actor, { ...entry, namespace });
         return result;
       };
     },
@@ -93,8 +93,9 @@ export interface ChangeOfEvents {
 }
 
 /** Programs cancel and move single events all the time. */
-export function eventsDeed({ selector, count, at }: ChangeOfEvents, doer: Doer): Deed | false {
-  if (count < (doer.isAtConsole === true ? 1 : 2)) return false;
+export function eventsEntry(change: ChangeOfEvents, actor: Actor): AuditEntry | false {
+  const { selector, count, at } = change;
+  if (count < (actor.isAtConsole === true ? 1 : 2)) return false;
   const { topic, ids, prefix, meta } = selector;
   const what = count > 1 ? "events" : "the event";
   const operation = `${at === undefined ? "cancelled" : "moved"} ${what}`;

@@ -61,13 +61,13 @@ export function refuseOtherSites(headers: IncomingHttpHeaders, origins: readonly
   throw otherSiteError(headers);
 }
 
-/** `deed`: what no setting allows to pages of other sites. */
-export function otherSiteError(headers: IncomingHttpHeaders, deed?: string): CronosError {
+/** `entry`: what no setting allows to pages of other sites. */
+export function otherSiteError(headers: IncomingHttpHeaders, entry?: string): CronosError {
   const { origin = "null" } = headers;
   const text =
-    deed === undefined
+    entry === undefined
       ? "use this server: expected an origin of --http-cors-origin"
-      : `${deed}: sessions are for pages of the server's own origin`;
+      : `${entry}: sessions are for pages of the server's own origin`;
   const details = { origin };
   return new CronosError("PERMISSION_DENIED", `Pages of ${origin} may not ${text}`, { details });
 }

@@ -16,6 +16,7 @@ import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { figuresRequest } from "../../engine/auth/figures-request.ts";
 import { accountOf, authenticateHeader, requireAccess } from "../../engine/auth/request-auth.ts";
 import { verifyHeader } from "../../engine/auth/request-auth.ts";
+import { gate } from "../../engine/operations/gate.ts";
 import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
 import { guardedEvents } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
@@ -57,6 +58,7 @@ import { traceRequests } from "./request-spans.ts";
 import { alone, isEventStream, isInNamespace, noBrokers, refuseAlone } from "./route.ts";
 import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route.ts";
 import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
+import type { AnyRequest } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
 import { LentBody } from "./lent-body.ts";
@@ -264,10 +266,20 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
         chargeBytes(scoped, untoldBytes(request));
       }
-      const answer = await handle({ ...checkedRequest(request, each), ...told }, scoped, request);
-      return send(answer, reply, endless);
+      const asked = { ...checkedRequest(request, each), ...told };
+      gateBucket(each, asked, scoped);
+      return send(await handle(asked, scoped, request), reply, endless);
     },
   };
+}
+
+/** Operations on events are checked when they are called: see guarded(). */
+function gateBucket(each: Route, asked: AnyRequest, { caller }: HttpBackend): void {
+  const { operation } = each;
+  if (caller?.account?.access.isUnrestricted !== false) return;
+  if (operation?.rule.categories.includes("document") !== true) return;
+  const { bucket } = asked.params as { readonly bucket?: string };
+  gate({ ...caller, bucket }, operation, each.argumentsOf?.(asked));
 }
 
 /** What the client accepts. Those of InfluxDB 2 expect JSON from /health without asking for it. */

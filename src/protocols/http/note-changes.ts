@@ -1,6 +1,6 @@
 /** Notes who has changed what, for the changes that operators make over HTTP. */
 import type { FastifyRequest } from "fastify";
-import type { Deed, Doer } from "../../engine/auth/change-log.ts";
+import type { AuditEntry, Actor } from "../../engine/auth/change-log.ts";
 import { fieldsText, notedEvents } from "../../engine/operations/noted-events.ts";
 import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
@@ -12,11 +12,11 @@ import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
 type Names = Readonly<Record<string, string | undefined>>;
 
 /** Of a route that has succeeded: the parameters of its path, its body, and its answer. */
-type Words = (params: Names, body: unknown, answer: object) => Deed | false;
+type Words = (params: Names, body: unknown, answer: object) => AuditEntry | false;
 
 const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.deleted === true;
 
-function jobDeed(verb: string, states: readonly Job["state"][] | undefined): Words {
+function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Words {
   return (_params, _body, answer) => {
     const { id, action, dryRun, state, filter: { topic, group, ...filter } } = answer as Job;
     if (dryRun === true || states?.includes(state) === false) return false;
@@ -28,11 +28,11 @@ function jobDeed(verb: string, states: readonly Job["state"][] | undefined): Wor
 }
 
 /** By the name of the route. Operations on events have their words in noted-events.ts. */
-const deeds: Readonly<Record<string, Words>> = {
-  startJob: jobDeed("started a", undefined),
-  pauseJob: jobDeed("paused the", ["paused"]),
-  resumeJob: jobDeed("resumed the", ["running"]),
-  stopJob: jobDeed("stopped the", ["stopped"]),
+const entries: Readonly<Record<string, Words>> = {
+  startJob: jobEntry("started a", undefined),
+  pauseJob: jobEntry("paused the", ["paused"]),
+  resumeJob: jobEntry("resumed the", ["running"]),
+  stopJob: jobEntry("stopped the", ["stopped"]),
   putWebhook: ({ topic, group }, _body, answer) => {
     // The path of many a receiver is its secret.
     const { origin } = new URL((answer as { readonly url: string }).url);
@@ -79,17 +79,18 @@ export function notingHandler(route: Route): Handle {
     const { users, caller } = backend;
     if (users === undefined) return route.handle(asked, backend);
     const { changes } = users;
-    const doer = doerOf(request, backend);
+    const actor = actorOf(request, backend);
     const namespace = caller?.namespace;
-    const events = namespace && notedEvents(backend.events, { changes, doer, namespace });
+    const events = namespace && notedEvents(backend.events, { changes, actor, namespace });
     const answer = await route.handle(asked, { ...backend, events: events || backend.events });
-    const deed = deeds[name]?.(asked.params as Names, asked.body, answer.body as object) ?? false;
-    if (deed !== false) await changes.note(doer, { ...deed, namespace });
+    const entry = entries[name]?.(asked.params as Names, asked.body, answer.body as object);
+    if (entry) await changes.note(actor, { ...entry, namespace });
     return answer;
   };
 }
 
-function doerOf({ headers }: FastifyRequest, { caller, sender, seriesAccess }: HttpBackend): Doer {
+function actorOf({ headers }: FastifyRequest, backend: HttpBackend): Actor {
+  const { caller, sender, seriesAccess } = backend;
   const credentials = seriesCredentials(new Map(), headers.authorization);
   // Without a password, time series take any name for the default user.
   const isNamed = "name" in credentials && seriesAccess?.isProtected === true;

@@ -3,8 +3,8 @@
  * listed, paused and ended like connections of RESP.
  */
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { bucketRequest } from "../../engine/operations/bucket-requests.ts";
 import { accountOf, userNameIn } from "../../engine/auth/request-auth.ts";
+import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { consumerRequests, replayRequests } from "../../engine/operations/guarded-events.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
@@ -141,8 +141,7 @@ class OpenRequest implements Client {
   get #needs(): ReturnType<typeof consumerRequests> {
     const [topic, bucket] = [this.#param("topic"), this.#param("bucket")];
     if (bucket !== undefined && this.#path.endsWith("/watch")) {
-      const use = { command: "watch", bucket, use: "read" } as const;
-      return [bucketRequest({ ...use, namespace: this.#namespace })];
+      return documentOperations.watch.needs([], { namespace: this.#namespace, bucket });
     }
     if (topic === undefined) return [];
     if (this.#path.endsWith("/subscribe")) return consumerRequests(topic, this.#namespace);

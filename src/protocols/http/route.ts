@@ -11,6 +11,7 @@ import type { KeyOperations } from "../../engine/operations/guarded-series-keys.
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
+import type { Arguments, Operation } from "../../engine/operations/operation.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Login } from "../../engine/auth/logins.ts";
@@ -146,6 +147,8 @@ export interface RouteRequest<P, Q, B> {
   checkOf<T>(schema: Schema<T>): Check<T>;
 }
 
+export type AnyRequest = RouteRequest<unknown, unknown, unknown>;
+
 /** The response of a route. An object is sent as JSON, text and streams as they are. */
 export interface RouteAnswer {
   readonly status: number;
@@ -173,6 +176,10 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
   readonly path: string;
   /** operationId: unique, camelCase, a verb first. */
   readonly name: string;
+  /** What it runs. Absent: it is about the server, or it checks its permissions itself. */
+  readonly operation?: Operation;
+  /** Those arguments of the operation that decide whether it writes, and what it reaches. */
+  argumentsOf?(request: RouteRequest<P, Q, B>): Arguments;
   readonly tag: string;
   readonly summary: string;
   readonly params: Schema<P>;

@@ -3,8 +3,8 @@
  * in commands.ts, and what comes before each of them in dispatch.ts.
  */
 import type { Timestamp } from "../../bson/types.ts";
-import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import type { Once, Soon } from "../../engine/documents/documents-api.ts";
+import type { Arguments, Operation, Place } from "../../engine/operations/operation.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { MongoClient } from "./client.ts";
 import type { Answer } from "./request/answer.ts";
@@ -33,16 +33,22 @@ export interface CommandLookup {
   find(name: string): MongoCommand | undefined;
 }
 
+/** An operation that a command runs. */
+export interface OperationCall extends Place {
+  readonly operation: Pick<Operation, "needs" | "writes">;
+  readonly args?: Arguments;
+}
+
+export type Decode = (call: Call) => readonly OperationCall[];
+
 export interface MongoCommand {
   readonly name: string;
   /** Other spellings. */
   readonly aliases?: readonly string[];
   /** Its arguments, beside those that every command may have; absent: any. */
   readonly takes?: readonly string[];
-  /** "login": everybody; "user": whoever has logged in. */
-  readonly rights: "login" | "user" | ((call: Call) => readonly AccessRequest[]);
-  /** It changes data: it waits when the log has no room, and for CLIENT PAUSE. */
-  readonly writes?: true;
+  /** What it runs. Commands that run none are for everybody ("login"), or for any "user". */
+  readonly operations: "login" | "user" | Decode;
   /** It may be part of a transaction. */
   readonly inTransaction?: true;
   /** The read concern may be "snapshot". */

@@ -5,16 +5,15 @@
  *   allowed? ─ within the limits? ─ room in the log? ─ the command
  */
 import { CronosError } from "../../base/errors.ts";
-import { isDocument } from "../../bson/types.ts";
-import type { BsonArray } from "../../bson/types.ts";
 import { readDocument } from "../../bson/read.ts";
 
 import { encodeDocument } from "../../bson/write.ts";
 import type { Soon } from "../../engine/documents/documents-api.ts";
+import { changesFollowed } from "../../engine/operations/pipeline-needs.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
-import { checkAccess } from "./access.ts";
+import { checkAccess, operationsOf, writesAny } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
 import type { Call, CommandLookup, MongoCommand } from "./command.ts";
@@ -109,7 +108,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
     const text = `Unsupported OP_QUERY command: ${name}. The client driver may require an upgrade`;
     throw mqlError("UnsupportedOpQueryCommand", text);
   }
-  if (!client.isLoggedIn && command.rights !== "login") {
+  if (!client.isLoggedIn && command.operations !== "login") {
     throw mqlError("Unauthorized", `Command ${name} requires authentication`);
   }
   if (command.takes !== undefined) args.checkArguments(command.takes);
@@ -178,21 +177,14 @@ function readSnapshot(call: Call, command: MongoCommand): Soon<Done> {
     throw mqlError("InvalidOptions", `${text} :: caused by :: read concern not supported`);
   }
   // What writes its result, or follows changes, begins with one state anyway.
-  if (command.name === "aggregate" && !onlyReads(args.array("pipeline"))) {
-    return perform(call, command);
-  }
+  const isStream = changesFollowed(args.value("pipeline") ?? null) !== undefined;
+  if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
   const { time: snapshotTime, transaction, begun } = client.server.snapshots.use(at);
   const read = (): Soon<Done> => transaction.run(() => {
     return perform({ ...call, session: transaction.session, transaction, snapshotTime }, command);
   });
   return begun === undefined ? read() : begun.then(read);
-}
-
-function onlyReads(pipeline: BsonArray = []): boolean {
-  return !pipeline.some((stage) => {
-    return isDocument(stage) && ["$out", "$merge", "$changeStream"].some((name) => stage.has(name));
-  });
 }
 
 interface TransactionCall extends Call {
@@ -262,21 +254,23 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): Soon<D
 function perform(call: Call, command: MongoCommand): Soon<Done> {
   const { client, args, session, transaction } = call;
   const { server } = client;
-  if (command.rights !== "login") enterDatabase(session, args.database);
-  checkAccess(call, command);
+  if (command.operations !== "login") enterDatabase(session, args.database);
+  const operations = operationsOf(call, command);
+  const writes = writesAny(operations);
+  checkAccess(call, command.name, operations);
   checkConcerns(args);
   const { limits } = server.engine;
-  if (limits?.isOn === true) admitCall(call, command, limits);
-  const admitted = admission(call, command);
+  if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
+  const admitted = admission(call, command, writes);
   let begunAt: number | undefined;
   const run = (): Soon<Answer> => {
-    if (command.writes === true) begunAt = server.time.now;
+    if (writes) begunAt = server.time.now;
     return command.run(call);
   };
   return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
     if (typeof fields !== "function" && fields.has("writeErrors")) transaction?.abort();
-    const isWrite = command.writes === true || command.endsTransaction === true;
+    const isWrite = writes || command.endsTransaction === true;
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
@@ -292,9 +286,9 @@ function enterDatabase(session: Session, name: string): void {
 }
 
 /** What the command must wait for before it begins. */
-function admission({ client, session }: Call, command: MongoCommand): Promise<void> | undefined {
+function admission(call: Call, { name }: MongoCommand, writes: boolean): Promise<void> | undefined {
+  const { client, session } = call;
   const { pause } = client.server.clients;
-  const { name, writes = false } = command;
   if (pause.isOn) {
     const held = pause.holds({ name, flags: writes ? ["write"] : [] });
     if (held !== undefined) return held;

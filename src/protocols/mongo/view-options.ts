@@ -1,12 +1,11 @@
-/** What `create` says of a view, and the rights that this needs. */
+/** What `create` says of a view. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketInfo } from "../../engine/documents/documents-api.ts";
 import { viewOf } from "../../engine/documents/view-definition.ts";
+import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { bucketRights, ofBucket } from "./access.ts";
-import type { CommandRights } from "./access.ts";
-import type { Call } from "./command.ts";
-import { pipelineSources } from "./pipeline-rights.ts";
+import { placeOf } from "./access.ts";
+import type { Call, OperationCall } from "./command.ts";
 import type { Fields } from "./request/fields.ts";
 
 /** Undefined: the collection is to have documents. */
@@ -22,14 +21,10 @@ export function viewOptions(args: Fields): BsonDocument | undefined {
   return new Map<string, BsonValue>([["viewOn", viewOn], ["pipeline", pipeline ?? none]]);
 }
 
-/** Who may read a view sees what is behind it: so whoever makes it must be allowed to. */
-export function createRights(call: Call): readonly CommandRights[] {
-  const own = ofBucket("bucket.create", "write")(call);
-  const viewOn = call.args.value("viewOn");
-  if (typeof viewOn !== "string") return own;
-  const rule = "bucket.aggregate";
-  const behind = bucketRights(call, { rule, use: "read", collection: viewOn });
-  return [...own, behind, ...pipelineSources(call)];
+export function createOperations(call: Call): readonly OperationCall[] {
+  const args = [call.args.value("pipeline"), call.args.value("viewOn")];
+  const operation = documentOperations[typeof args[1] === "string" ? "createView" : "create"];
+  return [{ ...placeOf(call), operation, args }];
 }
 
 export function isViewInfo({ options }: BucketInfo): boolean {

@@ -12,6 +12,7 @@ import type { UsingCommand } from "../../engine/auth/key-use.ts";
 import { namespaceNeeds } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
+import { firstDenial } from "../../engine/operations/gate.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { ruleCategoriesOf } from "./categories.ts";
 import { clientLine } from "./client-line.ts";
@@ -47,7 +48,16 @@ const inNamespace: ReadonlySet<string> = new Set([
 /** Throws NOPERM if the client's user may not run the command. */
 export function checkAccess(client: RespClient, spec: CommandSpec, args: readonly Buffer[]): void {
   const denial = accessDenial(client, spec, args);
-  if (denial === undefined) return;
+  if (denial !== undefined) refuse(client, denial);
+}
+
+/** The same for what a command needs according to arguments that only its handler parses. */
+export function checkNeeds(client: RespClient, requests: readonly AccessRequest[]): void {
+  const denial = firstDenial(client.account, requests);
+  if (denial !== undefined) refuse(client, denial);
+}
+
+function refuse(client: RespClient, denial: Denial): never {
   const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyRows, mapRows } from "./data-arguments.ts";
-import type { Row } from "./check-calls.ts";
+import type { Row } from "../check-calls.ts";
 
 /** The name of the first argument that the row rejects. */
 function refused({ names, shapes }: Row, ...args: readonly unknown[]): string | undefined {

@@ -4,8 +4,8 @@ import { keySelectors } from "../../../models/zmap/scan.ts";
 import type { KeyScanOptions, KeysApi, KeySetOptions, KeysScope } from "../../keys/keys-api.ts";
 import type { NamespacesApi } from "../../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange, ZMapScope } from "../../keys/zmap-api.ts";
-import { atOnce, checkedBy, takes, takesMany } from "./check-calls.ts";
-import type { Rows } from "./check-calls.ts";
+import { atOnce, checkedBy, takes, takesMany } from "../check-calls.ts";
+import type { Rows } from "../check-calls.ts";
 import { bytes, fields, flag, int64, number, oneOf, onOff, optional } from "../../common/shape.ts";
 import { recordOf, signal, text, textOrNumber, value } from "../../common/shape.ts";
 

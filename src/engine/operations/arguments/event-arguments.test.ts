@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Row } from "./check-calls.ts";
+import type { Row } from "../check-calls.ts";
 import { eventRows, eventScopeRows } from "./event-arguments.ts";
 import { checkNackOptions } from "../../events/nack-options.ts";
 

@@ -22,8 +22,8 @@ import type {
 } from "../../events/events-api.ts";
 import { nackOptions } from "../../events/nack-options.ts";
 import type { RetentionOptions } from "../../events/retention-api.ts";
-import { atOnce, checkedBy, takes } from "./check-calls.ts";
-import type { Rows } from "./check-calls.ts";
+import { atOnce, checkedBy, takes } from "../check-calls.ts";
+import type { Rows } from "../check-calls.ts";
 import { anything, fields, flag, func, listOf, number, onOff } from "../../common/shape.ts";
 import { int32, integer, ordinal, positive } from "../../common/shape.ts";
 import { optional, recordOf, someText, text, textOrNumber, value } from "../../common/shape.ts";

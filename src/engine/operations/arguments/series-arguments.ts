@@ -3,7 +3,7 @@ import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../../series/stateme
 import type { SeriesRunOptions, SeriesStreamOptions } from "../../series/statements/series-api.ts";
 import type { SeriesWriteOptions } from "../../series/statements/series-api.ts";
 import type { Point } from "../../series/results/point-lines.ts";
-import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import { atOnce, checkedBy, takes } from "../check-calls.ts";
 import { anything, fields, object, oneOf, optional, orNull } from "../../common/shape.ts";
 import { refusalOf, signal, text } from "../../common/shape.ts";
 import type { FieldShapes, Shape } from "../../common/shape.ts";

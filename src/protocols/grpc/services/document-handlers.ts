@@ -3,13 +3,14 @@ import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
 import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { gate } from "../../../engine/operations/gate.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
-import { checkedArguments } from "./bucket-operations.ts";
+import { checkedArguments, gateRead } from "./bucket-operations.ts";
 import type { DataDatabase } from "./data-operation.ts";
 import { namespaceOf } from "./data-request.ts";
-import { checkReading, checkWatching } from "./document-access.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LiveCalls } from "./live-calls.ts";
 import { callerOf } from "./namespace-handlers.ts";
@@ -42,7 +43,7 @@ async function* documentParts(
   const namespace = namespaceOf(call.request, account);
   const args = argumentsOf(call, operation);
   const asked = { operation, bucket: args.text(0), args: checkedArguments(args.bytes(1)) };
-  checkReading(account, namespace, asked);
+  gateRead({ account, namespace }, asked);
   const batches = engine.data.documentsIn(namespace).read(asked);
   try {
     for (;;) {
@@ -65,7 +66,7 @@ async function* changeParts(
   const namespace = namespaceOf(call.request, account);
   const args = argumentsOf(call, "watch");
   const bucket = args.text(0);
-  checkWatching(account, namespace, bucket);
+  gate({ account, namespace, bucket }, documentOperations.watch);
   const source: DocumentSource = engine.data.documentsIn(namespace);
   const batches = source.watch(bucket, args.optionalText(1));
   // There may be no change for hours, but the client can cancel at any time.

@@ -66,7 +66,7 @@ export function inCalledNamespace(
     if (handlers === undefined || (!isFree && owners.get(key) !== account)) {
       const parts = partsFor(engine, namespace, isFree ? undefined : account);
       const changes = isNoted ? engine.users?.changes : undefined;
-      const noting = account && changes && { changes, doer: account, namespace };
+      const noting = account && changes && { changes, actor: account, namespace };
       handlers = make(noting ? { ...parts, events: notedEvents(parts.events, noting) } : parts);
       if (kept.size >= KEPT_MAX) kept.clear();
       kept.set(key, handlers);

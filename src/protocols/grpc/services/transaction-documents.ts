@@ -15,8 +15,7 @@ import type { DocumentBatch } from "../../../engine/documents/library/document-s
 import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { checkedArguments } from "./bucket-operations.ts";
-import { checkReading } from "./document-access.ts";
+import { checkedArguments, gateRead } from "./bucket-operations.ts";
 
 /** Cursors that a transaction may have open. */
 const CURSORS_MAX = 100;
@@ -73,7 +72,7 @@ export class TransactionCursors {
     operation: "find" | "aggregate",
   ): Promise<DataValue> {
     const call = { operation, bucket: args.text(0), args: checkedArguments(args.bytes(1)) };
-    checkReading(account, namespace, call);
+    gateRead({ account, namespace }, call);
     if (this.#open.size >= CURSORS_MAX) {
       const text = `Transaction has ${CURSORS_MAX} cursors open: read or leave one first`;
       throw new CronosError("OVERLOADED", text);

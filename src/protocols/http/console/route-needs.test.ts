@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { routes } from "../routes.ts";
 import { routeNeeds } from "./route-needs.ts";
 
-test("every route has its needs, and all needs have a route", () => {
+test("every route without an operation has its needs, and all needs have a route", () => {
   const named = [...routeNeeds.keys()].filter((name) => !/^payloads$|:/.test(name));
-  assert.deepEqual(named.toSorted(), routes.map(({ name }) => name).toSorted());
+  const others = routes.filter(({ operation }) => operation === undefined);
+  assert.deepEqual(named.toSorted(), others.map(({ name }) => name).toSorted());
 });

@@ -6,14 +6,14 @@
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { bindingRequests } from "../../../engine/operations/binding-rights.ts";
-import { bucketRequest } from "../../../engine/operations/bucket-requests.ts";
-import type { BucketUse } from "../../../engine/operations/bucket-requests.ts";
 import { exampleNames } from "../../../engine/auth/example-names.ts";
 import { figuresRequest, serverRequest } from "../../../engine/auth/figures-request.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { answerRequest, consumerRequests } from "../../../engine/operations/guarded-events.ts";
 import { binary } from "../../../engine/auth/binary.ts";
 import { requestFor } from "../../../engine/operations/guarded-events.ts";
 import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
+import type { Operation } from "../../../engine/operations/operation.ts";
 import { showsPayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
@@ -71,9 +71,9 @@ function answering(operation: string, outcome: object = {}): Need {
   };
 }
 
-function onBucket(command: string, use: BucketUse): Need {
-  return ({ allows, name: bucket, namespace }) => {
-    return allows(bucketRequest({ namespace, bucket, command, use }));
+function onBucket(operation: Operation, isNamed = true): Need {
+  return ({ allows, name, namespace }) => {
+    return allows(...operation.needs([], { namespace, bucket: isNamed ? name : undefined }));
   };
 }
 
@@ -153,27 +153,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ...jobs,
   ["startJob pauseJob resumeJob stopJob", any(...jobs.map(([, need]) => need))],
   ["runCommand", ({ hasCommands }) => hasCommands],
-  [
-    "listBuckets listBindings",
-    ({ allows, namespace }) => {
-      return allows(bucketRequest({ namespace, bucket: undefined, command: "list", use: "read" }));
-    },
-  ],
-  ["getBucket", onBucket("locate", "read")],
-  ["configureBucket", onBucket("create", "write")],
-  ["dropBucket", onBucket("purge", "write")],
-  ["listIndexes", onBucket("index|list", "read")],
-  ["createIndex", onBucket("index|create", "write")],
-  ["dropIndex", onBucket("index|drop", "write")],
-  ["insertDocuments", onBucket("insert", "write")],
-  ["getDocument findDocuments postFind", onBucket("query", "read")],
-  ["replaceDocument deleteBinding", onBucket("update", "write")],
-  ["patchDocument updateDocuments", onBucket("update", "read and write")],
-  ["deleteDocument deleteDocuments", onBucket("delete", "read and write")],
-  ["countDocuments postCount", onBucket("count", "read")],
-  ["distinctValues postDistinct", onBucket("distinct", "read")],
-  ["aggregateDocuments postAggregate", onBucket("aggregate", "read")],
-  ["watchDocuments", onBucket("watch", "read")],
+  ["deleteBinding", onBucket(documentOperations.put)],
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
   ["getStats getCluster getClusterBrokers", figures],
@@ -198,7 +178,10 @@ export function allowedOperations(asker: Asker, routes: readonly Route[]): reado
   const examples = account === undefined ? [""] : exampleNames(account.access);
   const names = examples.map((name) => Buffer.from(name, "latin1").toString("utf8"));
   const refused = new Set(isReadOnly ? routes.filter(isChanging).map(({ name }) => name) : []);
-  return [...routeNeeds].flatMap(([operation, need]) => {
+  const own = routes.flatMap(({ name, path, operation }): (readonly [string, Need])[] => {
+    return operation === undefined ? [] : [[name, onBucket(operation, path.includes("{bucket}"))]];
+  });
+  return [...routeNeeds, ...own].flatMap(([operation, need]) => {
     if (refused.has(operation)) return [];
     return names.some((name) => need({ ...asker, name, allows })) ? [operation] : [];
   });

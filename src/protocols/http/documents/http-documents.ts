@@ -4,8 +4,6 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
-import { bucketRequest } from "../../../engine/operations/bucket-requests.ts";
-import type { UsedBucket } from "../../../engine/operations/bucket-requests.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { Documents, Soon } from "../../../engine/documents/documents-api.ts";
@@ -79,16 +77,7 @@ export class CallersDocuments {
     this.cursors = cursors;
   }
 
-  /** Throws PERMISSION_DENIED unless the user may do it. */
-  require(use: Omit<UsedBucket, "namespace">): void {
-    this.requireIn({ ...use, namespace: this.caller.namespace });
-  }
-
-  /** The same in any namespace. */
-  requireIn(use: UsedBucket): void {
-    this.requireAll([bucketRequest(use)]);
-  }
-
+  /** Throws PERMISSION_DENIED unless the user may do all of it. */
   requireAll(requests: readonly AccessRequest[]): void {
     const { account } = this.caller;
     if (account === undefined || account.access.isUnrestricted) return;

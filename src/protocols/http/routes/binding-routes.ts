@@ -6,6 +6,7 @@ import { bindingRequests, bindingUser } from "../../../engine/operations/binding
 import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { BindingInfo } from "../../../engine/documents/bindings/document-bindings.ts";
 import type { BindingRequest } from "../../../engine/documents/bindings/document-bindings.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { asBody } from "../documents/document-schemas.ts";
 import { bindingsOf, documentsOf } from "../documents/http-documents.ts";
 import type { CallersDocuments } from "../documents/http-documents.ts";
@@ -66,12 +67,12 @@ const list = route({
   method: "GET",
   path: "/api/v1/bindings",
   name: "listBindings",
+  operation: documentOperations.list,
   tag,
   summary: "The bindings of the namespace's topics to buckets",
   responses: { 200: json("In the order of their names", object({ bindings: array(Binding) })) },
   async handle(_request, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "list", bucket: undefined, use: "read" });
     const bindings = await place.settled(bindingsOf(backend).list(place.session));
     return ok({ bindings: bindings.map(shown) });
   },
@@ -109,7 +110,7 @@ function requireOld(place: CallersDocuments, bindings: DocumentBindings, name: s
   const binding = bindings.list(place.session).find((each) => each.name === name);
   if (binding === undefined) return false;
   const { bucket, namespace = place.caller.namespace } = binding;
-  place.requireIn({ command: "update", bucket, use: "write", namespace });
+  place.requireAll(documentOperations.put.needs([], { namespace, bucket }));
   return true;
 }
 

@@ -6,6 +6,7 @@ import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
 import type { IndexInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import { asBody, bucketName, bucketParams, IndexState } from "../documents/document-schemas.ts";
 import { documentsOf } from "../documents/http-documents.ts";
@@ -59,12 +60,12 @@ const listBuckets = route({
   method: "GET",
   path: "/api/v1/buckets",
   name: "listBuckets",
+  operation: documentOperations.list,
   tag,
   summary: "The buckets of the namespace",
   responses: { 200: json("In the order of their names", object({ buckets: array(Bucket) })) },
   async handle(_request, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "list", bucket: undefined, use: "read" });
     const buckets = await place.settled(place.documents.listBuckets(place.session));
     return ok({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(shown) });
   },
@@ -74,6 +75,7 @@ const getBucket = route({
   method: "GET",
   path: bucketPath,
   name: "getBucket",
+  operation: documentOperations.describe,
   tag,
   summary: "One bucket with its size",
   params: bucketParams,
@@ -92,7 +94,6 @@ const getBucket = route({
   },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "locate", bucket, use: "read" });
     const { documents: service, session } = place;
     const found = service.findBucket(session, bucket);
     if (found === undefined) throw noBucket(bucket);
@@ -110,6 +111,7 @@ const configureBucket = route({
   method: "PUT",
   path: bucketPath,
   name: "configureBucket",
+  operation: documentOperations.create,
   tag,
   summary: "Create a bucket, or change how its documents are validated",
   params: bucketParams,
@@ -119,7 +121,6 @@ const configureBucket = route({
   responses: { 200: json("The bucket", Bucket) },
   async handle({ params: { bucket }, body }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "create", bucket, use: "write" });
     const options = optionsIn(RequestFields.ofBody(body, Object.keys(optionFields)));
     const { documents, session } = place;
     await place.written(() => {
@@ -165,13 +166,13 @@ const dropBucket = route({
   method: "DELETE",
   path: bucketPath,
   name: "dropBucket",
+  operation: documentOperations.drop,
   tag,
   summary: "Delete a bucket with its documents and indexes",
   params: bucketParams,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "purge", bucket, use: "write" });
     return ok({ deleted: await place.settled(place.documents.dropBucket(place.session, bucket)) });
   },
 });
@@ -180,13 +181,13 @@ const listIndexes = route({
   method: "GET",
   path: `${bucketPath}/indexes`,
   name: "listIndexes",
+  operation: documentOperations.listIndexes,
   tag,
   summary: "The indexes of a bucket, and how far they are built",
   params: bucketParams,
   responses: { 200: json("Without that of _id", object({ indexes: array(IndexState) })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "index|list", bucket, use: "read" });
     const indexes = await place.settled(place.documents.listIndexes(place.session, bucket));
     return ok({ indexes: indexes.map(shownIndex) });
   },
@@ -226,6 +227,7 @@ const createIndex = route({
   method: "POST",
   path: `${bucketPath}/indexes`,
   name: "createIndex",
+  operation: documentOperations.createIndex,
   tag,
   summary: "Create an index; the response comes when it is built",
   params: bucketParams,
@@ -237,7 +239,6 @@ const createIndex = route({
   responses: { 201: json("Its name", object({ name: string() })) },
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "index|create", bucket, use: "write" });
     const index = indexIn(RequestFields.ofBody(body, Object.keys(indexFields)));
     const { documents, session } = place;
     await place.written(async () => {
@@ -265,13 +266,13 @@ const dropIndex = route({
   method: "DELETE",
   path: `${bucketPath}/indexes/{name}`,
   name: "dropIndex",
+  operation: documentOperations.dropIndex,
   tag,
   summary: "Delete an index",
   params: object({ bucket: bucketName, name: string({ minLength: 1 }) }),
   responses: { 200: json("It existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket, name } }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "index|drop", bucket, use: "write" });
     // "*" would be all of them.
     if (name === "*") throw invalid("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.session, bucket, name));

@@ -4,11 +4,12 @@
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
-import { pipelineRequests } from "../../../engine/operations/bucket-requests.ts";
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import type { Arguments, Operation } from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -40,6 +41,8 @@ type Answering = (asked: Asked, place: CallersDocuments) => Promise<RouteAnswer>
 
 interface Question {
   readonly name: string;
+  readonly operation: Operation;
+  readonly argumentsOf?: (fields: RequestFields) => Arguments;
   readonly summary: string;
   readonly fields: Readonly<Record<string, Schema<unknown>>>;
   /** What is in the URL also with a body. */
@@ -50,16 +53,18 @@ interface Question {
 
 /** A route that takes its question from the URL. */
 function asked(path: string, question: Question): Route {
-  const { name, summary, fields, form, responses, answer } = question;
+  const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   return route({
     method: "GET",
     path,
     name,
+    operation,
     tag,
     summary,
     params: bucketParams,
     query: object({ ...fields, ...form }) as Schema<Asked["form"]>,
     responses,
+    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.ofQuery(query, objectNames)) ?? [],
     async handle({ params: { bucket }, query, accept }, backend) {
       const given = RequestFields.ofQuery(query, objectNames);
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
@@ -69,11 +74,12 @@ function asked(path: string, question: Question): Route {
 
 /** A route that takes it from the body. */
 function posted(path: string, question: Question): Route {
-  const { name, summary, fields, form, responses, answer } = question;
+  const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   return route({
     method: "POST",
     path,
     name,
+    operation,
     tag,
     summary,
     params: bucketParams,
@@ -82,6 +88,7 @@ function posted(path: string, question: Question): Route {
     isBodyOptional: Object.values(fields).every(({ isOptional }) => isOptional === true),
     bodyForm: "text",
     responses,
+    argumentsOf: ({ body }) => argumentsOf?.(RequestFields.ofBody(body, Object.keys(fields))) ?? [],
     async handle({ params: { bucket }, query, body, accept }, backend) {
       const given = RequestFields.ofBody(body, Object.keys(fields));
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
@@ -134,7 +141,6 @@ const documentsAnswer = {
 };
 
 const find: Answering = async ({ bucket, fields, form, accept }, place) => {
-  place.require({ command: "query", bucket, use: "read" });
   const after = fields.text("after");
   const pageSize = fields.count("pageSize", 1);
   if ((pageSize ?? after) !== undefined && form.format === "ndjson") {
@@ -176,13 +182,11 @@ async function answerPage(
 }
 
 const countAll: Answering = async ({ bucket, fields }, place) => {
-  place.require({ command: "count", bucket, use: "read" });
   const request = findRequest(bucket, fields);
   return ok({ count: await place.settled(place.documents.count(place.session, request)) });
 };
 
 const distinctValues: Answering = async ({ bucket, fields, form }, place) => {
-  place.require({ command: "distinct", bucket, use: "read" });
   const path = fields.needed("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
   const values = await place.settled(place.documents.distinct(place.session, request));
@@ -191,9 +195,7 @@ const distinctValues: Answering = async ({ bucket, fields, form }, place) => {
 
 const aggregate: Answering = async ({ bucket, fields, form, accept }, place) => {
   const pipeline = fields.needed("pipeline", fields.array("pipeline"));
-  const requests = pipelineRequests(pipeline, { bucket, namespace: place.caller.namespace });
-  place.requireAll(requests);
-  if (requests.some(({ writes }) => writes)) await place.session.room();
+  if (documentOperations.aggregate.writes([pipeline])) await place.session.room();
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
   const cursor = await place.documents.aggregate(place.session, request);
   return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
@@ -204,6 +206,7 @@ const queries: readonly Route[] = [
     { get: "documents", post: "find", postedName: "postFind" },
     {
       name: "findDocuments",
+      operation: documentOperations.find,
       summary: "Documents that match a filter, as a stream of any length or in pages",
       fields: findFields,
       form: formFields,
@@ -215,6 +218,7 @@ const queries: readonly Route[] = [
     { get: "count", post: "count", postedName: "postCount" },
     {
       name: "countDocuments",
+      operation: documentOperations.count,
       summary: "How many documents match a filter",
       fields: filterFields,
       form: {},
@@ -226,6 +230,7 @@ const queries: readonly Route[] = [
     { get: "distinct", post: "distinct", postedName: "postDistinct" },
     {
       name: "distinctValues",
+      operation: documentOperations.distinct,
       summary: "The different values of a field",
       fields: { field: string({ description: "Its path, such as address.city" }), ...filterFields },
       form: jsonStyle,
@@ -237,6 +242,8 @@ const queries: readonly Route[] = [
     { get: "aggregate", post: "aggregate", postedName: "postAggregate" },
     {
       name: "aggregateDocuments",
+      operation: documentOperations.aggregate,
+      argumentsOf: (fields) => [fields.array("pipeline")],
       summary: "Run an aggregation pipeline",
       fields: {
         pipeline: string({ description: 'Its stages, such as [{"$match": {"age": 5}}]' }),
@@ -261,12 +268,12 @@ const updateFields = {
 
 const updateMany = posted(`${bucketPath}/update`, {
   name: "updateDocuments",
+  operation: documentOperations.updateMany,
   summary: "Change the documents that match a filter",
   fields: updateFields,
   form: jsonStyle,
   responses: { 200: json("What was done", Matched) },
   async answer({ bucket, fields, form }, place) {
-    place.require({ command: "update", bucket, use: "read and write" });
     const update = fields.needed("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
     if (isMulti && isReplacement(update)) throw replacesMany();
@@ -303,6 +310,7 @@ function updateIn(fields: RequestFields): BsonDocument | BsonArray | undefined {
 
 const deleteMany = posted(`${bucketPath}/delete`, {
   name: "deleteDocuments",
+  operation: documentOperations.deleteMany,
   summary: "Delete the documents that match a filter",
   fields: {
     filter: string({ description: "Which documents; {} for all" }),
@@ -312,7 +320,6 @@ const deleteMany = posted(`${bucketPath}/delete`, {
   form: {},
   responses: { 200: json("How many there were", object({ deleted: integer() })) },
   async answer({ bucket, fields }, place) {
-    place.require({ command: "delete", bucket, use: "read and write" });
     const request = {
       bucket,
       ...optionsIn(fields),

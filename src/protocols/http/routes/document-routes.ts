@@ -8,6 +8,7 @@ import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FindAndModifyRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
 import { idsInPath } from "../documents/document-id.ts";
@@ -31,6 +32,7 @@ const insert = route({
   method: "POST",
   path: "/api/v1/buckets/{bucket}/documents",
   name: "insertDocuments",
+  operation: documentOperations.insertMany,
   tag,
   summary: "Insert a document or an array of them, or one per line (NDJSON) of any number",
   params: bucketParams,
@@ -56,7 +58,6 @@ const insert = route({
   },
   async handle({ params: { bucket }, query, body }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "insert", bucket, use: "write" });
     const style = { ...styleOf(query), status: 201 };
     if (body instanceof Readable) {
       const lines = { body, count: (bytes: number) => chargeBytes(backend, bytes) };
@@ -107,6 +108,7 @@ const read = route({
   method: "GET",
   path: documentPath,
   name: "getDocument",
+  operation: documentOperations.find,
   tag,
   summary: "The document with this _id",
   params: documentParams,
@@ -115,7 +117,6 @@ const read = route({
   async handle({ params, query }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    place.require({ command: "query", bucket, use: "read" });
     const found = await firstOf(place, bucket, await withId(place, params));
     if (found === undefined) throw notFound(params);
     return answerDocument(found, query);
@@ -145,6 +146,7 @@ const replace = route({
   method: "PUT",
   path: documentPath,
   name: "replaceDocument",
+  operation: documentOperations.put,
   tag,
   summary: "Replace the document with this _id, or insert it",
   params: documentParams,
@@ -158,7 +160,6 @@ const replace = route({
   async handle({ params, body }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    place.require({ command: "update", bucket, use: "write" });
     const update = bodyOf(body);
     if (isOperators(update)) {
       throw invalid("body", undefined, "a whole document; PATCH takes update operators");
@@ -184,6 +185,7 @@ const patch = route({
   method: "PATCH",
   path: documentPath,
   name: "patchDocument",
+  operation: documentOperations.updateMany,
   tag,
   summary: "Change the document with this _id, by update operators or a merge patch",
   params: documentParams,
@@ -201,7 +203,6 @@ const patch = route({
   async handle({ params, query, body }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    place.require({ command: "update", bucket, use: "read and write" });
     const update = bodyOf(body);
     const change = { bucket, filter: await withId(place, params), returnsNew: true };
     const { document: changed } = await place.written(() => {
@@ -240,6 +241,7 @@ const remove = route({
   method: "DELETE",
   path: documentPath,
   name: "deleteDocument",
+  operation: documentOperations.deleteMany,
   tag,
   summary: "Delete the document with this _id",
   params: documentParams,
@@ -247,7 +249,6 @@ const remove = route({
   async handle({ params }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    place.require({ command: "delete", bucket, use: "read and write" });
     const request = { bucket, filter: await withId(place, params), isMulti: false };
     const { deletedIds } = await place.settled(place.documents.delete(place.session, request));
     return ok({ deleted: deletedIds.length > 0 });

@@ -1,5 +1,6 @@
 /** Changes of documents as they happen. */
 import { invalid } from "../../../base/invalid-argument.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
 import { bucketParams, formFields, styleOf } from "../documents/document-schemas.ts";
 import { ndjson } from "../documents/document-stream.ts";
@@ -28,6 +29,7 @@ const watch = route({
   method: "GET",
   path: "/api/v1/buckets/{bucket}/watch",
   name: "watchDocuments",
+  operation: documentOperations.watch,
   tag: "Documents",
   summary: "Changes of a bucket, until the client disconnects",
   params: bucketParams,
@@ -44,7 +46,6 @@ const watch = route({
   },
   async handle({ params: { bucket }, query, accept, lastEventId }, backend) {
     const place = documentsOf(backend);
-    place.require({ command: "watch", bucket, use: "read" });
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson = format === undefined ? accept.includes(ndjson) : format === "ndjson";
     if (format === "json") throw invalid("query.format", format, "ndjson, or none for SSE");

@@ -2,9 +2,10 @@
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { pipelineRights } from "../pipeline-rights.ts";
+import { placeOf } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments } from "../cursors/batch-source.ts";
@@ -78,7 +79,10 @@ export const aggregateCommands: readonly MongoCommand[] = [
   {
     name: "aggregate",
     takes: aggregateArguments,
-    rights: pipelineRights,
+    operations: (call) => {
+      const args = [call.args.value("pipeline")];
+      return [{ ...placeOf(call), operation: documentOperations.aggregate, args }];
+    },
     inTransaction: true,
     readsSnapshots: true,
     run: aggregate,

@@ -2,11 +2,11 @@
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { Documents, Once, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { bucketRights } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, MongoCommand, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
@@ -60,6 +60,21 @@ function statementOf(bytes: Buffer, targets: readonly Target[]): Statement {
     throw mqlError("BadValue", "BulkWrite ops entry has an invalid nsInfo index.");
   }
   return { ...target, kind, fields };
+}
+
+const { insertMany, updateMany, deleteMany } = documentOperations;
+const operationOf = { insert: insertMany, update: updateMany, delete: deleteMany };
+
+/** One for each kind of statement and collection. */
+function operationsIn(call: Call): readonly OperationCall[] {
+  const targets = targetsOf(call);
+  const found = new Map<string, OperationCall>();
+  for (const bytes of call.args.documents("ops")) {
+    const { kind, database: namespace, collection: bucket } = statementOf(bytes, targets);
+    const operation = operationOf[kind];
+    found.set(`${kind} ${namespace}.${bucket}`, { namespace, bucket, operation });
+  }
+  return [...found.values()];
 }
 
 /** What a statement did, as the answer has it, and as it is counted. */
@@ -210,15 +225,7 @@ export const bulkWriteCommands: readonly MongoCommand[] = [
       "stmtId",
       "stmtIds",
     ],
-    rights: (call) => targetsOf(call).map(({ database, collection }) => {
-      return bucketRights(call, {
-        rule: "bucket.update",
-        use: "read and write",
-        database,
-        collection,
-      });
-    }),
-    writes: true,
+    operations: operationsIn,
     inTransaction: true,
     isRetryable: true,
     run: bulkWrite,

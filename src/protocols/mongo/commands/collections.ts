@@ -5,15 +5,15 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
 import type { Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { bucketRights, ofBucket, ofDatabase } from "../access.ts";
-import type { CommandRights } from "../access.ts";
+import { onCollection, onDatabase } from "../access.ts";
 import { cappedOptions } from "../capped.ts";
 import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
 import { expiringOptions, isTimeseries } from "../expiring.ts";
-import { createRights, isViewInfo, viewOptions } from "../view-options.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
+import type { Call, MongoCommand, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
@@ -126,13 +126,10 @@ function renamingOf({ args }: Call): Renaming {
   return { from: splitNamespace(from), to: splitNamespace(to) };
 }
 
-function renameRights(call: Call): readonly CommandRights[] {
-  const { from, to } = renamingOf(call);
-  const use = "read and write";
-  return ([["bucket.remove", from], ["bucket.create", to]] as const).map(([rule, place]) => {
-    const [database, collection] = place;
-    return bucketRights(call, { rule, use, database, collection });
-  });
+function renameOperations(call: Call): readonly OperationCall[] {
+  const { from: [namespace, bucket], to } = renamingOf(call);
+  const args = [{ namespace: to[0], bucket: to[1] }];
+  return [{ namespace, bucket, operation: documentOperations.rename, args }];
 }
 
 function rename(call: Call): BsonDocument {
@@ -236,36 +233,32 @@ export const collectionCommands: readonly MongoCommand[] = [
       ...missingKinds,
       clusteredIndex,
     ],
-    rights: createRights,
-    writes: true,
+    operations: createOperations,
     inTransaction: true,
     run: create,
   },
   {
     name: "drop",
     takes: [],
-    rights: ofBucket("bucket.remove", "write"),
-    writes: true,
+    operations: onCollection(documentOperations.drop),
     run: drop,
   },
   {
     name: "renameCollection",
     takes: ["to", "dropTarget"],
-    rights: renameRights,
-    writes: true,
+    operations: renameOperations,
     run: rename,
   },
   {
     name: "collMod",
     takes: ["index", "dryRun", images, ...validation],
-    rights: ofBucket("bucket.create", "write"),
-    writes: true,
+    operations: onCollection(documentOperations.create),
     run: collMod,
   },
   {
     name: "listCollections",
     takes: ["filter", "nameOnly", "authorizedCollections", "cursor"],
-    rights: ofDatabase("bucket.list", "read"),
+    operations: onDatabase(documentOperations.list),
     run: listCollections,
   },
 ];

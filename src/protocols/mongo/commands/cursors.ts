@@ -98,14 +98,14 @@ export const cursorCommands: readonly MongoCommand[] = [
     name: "getMore",
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
     // A cursor is of the user who has opened it.
-    rights: "user",
+    operations: "user",
     inTransaction: true,
     run: getMore,
   },
   {
     name: "killCursors",
     takes: ["cursors"],
-    rights: "user",
+    operations: "user",
     inTransaction: true,
     run: killCursors,
   },

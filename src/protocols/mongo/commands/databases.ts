@@ -2,9 +2,10 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { usableNames } from "../../../engine/auth/namespace-access.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { ofDatabase } from "../access.ts";
+import { onDatabase } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import { checkDatabaseName } from "../request/names.ts";
@@ -67,14 +68,13 @@ export const databaseCommands: readonly MongoCommand[] = [
     name: "listDatabases",
     takes: ["filter", "nameOnly", "authorizedDatabases"],
     // Only those are listed that the user may use.
-    rights: "user",
+    operations: "user",
     run: listDatabases,
   },
   {
     name: "dropDatabase",
     takes: [],
-    rights: ofDatabase("bucket.purge", "write"),
-    writes: true,
+    operations: onDatabase(documentOperations.dropAll),
     run({ client, session }) {
       client.server.documents.dropAll(session);
       return new Map();

@@ -3,9 +3,9 @@ import { BsonDate, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
 import type { Explanation, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { bucketRights } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
@@ -122,11 +122,12 @@ export const explainCommands: readonly MongoCommand[] = [
   {
     name: "explain",
     takes: ["verbosity"],
-    rights: (call) => {
+    operations: (call) => {
       const { args } = call;
       const command = args.document(args.name) ?? args.missing(args.name);
       const { bucket } = queryOf(CommandArguments.within(command, args.database));
-      return [bucketRights(call, { rule: "bucket.explain", use: "read", collection: bucket })];
+      const operation = documentOperations.explain;
+      return [{ namespace: args.database, bucket, operation, args: [command.get("pipeline")] }];
     },
     run: explain,
   },

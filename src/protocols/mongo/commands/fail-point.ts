@@ -1,6 +1,6 @@
 /** configureFailPoint, if the server allows it: see fail-points.ts. */
 import { mqlError } from "../../../mql/mql-error.ts";
-import { ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
 import type { MongoCommand } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 
@@ -8,7 +8,7 @@ export const failPointCommands: readonly MongoCommand[] = [
   {
     name: "configureFailPoint",
     takes: ["mode", "data"],
-    rights: ofServer("debug"),
+    operations: onServer("debug"),
     run({ args, client }) {
       const { failPoints } = client.server;
       if (failPoints === undefined) {

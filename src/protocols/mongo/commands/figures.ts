@@ -3,10 +3,11 @@ import { Binary, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { BucketStats, Soon } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { bucketRights, ofBucket, ofDatabase } from "../access.ts";
+import { onCollection, onDatabase } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
@@ -169,7 +170,7 @@ export const figureCommands: readonly MongoCommand[] = [
     name: "collStats",
     aliases: ["collstats"],
     takes: ["scale"],
-    rights: ofBucket("bucket.locate", "read"),
+    operations: onCollection(documentOperations.describe),
     run(call) {
       const bucket = collectionIn(call.args);
       const ns = `${call.args.database}.${bucket}`;
@@ -180,23 +181,23 @@ export const figureCommands: readonly MongoCommand[] = [
     name: "dbStats",
     aliases: ["dbstats"],
     takes: ["scale", "freeStorage"],
-    rights: ofDatabase("bucket.locate", "read"),
+    operations: onDatabase(documentOperations.describe),
     run: dbStats,
   },
   {
     name: "dataSize",
     aliases: ["datasize"],
     takes: ["keyPattern", "min", "max", "estimate"],
-    rights: (call) => {
-      const [database, collection] = splitNamespace(call.args.text(call.args.name) ?? "");
-      return [bucketRights(call, { rule: "bucket.locate", use: "read", database, collection })];
+    operations: (call) => {
+      const [namespace, bucket] = splitNamespace(call.args.text(call.args.name) ?? "");
+      return [{ namespace, bucket, operation: documentOperations.describe }];
     },
     run: dataSize,
   },
   {
     name: "validate",
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
-    rights: ofBucket("bucket.locate", "read"),
+    operations: onCollection(documentOperations.describe),
     run: validate,
   },
 ];

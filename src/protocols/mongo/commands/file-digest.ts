@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { readField } from "../../../bson/read.ts";
 import { Binary } from "../../../bson/types.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { bucketRights } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
@@ -51,9 +51,9 @@ export const fileCommands: readonly MongoCommand[] = [
   {
     name: "filemd5",
     takes: ["root"],
-    rights: (call) => {
-      const collection = chunksOf(call);
-      return [bucketRights(call, { rule: "bucket.query", use: "read", collection })];
+    operations: (call) => {
+      const operation = documentOperations.find;
+      return [{ namespace: call.args.database, bucket: chunksOf(call), operation }];
     },
     run: fileDigest,
   },

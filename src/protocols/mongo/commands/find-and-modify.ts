@@ -5,9 +5,10 @@ import type {
   FindAndModifyRequest,
   FindAndModifyResult,
 } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { ofBucket } from "../access.ts";
+import { onCollection } from "../access.ts";
 import type { MongoCommand } from "../command.ts";
 import { documentOf, writeDocument } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
@@ -96,8 +97,7 @@ export const findAndModifyCommands: readonly MongoCommand[] = [
       "let",
       "stmtId",
     ],
-    rights: ofBucket("bucket.findandmodify", "read and write"),
-    writes: true,
+    operations: onCollection(documentOperations.findOneAndUpdate),
     inTransaction: true,
     isRetryable: true,
     run(call) {

@@ -146,13 +146,13 @@ function noteClient(client: MongoClient, facts: BsonDocument | undefined): void 
 export const helloCommands: readonly MongoCommand[] = [
   {
     name: "hello",
-    rights: "login",
+    operations: "login",
     run: ({ client, args }) => hello(client, args, false),
   },
   {
     name: "isMaster",
     aliases: ["ismaster"],
-    rights: "login",
+    operations: "login",
     run: ({ client, args }) => hello(client, args, true),
   },
 ];

@@ -4,11 +4,12 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { ofBucket } from "../access.ts";
+import { onCollection } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
@@ -148,28 +149,27 @@ function refuseSearchIndex(): never {
 
 export const indexCommands: readonly MongoCommand[] = [
   ...searchIndexCommands.map((name): MongoCommand => {
-    return { name, rights: ofBucket("bucket.index|create", "write"), run: refuseSearchIndex };
+    const operations = onCollection(documentOperations.createIndex);
+    return { name, operations, run: refuseSearchIndex };
   }),
   {
     name: "createIndexes",
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
-    rights: ofBucket("bucket.index|create", "write"),
-    writes: true,
+    operations: onCollection(documentOperations.createIndex),
     inTransaction: true,
     run: createIndexes,
   },
   {
     name: "listIndexes",
     takes: ["cursor"],
-    rights: ofBucket("bucket.index|list", "read"),
+    operations: onCollection(documentOperations.listIndexes),
     run: listIndexes,
   },
   {
     name: "dropIndexes",
     aliases: ["deleteIndexes"],
     takes: ["index"],
-    rights: ofBucket("bucket.index|drop", "write"),
-    writes: true,
+    operations: onCollection(documentOperations.dropIndex),
     run: dropIndexes,
   },
 ];

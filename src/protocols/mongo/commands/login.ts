@@ -70,19 +70,19 @@ export const loginCommands: readonly MongoCommand[] = [
   {
     name: "saslStart",
     takes: ["mechanism", "payload", "options", "autoAuthorize"],
-    rights: "login",
+    operations: "login",
     run: ({ client, args }) => startLogin(client, args),
   },
   {
     name: "saslContinue",
     takes: ["conversationId", "payload"],
-    rights: "login",
+    operations: "login",
     run: ({ client, args }) => continueLogin(client, args),
   },
   {
     name: "logout",
     takes: [],
-    rights: "login",
+    operations: "login",
     run({ client }) {
       client.logout();
       return new Map();

@@ -1,7 +1,7 @@
 /** currentOp and killOp: connections, each with the command that it runs or has run. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { Client } from "../../clients.ts";
-import { ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 
@@ -39,13 +39,13 @@ function describe(client: Client, isActive: boolean): BsonDocument {
 export const operationCommands: readonly MongoCommand[] = [
   {
     name: "currentOp",
-    rights: ofServer("client|list"),
+    operations: onServer("client|list"),
     run: (call) => documentOf({ inprog: operationsInProgress(call) }),
   },
   {
     name: "killOp",
     takes: ["op"],
-    rights: ofServer("client|kill"),
+    operations: onServer("client|kill"),
     run({ args, client }) {
       client.server.clients.get(args.number("op") ?? args.missing("op"))?.end();
       return documentOf({ info: "attempting to kill op" });

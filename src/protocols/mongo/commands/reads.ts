@@ -5,6 +5,7 @@ import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { inSlices } from "../../../engine/common/in-slices.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
@@ -12,7 +13,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { ofBucket } from "../access.ts";
+import { onCollection } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
@@ -58,7 +59,7 @@ function tail({ client, session }: Call, request: FindRequest): Soon<BatchSource
 const find: MongoCommand = {
   name: "find",
   takes: findArguments,
-  rights: ofBucket("bucket.query", "read"),
+  operations: onCollection(documentOperations.find),
   inTransaction: true,
   readsSnapshots: true,
   run(call) {
@@ -84,7 +85,7 @@ const find: MongoCommand = {
 const count: MongoCommand = {
   name: "count",
   takes: ["query", "limit", "skip", "fields", ...queryArguments],
-  rights: ofBucket("bucket.count", "read"),
+  operations: onCollection(documentOperations.count),
   run({ args, session, client }) {
     const { documents } = client.server;
     const request = { ...countRequest(args), ...countedPart(args) };
@@ -95,7 +96,7 @@ const count: MongoCommand = {
 const distinct: MongoCommand = {
   name: "distinct",
   takes: ["key", "query", ...queryArguments],
-  rights: ofBucket("bucket.distinct", "read"),
+  operations: onCollection(documentOperations.distinct),
   inTransaction: true,
   readsSnapshots: true,
   run({ args, session, client, snapshotTime }) {

@@ -1,7 +1,7 @@
 /** replSetGetStatus and replSetGetConfig: the replica set that hello tells of, at more length. */
 import { BsonDate } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import { requireAdmin } from "./databases.ts";
@@ -40,6 +40,6 @@ function config(call: Call): BsonDocument {
 }
 
 export const replicaSetCommands: readonly MongoCommand[] = [
-  { name: "replSetGetStatus", takes: [], rights: ofServer("info"), run: status },
-  { name: "replSetGetConfig", takes: [], rights: ofServer("info"), run: config },
+  { name: "replSetGetStatus", takes: [], operations: onServer("info"), run: status },
+  { name: "replSetGetConfig", takes: [], operations: onServer("info"), run: config },
 ];

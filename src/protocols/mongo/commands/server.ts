@@ -3,7 +3,7 @@ import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
 import { BsonDate, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { rolesOf } from "../login/roles.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
@@ -114,43 +114,49 @@ function connectionStatus({ args, client }: Call): BsonDocument {
 }
 
 function listCommands({ commands: { all } }: Call): BsonDocument {
-  const commands = all.map(({ name, rights }) => {
-    const help = documentOf({ help: "", requiresAuth: rights !== "login" });
+  const commands = all.map(({ name, operations }) => {
+    const help = documentOf({ help: "", requiresAuth: operations !== "login" });
     return [name, help] as const;
   });
   return documentOf({ commands: new Map<string, BsonValue>(commands) });
 }
 
 export const serverCommands: readonly MongoCommand[] = [
-  { name: "ping", takes: [], rights: "login", run: () => new Map() },
-  { name: "buildInfo", aliases: ["buildinfo"], takes: [], rights: "login", run: buildInfo },
-  { name: "serverStatus", rights: ofServer("info"), run: serverStatus },
-  { name: "hostInfo", aliases: ["hostinfo"], takes: [], rights: ofServer("info"), run: hostInfo },
-  { name: "getParameter", rights: "user", run: getParameter },
-  { name: "getLog", takes: [], rights: ofServer("info"), run: getLog },
+  { name: "ping", takes: [], operations: "login", run: () => new Map() },
+  { name: "buildInfo", aliases: ["buildinfo"], takes: [], operations: "login", run: buildInfo },
+  { name: "serverStatus", operations: onServer("info"), run: serverStatus },
+  {
+    name: "hostInfo",
+    aliases: ["hostinfo"],
+    takes: [],
+    operations: onServer("info"),
+    run: hostInfo,
+  },
+  { name: "getParameter", operations: "user", run: getParameter },
+  { name: "getLog", takes: [], operations: onServer("info"), run: getLog },
   {
     name: "connectionStatus",
     takes: ["showPrivileges"],
-    rights: "login",
+    operations: "login",
     run: connectionStatus,
   },
   {
     name: "getCmdLineOpts",
     takes: [],
-    rights: ofServer("info"),
+    operations: onServer("info"),
     run: () => documentOf({ argv: ["cronosdb", "serve"], parsed: new Map() }),
   },
   {
     name: "whatsmyuri",
     takes: [],
-    rights: "login",
+    operations: "login",
     run: ({ client }) => documentOf({ you: client.remoteAddress }),
   },
   {
     name: "features",
     takes: [],
-    rights: "user",
+    operations: "user",
     run: () => documentOf({ js: documentOf({ utf8: true }) }),
   },
-  { name: "listCommands", takes: [], rights: "user", run: listCommands },
+  { name: "listCommands", takes: [], operations: "user", run: listCommands },
 ];

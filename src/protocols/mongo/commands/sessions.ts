@@ -3,7 +3,7 @@ import { Binary } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import { sessionIdIn, sessionsOf, transactionNumber } from "../sessions/session-id.ts";
@@ -44,14 +44,14 @@ function transactionOf({ args, transaction }: Call): readonly [ClientSession, bi
 }
 
 export const sessionCommands: readonly MongoCommand[] = [
-  { name: "startSession", takes: [], rights: "user", run: startSession },
+  { name: "startSession", takes: [], operations: "user", run: startSession },
   // A session is known by its id alone: there is nothing to refresh.
-  { name: "refreshSessions", takes: [], rights: "user", run: () => done },
-  { name: "endSessions", takes: [], rights: "user", run: endSessions },
+  { name: "refreshSessions", takes: [], operations: "user", run: () => done },
+  { name: "endSessions", takes: [], operations: "user", run: endSessions },
   {
     name: "killSessions",
     takes: [],
-    rights: "user",
+    operations: "user",
     run(call) {
       const { args, client } = call;
       if (args.array(args.name)?.length !== 0) return endSessions(call);
@@ -62,7 +62,7 @@ export const sessionCommands: readonly MongoCommand[] = [
   {
     name: "killAllSessions",
     takes: [],
-    rights: ofServer("client|kill"),
+    operations: onServer("client|kill"),
     run({ client }) {
       client.server.sessions.endAll("");
       return done;
@@ -71,7 +71,7 @@ export const sessionCommands: readonly MongoCommand[] = [
   {
     name: "commitTransaction",
     takes: ["recoveryToken"],
-    rights: "user",
+    operations: "user",
     endsTransaction: true,
     async run(call) {
       const [session, number] = transactionOf(call);
@@ -82,7 +82,7 @@ export const sessionCommands: readonly MongoCommand[] = [
   {
     name: "abortTransaction",
     takes: ["recoveryToken"],
-    rights: "user",
+    operations: "user",
     endsTransaction: true,
     run(call) {
       const [session, number] = transactionOf(call);

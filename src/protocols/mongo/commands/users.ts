@@ -10,7 +10,8 @@ import { named } from "../../../engine/auth/rules.ts";
 import type { NamedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { binary, ofServer } from "../access.ts";
+import { onServer } from "../access.ts";
+import { binary } from "../../../engine/auth/binary.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { rightsOf, rolesOf } from "../login/roles.ts";
 import { documentOf } from "../request/answer.ts";
@@ -127,26 +128,26 @@ export const userCommands: readonly MongoCommand[] = [
   {
     name: "createUser",
     takes: userArguments,
-    rights: ofServer("acl|setuser"),
+    operations: onServer("acl|setuser"),
     run: createUser,
   },
   {
     name: "updateUser",
     takes: userArguments,
-    rights: ofServer("acl|setuser"),
+    operations: onServer("acl|setuser"),
     run: updateUser,
   },
-  { name: "dropUser", takes: [], rights: ofServer("acl|deluser"), run: dropUser },
+  { name: "dropUser", takes: [], operations: onServer("acl|deluser"), run: dropUser },
   {
     name: "dropAllUsersFromDatabase",
     takes: [],
-    rights: ofServer("acl|deluser"),
+    operations: onServer("acl|deluser"),
     run: dropAllUsersFromDatabase,
   },
   {
     name: "usersInfo",
     takes: ["showCredentials", "showCustomData", "showPrivileges", "filter"],
-    rights: ofServer("acl|list"),
+    operations: onServer("acl|list"),
     run({ args, client }) {
       const names = namesIn(args.value(args.name))?.map(binary);
       const { users } = client.server.engine;

@@ -3,9 +3,10 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { DeleteRequest, InsertResult } from "../../../engine/documents/documents-api.ts";
 import type { UpdateRequest } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { ofBucket } from "../access.ts";
+import { onCollection } from "../access.ts";
 import type { Call, MongoCommand } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
@@ -23,8 +24,7 @@ const timestamps = "bypassEmptyTsReplacement";
 const insert: MongoCommand = {
   name: "insert",
   takes: ["documents", timestamps, ...writeArguments],
-  rights: ofBucket("bucket.insert", "write"),
-  writes: true,
+  operations: onCollection(documentOperations.insertMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
@@ -115,8 +115,7 @@ export function withConstants(
 const update: MongoCommand = {
   name: "update",
   takes: ["updates", "let", timestamps, ...writeArguments],
-  rights: ofBucket("bucket.update", "read and write"),
-  writes: true,
+  operations: onCollection(documentOperations.updateMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
@@ -173,8 +172,7 @@ function deleteRequest(args: Call["args"], bytes: Buffer): Omit<DeleteRequest, "
 const remove: MongoCommand = {
   name: "delete",
   takes: ["deletes", "let", ...writeArguments],
-  rights: ofBucket("bucket.delete", "read and write"),
-  writes: true,
+  operations: onCollection(documentOperations.deleteMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {

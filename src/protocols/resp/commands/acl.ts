@@ -74,8 +74,8 @@ const subcommands: readonly SubcommandSpec[] = [
     summary: "Deletes users and ends their connections",
     handler: async ({ server: { engine: { users } }, account }, args, reply) => {
       const count = await users.delete(args.map(keyFromBytes));
-      const deed = { operation: "deleted the user", detail: args.join(" ") };
-      if (count > 0) await users.changes.note(account, deed);
+      const entry = { operation: "deleted the user", detail: args.join(" ") };
+      if (count > 0) await users.changes.note(account, entry);
       reply.integer(count);
     },
   },

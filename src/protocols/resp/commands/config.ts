@@ -227,9 +227,9 @@ function set(
   const restore = applySettings(server, changes);
   if (password === undefined) return reply.ok();
   const { users } = server.engine;
-  const deed = { operation: "changed the password", detail: users.default.name };
+  const entry = { operation: "changed the password", detail: users.default.name };
   return users.setDefaultPassword(password).then(
-    () => users.changes.note(client.account, deed).then(() => reply.ok()),
+    () => users.changes.note(client.account, entry).then(() => reply.ok()),
     (error: unknown) => {
       restore();
       const isInvalid = isCronosError(error) && error.code === "INVALID_ARGUMENT";

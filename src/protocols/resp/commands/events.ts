@@ -14,7 +14,7 @@
  * session's namespace.
  */
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
-import { eventsDeed } from "../../../engine/operations/noted-events.ts";
+import { eventsEntry } from "../../../engine/operations/noted-events.ts";
 import type { ChangeOfEvents } from "../../../engine/operations/noted-events.ts";
 import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
 import type { PublishReceipt } from "../../../engine/events/events-api.ts";
@@ -155,8 +155,8 @@ function change(
   const [{ engine }, { id, name: namespace }] = [server, session.namespace];
   const { selector, at } = wanted;
   const note = (count: number): void => {
-    const deed = eventsDeed({ ...wanted, count }, account);
-    if (deed !== false) void engine.users.changes.note(account, { ...deed, namespace });
+    const entry = eventsEntry({ ...wanted, count }, account);
+    if (entry !== false) void engine.users.changes.note(account, { ...entry, namespace });
   };
   const away = awayEvents(client, selector.topic);
   if (away !== undefined) {

@@ -1,8 +1,9 @@
 /** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { bucketsInPipeline } from "../../../engine/operations/pipeline-buckets.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { checkNeeds } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, isWord } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -19,7 +20,7 @@ import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { answerFirst } from "./queries.ts";
-import { checkPipeline, writeAdmission } from "./pipeline-access.ts";
+import { writeAdmission } from "./pipeline-access.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
@@ -75,9 +76,10 @@ export function aggregate(
   if (!isArray(pipeline)) throw new ReplyError("ERR Pipeline must be an array of stages");
   const { collation, hint } = options;
   const request = { bucket: bucket.name, pipeline, collation, hint };
-  const named = bucketsInPipeline(pipeline);
-  checkPipeline(client, named);
-  const admission = named.some(({ isWritten }) => isWritten) ? writeAdmission(client) : undefined;
+  const { needs, writes } = documentOperations.aggregate;
+  const place = { namespace: client.session.namespaceName, bucket: bucket.name };
+  checkNeeds(client, needs([pipeline], place));
+  const admission = writes([pipeline]) ? writeAdmission(client) : undefined;
   const run = (): Soon<void> => afterwards(
     inBucket(bucket.name, () => bucket.documents.aggregate(client.session, request)),
     (found) => {

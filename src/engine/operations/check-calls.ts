@@ -9,10 +9,10 @@
  *
  * A function that returns a promise rejects it; the others throw.
  */
-import { assert } from "../../../base/assert.ts";
-import type { CronosError } from "../../../base/errors.ts";
-import { refusalOf } from "../../common/shape.ts";
-import type { Shape } from "../../common/shape.ts";
+import { assert } from "../../base/assert.ts";
+import type { CronosError } from "../../base/errors.ts";
+import { refusalOf } from "../common/shape.ts";
+import type { Shape } from "../common/shape.ts";
 
 /** The arguments of one function, in their order. */
 export interface Row {
@@ -46,7 +46,7 @@ export function takesMany(row: Row, name: string, rest: Shape): Row {
 }
 
 /** A function whose answer is no promise. */
-export function atOnce(row: Row): Row {
+export function atOnce<Kind extends Row>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 

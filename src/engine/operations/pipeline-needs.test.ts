@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson } from "../../../test/support/documents-fixture.ts";
-import { bucketsInPipeline } from "./pipeline-buckets.ts";
+import { bucketsInPipeline } from "./pipeline-needs.ts";
 
 test("bucketsInPipeline() finds what stages read and write, however deep they are", () => {
   const pipeline = [

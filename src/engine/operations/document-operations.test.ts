@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { pipelineRequests } from "./bucket-requests.ts";
+import { documentOperations } from "./document-operations.ts";
 
-test("pipelineRequests() names all buckets that a pipeline reads and writes", () => {
+test("aggregate needs all buckets that a pipeline reads and writes", () => {
   const pipeline = [
     { $lookup: { from: "a", as: "x", pipeline: [{ $unionWith: { coll: "b", pipeline: [] } }] } },
     { $facet: { one: [{ $graphLookup: { from: "c" } }], two: [{ $unionWith: "d" }] } },
     { $merge: { into: { db: "other", coll: "e" } } },
     { $out: { db: "other", coll: "f" } },
   ].map(documentOf);
-  const requests = pipelineRequests(pipeline, { namespace: "n", bucket: "own" });
+  const place = { namespace: "n", bucket: "own" };
+  const requests = documentOperations.aggregate.needs([pipeline], place);
   const shown = requests.map(({ namespaces, keys, reads, writes }) => {
     return `${namespaces[0]}.${keys[0]} ${reads ? "r" : ""}${writes ? "w" : ""}`;
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { atOnce, checkedBy, gives, takes, takesMany } from "./check-calls.ts";
-import { number, text } from "../../common/shape.ts";
+import { number, text } from "../common/shape.ts";
 
 interface Inner {
   double(value: number): Promise<number>;

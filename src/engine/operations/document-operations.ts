@@ -1,0 +1,273 @@
+/**
+ * The operations on documents. Permission rules treat a bucket as a key. Values in documents are
+ * checked when they are encoded, not here.
+ */
+import type { BsonValue } from "../../bson/types.ts";
+import type { AccessRequest } from "../auth/access-request.ts";
+import { adminRequest } from "../auth/admin-request.ts";
+import { binary } from "../auth/binary.ts";
+import { fields, flag, listOf, number, oneOf, optional, someText, text } from "../common/shape.ts";
+import type { Shape } from "../common/shape.ts";
+import type {
+  BucketApi,
+  BucketScope,
+  CountOptions,
+  FindOneAndDeleteOptions,
+  FindOneAndReplaceOptions,
+  FindOneAndUpdateOptions,
+  FindOneOptions,
+  FindOptions,
+  IndexOptions,
+  ReplaceOptions,
+  SearchOptions,
+  UpdateOneOptions,
+  UpdateOptions,
+  WatchOptions,
+} from "../documents/library/bucket-api.ts";
+import type { AnyDocument } from "../documents/library/document-types.ts";
+import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import type { Row } from "./check-calls.ts";
+import { requestIn, ruleOf } from "./operation.ts";
+import type { Arguments, Operation, Place } from "./operation.ts";
+import { bucketsInPipeline, changesFollowed, readsClients } from "./pipeline-needs.ts";
+
+/** An object or a Map. */
+const document: Shape = {
+  expected: "an object",
+  accepts: (given) => {
+    if (typeof given !== "object" || given === null) return false;
+    return !Array.isArray(given) && !ArrayBuffer.isView(given);
+  },
+};
+const documents: Shape = { ...listOf(document), expected: "a list of objects" };
+/** Operators, or the stages of a pipeline. */
+const update: Shape = {
+  expected: "an object with operators, or a list of them",
+  accepts: (given) => document.accepts(given) || documents.accepts(given),
+};
+/** An index by its name or its key. */
+const index: Shape = {
+  expected: "the name of an index, or its key",
+  accepts: (given) => typeof given === "string" || document.accepts(given),
+};
+
+const search = {
+  collation: optional(document),
+  let: optional(document),
+  hint: optional(index),
+  maxTimeMs: optional(number),
+};
+const sorted = { ...search, sort: optional(document) };
+const projected = { ...sorted, projection: optional(document) };
+const upserting = { upsert: optional(flag) };
+const returning = {
+  ...projected,
+  ...upserting,
+  returnDocument: optional(oneOf(["before", "after"])),
+};
+const filtering = { arrayFilters: optional(documents) };
+const skipping = { skip: optional(number) };
+const limited = { ...skipping, limit: optional(number) };
+
+const filter = { filter: document };
+const someFilter = { filter: optional(document) };
+const searchOptions = optional(fields<SearchOptions>(search));
+const one = { ...projected, ...skipping };
+
+type Doc = AnyDocument;
+
+/** Rules for keys must allow this use of the bucket. Changing by a filter also reads. */
+type Use = "read" | "write" | "read and write";
+
+/** Makes rows of a command, which is given without "bucket." and followed by more categories. */
+function onBucket(command: string, use: Use): (row?: Row) => Operation {
+  const writes = use !== "read";
+  const rule = ruleOf(`bucket.${command.replace(" ", ` ${writes ? "write" : "read"} document `)}`);
+  const needs = (_args: Arguments, { namespace, bucket }: Place): readonly AccessRequest[] => {
+    const keys = bucket === undefined ? [] : [binary(bucket)];
+    return [{ ...requestIn(namespace, rule), keys, reads: use !== "write" }];
+  };
+  return (row = takes()) => ({ ...row, rule, writes: () => writes, needs });
+}
+
+/** An operation that needs `more` than its command does. */
+function needing(
+  operation: Operation,
+  more: (args: Arguments, place: Place) => Partial<AccessRequest>,
+): Operation {
+  const needs: Operation["needs"] = (args, place) => {
+    return operation.needs(args, place).map((request) => ({ ...request, ...more(args, place) }));
+  };
+  return { ...operation, needs };
+}
+
+const inserting = onBucket("insert slow", "write");
+const querying = onBucket("query slow", "read");
+const updating = onBucket("update slow", "read and write");
+const deleting = onBucket("delete slow", "read and write");
+const modifying = onBucket("findandmodify slow", "read and write");
+const [query, merge] = [querying(), updating()];
+const remove = onBucket("remove fast", "write")();
+const purge = onBucket("purge slow", "write")();
+const create = onBucket("create slow", "write")();
+
+/** The changes of a whole namespace are those of all its keys. */
+const watch = needing(
+  onBucket("watch blocking slow", "read")(
+    atOnce(takes({ options: optional(fields<WatchOptions>({ after: optional(text) })) })),
+  ),
+  (_args, { bucket }) => (bucket === undefined ? { ranges: [{}] } : {}),
+);
+const watchEverywhere = needing(watch, () => ({ inOne: "a change stream of a database" }));
+
+function pipelineIn([pipeline]: Arguments): BsonValue {
+  return (pipeline ?? null) as BsonValue;
+}
+
+/** An operation whose first argument is a pipeline, decoded from BSON. */
+function withPipeline(operation: Operation): Operation {
+  const needs: Operation["needs"] = (args, place) => {
+    const pipeline = pipelineIn(args);
+    const changes = changesFollowed(pipeline);
+    const own = changes === undefined ? operation : changes === "here" ? watch : watchEverywhere;
+    const others = bucketsInPipeline(pipeline).flatMap(({ namespace, bucket, isWritten }) => {
+      const other = { namespace: namespace ?? place.namespace, bucket };
+      return (isWritten ? merge : query).needs([], other);
+    });
+    const clients = readsClients(pipeline) ? [adminRequest("client|list")] : [];
+    return [...own.needs([], place), ...others, ...clients];
+  };
+  return { ...operation, needs };
+}
+
+const aggregate: Operation = {
+  ...withPipeline(
+    onBucket("aggregate slow", "read")(takes({ pipeline: documents, options: searchOptions })),
+  ),
+  writes: (args) => bucketsInPipeline(pipelineIn(args)).some(({ isWritten }) => isWritten),
+};
+
+const count = onBucket("count slow", "read")(
+  takes({ ...someFilter, options: optional(fields<CountOptions>({ ...search, ...limited })) }),
+);
+
+const indexOptions = fields<IndexOptions>({
+  name: optional(text),
+  unique: optional(flag),
+  sparse: optional(flag),
+  hidden: optional(flag),
+  partialFilterExpression: optional(document),
+  expireAfterSeconds: optional(number),
+  collation: optional(document),
+});
+
+/** The functions of a bucket in a transaction. */
+const inTransactions = {
+  insert: inserting(takes({ document })),
+  insertOne: inserting(takes({ document })),
+  insertMany: inserting(takes({ documents })),
+  find: querying(
+    takes({ ...someFilter, options: optional(fields<FindOptions<Doc>>({ ...one, ...limited })) }),
+  ),
+  findOne: querying(takes({ ...someFilter, options: optional(fields<FindOneOptions<Doc>>(one)) })),
+  aggregate,
+  count,
+  countDocuments: count,
+  distinct: onBucket("distinct slow", "read")(
+    takes({ field: text, ...someFilter, options: searchOptions }),
+  ),
+  updateOne: updating(
+    takes({
+      ...filter,
+      update,
+      options: optional(fields<UpdateOneOptions<Doc>>({ ...sorted, ...upserting, ...filtering })),
+    }),
+  ),
+  updateMany: updating(
+    takes({
+      ...filter,
+      update,
+      options: optional(fields<UpdateOptions>({ ...search, ...upserting, ...filtering })),
+    }),
+  ),
+  replaceOne: updating(
+    takes({
+      ...filter,
+      document,
+      options: optional(fields<ReplaceOptions<Doc>>({ ...sorted, ...upserting })),
+    }),
+  ),
+  deleteOne: deleting(takes({ ...filter, options: searchOptions })),
+  deleteMany: deleting(takes({ ...filter, options: searchOptions })),
+  findOneAndUpdate: modifying(
+    takes({
+      ...filter,
+      update,
+      options: optional(fields<FindOneAndUpdateOptions<Doc>>({ ...returning, ...filtering })),
+    }),
+  ),
+  findOneAndReplace: modifying(
+    takes({
+      ...filter,
+      document,
+      options: optional(fields<FindOneAndReplaceOptions<Doc>>(returning)),
+    }),
+  ),
+  findOneAndDelete: modifying(
+    takes({ ...filter, options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)) }),
+  ),
+  createIndex: onBucket("index|create slow", "write")(
+    takes({ key: document, options: optional(indexOptions) }),
+  ),
+  listIndexes: onBucket("index|list slow observe", "read")(),
+  dropIndex: onBucket("index|drop slow", "write")(takes({ index })),
+  drop: needing(purge, () => ({ includes: [remove.rule] })),
+};
+
+const overNetwork = {
+  ...inTransactions,
+  find: atOnce(inTransactions.find),
+  aggregate: atOnce(aggregate),
+};
+
+/** Operations that only protocols have follow those of the library. */
+export const documentOperations = {
+  ...inTransactions,
+  watch,
+  create,
+  remove,
+  purge,
+  list: onBucket("list fast observe", "read")(),
+  describe: onBucket("locate fast observe", "read")(),
+  explain: withPipeline(onBucket("explain slow", "read")()),
+  searchVectors: onBucket("vector slow", "read")(),
+  /** Replaces a document by its id, and reveals nothing of the old one. */
+  put: onBucket("update slow", "write")(),
+  /** Like FLUSHDB, it is dangerous because it affects a whole namespace. */
+  dropAll: needing(inTransactions.drop, () => {
+    return { categories: [...purge.rule.categories, "dangerous"] };
+  }),
+  /** Readers of a view see its source. Arguments: the pipeline, and the source's name. */
+  createView: {
+    ...create,
+    needs: ([pipeline, source], place) => [
+      ...create.needs([], place),
+      ...aggregate.needs([pipeline], { ...place, bucket: String(source) }),
+    ],
+  },
+  /** It makes the documents readable under another name. Argument: the new place. */
+  rename: {
+    ...remove,
+    needs: ([to], from) => {
+      const both = [...remove.needs([], from), ...create.needs([], to as Place)];
+      return both.map((request) => ({ ...request, reads: true }));
+    },
+  },
+} as const satisfies Readonly<Record<string, Operation>>;
+
+export const checkedBucket = checkedBy<BucketApi>("bucket()", { ...overNetwork, watch });
+export const checkedBucketScope = checkedBy<BucketScope>("tx.bucket()", inTransactions, "values");
+export const checkedRemoteBucket = checkedBy<Omit<BucketApi, "watch">>("tx.bucket()", overNetwork);
+
+/** "" stands for no bucket where aggregations are concerned. */
+export const bucketName = someText;
