@@ -3,7 +3,7 @@
  */
 import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
 import { checkOpen } from "./engine/open/open-arguments.ts";
-import { checkedDatabase } from "./engine/operations/checked-database.ts";
+import { checkedDatabase } from "./engine/library/checked-database.ts";
 import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
 import { withUsersClock } from "./engine/library/database-clock.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";

@@ -1,7 +1,7 @@
 /** The arguments of transact() and of the function of a remote transaction. */
 import { bucketName } from "../engine/operations/document-operations.ts";
 import { checkedBy } from "../engine/operations/check-calls.ts";
-import { keyRows, mapRows } from "../engine/operations/arguments/data-arguments.ts";
+import { keyOperations, mapOperations } from "../engine/operations/key-operations.ts";
 import { checkShape, fields, flag, func, namespaceName } from "../engine/common/shape.ts";
 import { listOf, number, optional, text } from "../engine/common/shape.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
@@ -29,10 +29,10 @@ export function checkRedisTransact(operation: unknown, options: unknown): void {
   checkShape(redisTransactOptions, options, "transact() options");
 }
 
-const { watch: _, ...scopeRows } = mapRows;
+const { watch: _, ...scopeRows } = mapOperations;
 
 /** Parts of a transaction. */
-export const checkedRemoteKeys = checkedBy<KeysApi>("tx.keys()", keyRows);
+export const checkedRemoteKeys = checkedBy<KeysApi>("tx.keys()", keyOperations);
 export const checkedRemoteZMap = checkedBy<Omit<ZMapApi, "watch">>("tx.zmap()", scopeRows);
 
 export function checkBucketName(name: unknown): void {

@@ -3,10 +3,10 @@
  * except transactions: their functions run in the client, and so must await each operation.
  */
 import { CronosError } from "../base/errors.ts";
-import { closeTimeoutMs } from "../engine/operations/arguments/close-arguments.ts";
+import { closeTimeoutMs } from "../engine/library/close-options.ts";
 import { checkShape, fields, number, object } from "../engine/common/shape.ts";
 import { optional, text } from "../engine/common/shape.ts";
-import { checkedMembers } from "../engine/operations/checked-database.ts";
+import { checkedMembers } from "../engine/library/checked-database.ts";
 import type { CloseOptions, Database, TransactionScope } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";

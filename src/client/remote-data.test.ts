@@ -123,13 +123,13 @@ test("remote operations tell wrong arguments, and transact() must wait for them"
   };
   await assert.rejects(call("keys.nothing"), /Call "keys.nothing": no such operation/);
   await assert.rejects(call("toString"), /no such operation/);
-  await assert.rejects(call("keys.get"), /Invalid argument 0 of keys.get: expected bytes or text/);
-  await assert.rejects(call("keys.get", { number: 1 }), /expected bytes or text/);
-  await assert.rejects(call("keys.increment", { text: "k" }, { number: 1 }), /an integer/);
+  await assert.rejects(call("keys.get"), /Invalid keys.get key undefined: expected text or bytes/);
+  await assert.rejects(call("keys.get", { number: 1 }), /expected text or bytes/);
+  await assert.rejects(call("keys.increment", { text: "k" }, { number: 1.5 }), /an integer/);
   await assert.rejects(call("keys.increment", { text: "k" }, { integer: "x" }), /an integer of/);
   const odd = { fields: { values: { expires: { number: 1 } } } };
-  await assert.rejects(call("keys.set", { text: "k" }, { text: "v" }, odd), /no option expires/);
+  await assert.rejects(call("keys.set", { text: "k" }, { text: "v" }, odd), /options.expires 1/);
   const typed = { fields: { values: { ex: { text: "1" } } } };
-  await assert.rejects(call("keys.set", { text: "k" }, { text: "v" }, typed), /ex to be number/);
+  await assert.rejects(call("keys.set", { text: "k" }, { text: "v" }, typed), /options.ex "1"/);
   await assert.rejects(call("zmap.key", { text: "k" }, { text: "beside" }), /one of first_/);
 });

@@ -7,9 +7,9 @@ import { isReading, Retries } from "./retries.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
 test("isReading() knows which operations on data only read", () => {
-  for (const [operation, { categories }] of dataOperations) {
+  for (const [operation, { operation: row }] of dataOperations) {
     const isKnown = isReading("DataService", "Call", { operation });
-    assert.equal(isKnown, categories.includes("read"), operation);
+    assert.equal(isKnown, !row.writes([]), operation);
   }
 });
 

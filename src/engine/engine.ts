@@ -12,6 +12,7 @@ import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
+import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
 import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
 import { SeriesAccess } from "./operations/series-access.ts";
 import { SeriesKeys } from "./series/access/series-keys.ts";
@@ -27,7 +28,7 @@ import type { AnyDocument } from "./documents/library/document-types.ts";
 import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./library/conversation.ts";
-import { closeTimeoutMs } from "./operations/arguments/close-arguments.ts";
+import { closeTimeoutMs } from "./library/close-options.ts";
 import type { CloseOptions } from "./library/database-api.ts";
 import type { Database, DatabaseClock, TransactionScope } from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
@@ -37,7 +38,7 @@ import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import { EventsService } from "./events/events-service.ts";
 import { FireLag } from "./events/fire-lag.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
-import { NamespaceKeys, keyContext } from "./keys/namespace-keys.ts";
+import { keyContext, namespaceKeys } from "./library/namespace-keys.ts";
 import type { KeysApi, KeysScope } from "./keys/keys-api.ts";
 import { keysScope } from "./keys/keys-scope.ts";
 import { KeysShared } from "./keys/keys-shared.ts";
@@ -65,7 +66,7 @@ import type { Namespace } from "./library/database-api.ts";
 import { Transactor } from "./library/transact.ts";
 import type { ZMapApi, ZMapScope } from "./keys/zmap-api.ts";
 import { zmapScope } from "./keys/zmap-scope.ts";
-import { NamespaceZMap } from "./keys/namespace-zmap.ts";
+import { namespaceZMap } from "./library/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./monitor/monitors.ts";
 import { Limits } from "./limits/limits.ts";
@@ -450,7 +451,8 @@ export class Engine implements Database, StatsSource {
   zmap(name: string = globalNamespace.name): ZMapApi {
     this.#transactor.checkOutside();
     const [shard, namespaces, watches] = [this.#keysShard, this.#namespaces, this.#zmapWatches];
-    return this.shards?.zmapOf(name) ?? new NamespaceZMap({ shard, namespaces, watches }, name);
+    const own = { shard, namespaces, watches, namespace: name };
+    return this.shards?.zmapOf(name) ?? namespaceZMap(own);
   }
 
   /** The operations on events in a running operation. */
@@ -546,14 +548,14 @@ export class Engine implements Database, StatsSource {
     return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };
   }
 
-  get #keyParts(): ConstructorParameters<typeof NamespaceKeys>[0] {
+  get #keyParts(): NamespaceKeysOptions {
     const [shard, keys, namespaces] = [this.#keysShard, this.#keys, this.#namespaces];
     return { shard, keys, namespaces, clock: this.#parts.clock };
   }
 
   #keysOf(namespace: string): KeysApi {
     this.#transactor.checkOutside();
-    return this.shards?.keysOf(namespace) ?? new NamespaceKeys(this.#keyParts, namespace);
+    return this.shards?.keysOf(namespace) ?? namespaceKeys({ namespace, ...this.#keyParts });
   }
 
   async stats(): Promise<EngineStats> {

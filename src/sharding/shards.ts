@@ -223,7 +223,7 @@ export class Shards implements OtherShards {
 
   zmapOf(namespace: string, run = this.#alone): ZMapApi {
     const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));
-    return routedZMap({ run, apart }, namespace);
+    return routedZMap({ run, apart, namespace });
   }
 
   /** For the library's transactions in a session of the meta shard. */

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import { categoriesOf, withSecondWords } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { redisCategories } from "../../src/protocols/resp/redis-categories.ts";
+import { redisCategories } from "../../src/engine/operations/redis-categories.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 
 /** Redis 7.2 has them, 7.0 not yet. */

@@ -1,7 +1,7 @@
 /** Buckets in transactions, in one process and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkedDatabase } from "../../src/engine/operations/checked-database.ts";
+import { checkedDatabase } from "../../src/engine/library/checked-database.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { hasCode } from "../support/test-shard.ts";
 import { serveDatabase } from "../support/grpc-database.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { checkedDatabase } from "../../src/engine/operations/checked-database.ts";
+import { checkedDatabase } from "../../src/engine/library/checked-database.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { ObjectId } from "../../src/engine/documents/library/values.ts";
 import { hasCode } from "../support/test-shard.ts";

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
 import { decisionKind, preparedKind, rowsOf } from "../../src/engine/layout/rows.ts";
-import { mapOfRow, mapRows } from "../../src/models/zmap/rows.ts";
+import { mapOfRow, mapOperations } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
@@ -28,7 +28,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
     const { tip } = all.engine(shard).shardParts.shard;
     assert.deepEqual([rowsOf(tip, preparedKind), rowsOf(tip, decisionKind)], [[], []]);
     assert.equal((await all.engine(shard).stats()).transactionsOpen, 0);
-    for (const [row] of tip.range(mapRows.start, mapRows.end)) {
+    for (const [row] of tip.range(mapOperations.start, mapOperations.end)) {
       assert.equal(map.ownerOfMap(must(mapOfRow(row))), shard);
     }
     const keys = (await all.until(all.connect(shard, "own").call("KEYS *"))) as string[];

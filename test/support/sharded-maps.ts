@@ -1,6 +1,6 @@
 /** Ordered maps on simulated shards. */
 import { rowsOf } from "../../src/engine/layout/rows.ts";
-import { mapRows } from "../../src/models/zmap/rows.ts";
+import { mapOperations } from "../../src/models/zmap/rows.ts";
 import type { PipeClient } from "./pipe-client.ts";
 import type { SimulatedShards } from "./simulated-shards.ts";
 
@@ -21,7 +21,7 @@ export async function clientIn(all: SimulatedShards, name: string, door = 0): Pr
 /** How many entries each shard stores. */
 export function entryCounts(all: SimulatedShards): number[] {
   return [...all.storages.keys()].map((shard) => {
-    return rowsOf(all.engine(shard).shardParts.shard.tip, mapRows.start).length;
+    return rowsOf(all.engine(shard).shardParts.shard.tip, mapOperations.start).length;
   });
 }
 

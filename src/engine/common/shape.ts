@@ -11,6 +11,7 @@
  */
 import type { CronosError } from "../../base/errors.ts";
 import { invalidArgument, oneOfNames } from "../../base/invalid-argument.ts";
+import { textOfNumber } from "../../base/number-text.ts";
 
 export interface Shape {
   /** "text, bytes or a number". */
@@ -18,6 +19,8 @@ export interface Shape {
   readonly accepts: (value: unknown) => boolean;
   /** The error for the part that is wrong, of a value with parts; undefined: none is. */
   readonly refusal?: (value: object, field: string) => CronosError | undefined;
+  /** Converts an accepted value to the one type in which it is sent to a server. */
+  readonly toWire?: (value: unknown) => unknown;
 }
 
 /** The error for a value that the shape does not accept. */
@@ -59,14 +62,18 @@ export const signal = simple("an AbortSignal", (value) => {
 export const bytes = simple("text or bytes", isBytesOrText);
 
 /** Of what is stored: a number is its decimal text. */
-export const value = simple("text, bytes or a number", (given) => {
-  return isBytesOrText(given) || isFiniteNumber(given);
-});
+export const value: Shape = {
+  expected: "text, bytes or a number",
+  accepts: (given) => isBytesOrText(given) || isFiniteNumber(given),
+  toWire: textOfNumber,
+};
 
 /** Of tags. */
-export const textOrNumber = simple("text or a number", (given) => {
-  return typeof given === "string" || isFiniteNumber(given);
-});
+export const textOrNumber: Shape = {
+  expected: "text or a number",
+  accepts: (given) => typeof given === "string" || isFiniteNumber(given),
+  toWire: textOfNumber,
+};
 
 const int32Max = 2 ** 31 - 1;
 
@@ -90,10 +97,14 @@ function int32From(min: number, expected: string): Shape {
 const int64Max = 2n ** 63n - 1n;
 
 /** What is exact in 64 bits. */
-export const int64 = simple("an integer of 64 bits: 5 or 5n", (given) => {
-  if (typeof given !== "bigint") return Number.isSafeInteger(given);
-  return given <= int64Max && given >= -int64Max - 1n;
-});
+export const int64: Shape = {
+  expected: "an integer of 64 bits: 5 or 5n",
+  accepts: (given) => {
+    if (typeof given !== "bigint") return Number.isSafeInteger(given);
+    return given <= int64Max && given >= -int64Max - 1n;
+  },
+  toWire: (given) => (typeof given === "number" ? BigInt(given) : given),
+};
 
 export const someText = simple("text of one character or more", (given) => {
   return typeof given === "string" && given !== "";
@@ -135,6 +146,11 @@ export function recordOf(item: Shape): Shape {
   return {
     expected: `an object, by name ${item.expected}`,
     accepts: (given) => isFields(given) && Object.values(given).every(item.accepts),
+    toWire: (given) => {
+      const { toWire } = item;
+      if (toWire === undefined || !isFields(given)) return given;
+      return Object.fromEntries(Object.entries(given).map(([name, each]) => [name, toWire(each)]));
+    },
     refusal: (given, field) => {
       if (!isFields(given)) return undefined;
       const [name, part] = Object.entries(given).find(([, each]) => !item.accepts(each)) ?? [];

@@ -18,13 +18,13 @@ import type { Documents } from "../documents/documents-api.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
-import { NamespaceKeys } from "../keys/namespace-keys.ts";
-import type { NamespaceKeysOptions } from "../keys/namespace-keys.ts";
+import { namespaceKeys } from "./namespace-keys.ts";
+import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { NamespaceZMap } from "../keys/namespace-zmap.ts";
-import type { NamespaceZMapOptions } from "../keys/namespace-zmap.ts";
+import { namespaceZMap } from "./namespace-zmap.ts";
+import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
 export interface SpreadSession {
@@ -115,11 +115,12 @@ export class Conversation {
     };
     const { shard } = zmap;
     return {
-      keys: new NamespaceKeys({ ...keys, shard: { execute } }, name),
-      zmap: new NamespaceZMap(
-        { ...zmap, shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() } },
-        name,
-      ),
+      keys: namespaceKeys({ ...keys, shard: { execute }, namespace: name }),
+      zmap: namespaceZMap({
+        ...zmap,
+        shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() },
+        namespace: name,
+      }),
     };
   }
 

@@ -129,7 +129,7 @@ function callOf(name: string, row: Row, rejects: boolean): Wrap {
 }
 
 /** The error for the first argument that is wrong. */
-function refusalIn(
+export function refusalIn(
   name: string,
   { names, shapes, rest }: Row,
   args: readonly unknown[],

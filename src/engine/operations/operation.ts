@@ -8,6 +8,7 @@ import type { Actor, AuditEntry } from "../auth/change-log.ts";
 import type { NamesBelow } from "../auth/namespace-access.ts";
 import type { DeliveryTopic } from "../events/encoded-events.ts";
 import type { Row } from "./check-calls.ts";
+import { categoriesByName } from "./redis-categories.ts";
 
 /** As the library's function takes them. They may not have been checked yet. */
 export type Arguments = readonly unknown[];
@@ -52,32 +53,59 @@ export function flatten<Kind extends Operation>(table: Table<Kind>, prefix = "")
   });
 }
 
-/** An object shaped like the table, with what `implement` returns for each row. */
-export function derive<Api, Kind extends Operation = Operation>(
+/** Runs an operation for a target, such as a namespace on a server. */
+export type Run<Target> = (target: Target, args: Arguments) => unknown;
+
+/**
+ * Implements the interface of a table with what `runOf` returns for each row. Its functions are
+ * created on demand, because most objects live for one call or one transaction.
+ */
+export function implement<Api, Target, Kind extends Operation = Operation>(
   table: Table<Kind>,
-  implement: (operation: Kind, name: string) => unknown,
+  runOf: (name: string, operation: Kind) => Run<Target>,
   prefix = "",
-): Api {
-  const members = Object.entries(table).map(([name, entry]) => {
-    const path = prefix + name;
-    if (isOperation(entry)) return [name, implement(entry, path)];
-    return [name, derive(entry, implement, `${path}.`)];
-  });
+): (target: Target) => Api {
+  class Implemented {
+    readonly #target: Target;
+
+    constructor(target: Target) {
+      this.#target = target;
+    }
+
+    static {
+      for (const [name, entry] of Object.entries(table)) {
+        const memberOf = isOperation(entry)
+          ? functionOf(runOf(prefix + name, entry))
+          : implement(entry, runOf, `${prefix}${name}.`);
+        const get = function (this: Implemented): unknown {
+          return memberOf(this.#target);
+        };
+        Object.defineProperty(this.prototype, name, { get, enumerable: true });
+      }
+    }
+  }
   // The compiler checks that a table has a row for each function of its interface.
-  return Object.fromEntries(members) as Api;
+  return (target) => new Implemented(target) as Api;
 }
 
-/** Calls the function of `api` that has this dotted name. */
-export function invoke(api: object, name: string, args: Arguments): unknown {
-  const dot = name.indexOf(".");
-  if (dot < 0) return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
-  return invoke(Reflect.get(api, name.slice(0, dot)) as object, name.slice(dot + 1), args);
+function functionOf<Target>(run: Run<Target>): (target: Target) => unknown {
+  return (target) => (...args: Arguments) => run(target, args);
 }
 
-/** From a command and its categories, separated by spaces: "zget read zmap fast". */
+/** Calls the function that has this dotted name. */
+export function invoker(name: string): Run<object> {
+  const [first = "", ...rest] = name.split(".");
+  if (rest.length === 0) {
+    return (api, args) => Reflect.apply(Reflect.get(api, first) as () => unknown, api, args);
+  }
+  const inner = invoker(rest.join("."));
+  return (api, args) => inner(Reflect.get(api, first) as object, args);
+}
+
+/** From a command and its categories, such as "zget read zmap fast"; Redis' own are known. */
 export function ruleOf(text: string): RequestedCommand {
   const [command = "", ...categories] = text.split(" ");
-  return { command, categories };
+  return { command, categories: categoriesByName.get(command) ?? categories };
 }
 
 /** The request to run a command in a namespace. It names no key. */

@@ -21,12 +21,12 @@ const PREFIX_BYTES = 5;
 const LENGTH_BYTES = 4;
 
 /** The rows of all maps. */
-export const mapRows = { start: "Z", end: "[" } as const;
+export const mapOperations = { start: "Z", end: "[" } as const;
 
 /** The id of the namespace whose map has the row; undefined: it is no row of a map. */
 export function mapOfRow(row: Key): number | undefined {
-  const isOfMap = row.startsWith(mapRows.start) && row.length >= PREFIX_BYTES;
-  return isOfMap ? readKeyU32(row, mapRows.start.length) : undefined;
+  const isOfMap = row.startsWith(mapOperations.start) && row.length >= PREFIX_BYTES;
+  return isOfMap ? readKeyU32(row, mapOperations.start.length) : undefined;
 }
 
 /** An entry of a map. */

@@ -20,7 +20,7 @@ import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { keysOf } from "./command-keys.ts";
 import { isWord } from "./commands/arguments.ts";
 import { eventRequest } from "./event-request.ts";
-import { categoriesByName } from "./redis-categories.ts";
+import { categoriesByName } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { withSecondWord } from "./subcommands.ts";
 

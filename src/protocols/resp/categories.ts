@@ -4,7 +4,7 @@
  */
 import { lookingCategories, observing } from "../../engine/operations/payload-rights.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
-import { categoriesByName, redisCategories } from "./redis-categories.ts";
+import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";
 
 /** The category of a group's commands where it is not the group's name. */

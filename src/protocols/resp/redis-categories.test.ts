@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { absentCategories, absentCommands } from "../../engine/auth/absent-commands.ts";
 import { ruleCategoriesOf, withSecondWords } from "./categories.ts";
 import { commandTable } from "./commands.ts";
-import { categoriesByName, redisCategories } from "./redis-categories.ts";
+import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
 
 test("categoriesByName has categories that there are, and says whether a command is quick", () => {
   const ofKill = ["admin", "connection", "dangerous", "slow"];

@@ -92,7 +92,7 @@ export class NodeCopies {
     const run: WithCoordinator = async (work) => work(this.keys);
     const keysOf = (namespace: string) => routedKeys(run, namespace);
     const apart = () => Promise.reject(followsError());
-    const zmapOf = (namespace: string) => routedZMap({ run, apart }, namespace);
+    const zmapOf = (namespace: string) => routedZMap({ run, apart, namespace });
     const { events, counts } = this.#topics.readAll();
     const nothing = (): undefined => undefined;
     const unused = { useOwn: nothing, claim: nothing, close: nothing };

@@ -1,4 +1,5 @@
 /** The library's keys of a namespace, each call made where its keys are. */
+import { assert } from "../../base/assert.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -6,7 +7,11 @@ import type { KeyScanOptions, KeysApi } from "../../engine/keys/keys-api.ts";
 import { scanStart } from "../../engine/keys/keys-scope.ts";
 import type { Bytes } from "../../engine/keys/zmap-api.ts";
 import { keyOf } from "../../engine/keys/zmap-scope.ts";
-import type { KeyMethod, ListedSlice } from "../transactions/key-operations.ts";
+import { keyOperations } from "../../engine/operations/key-operations.ts";
+import type { KeyOperation } from "../../engine/operations/key-operations.ts";
+import { implement } from "../../engine/operations/operation.ts";
+import type { Run } from "../../engine/operations/operation.ts";
+import type { ListedSlice } from "../transactions/key-operations.ts";
 import { countOver, sliceOver, together } from "./several-keys.ts";
 import type { KeyCalls } from "./several-keys.ts";
 
@@ -15,44 +20,39 @@ const SLICE_KEYS = 256;
 /** Runs work with a coordinator: that of a transaction, or one for this work alone. */
 export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
+interface Target {
+  readonly run: WithCoordinator;
+  readonly namespace: string;
+}
+
 export function routedKeys(run: WithCoordinator, namespace: string): KeysApi {
-  const call = (method: KeyMethod, isWrite: boolean) => {
-    return (...args: [key: Bytes, ...rest: unknown[]]): Promise<never> => {
-      return run(async (coordinator) => {
-        const key = keyOf(args[0]);
-        const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
-        return (await coordinator.operate(use, "call", method, args)) as never;
-      });
-    };
+  return keysOf({ run, namespace });
+}
+
+const keysOf = implement<KeysApi, Target, KeyOperation>(keyOperations, (name, operation) => {
+  if (name === "scan") {
+    return ({ run, namespace }, [options = {}]) => scan(run, namespace, options as KeyScanOptions);
+  }
+  if (name === "delete" || name === "exists") return countKeys(name);
+  assert(operation.reach === "key", "An operation on several keys needs code that merges results");
+  return ({ run, namespace }, args) => {
+    return run(async (coordinator) => {
+      const [key, isWrite] = [keyOf(args[0] as Bytes), operation.writes(args)];
+      const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
+      return coordinator.operate(use, "call", name, args);
+    });
   };
-  const count = (name: "delete" | "count") => {
-    return (...given: Bytes[]): Promise<number> => {
-      return run((coordinator) => {
-        const keys = given.map(keyOf);
-        const work = () => countOver(coordinator, name, { namespace, keys });
-        if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
-        return together(coordinator, { namespace, keys, isWrite: name === "delete" }, work);
-      });
-    };
-  };
-  return {
-    get: call("get", false),
-    set: call("set", true),
-    delete: count("delete"),
-    exists: count("count"),
-    expire: call("expire", true),
-    ttl: call("ttl", false),
-    persist: call("persist", true),
-    increment: call("increment", true),
-    type: call("type", false),
-    hash: {
-      get: call("hash.get", false),
-      set: call("hash.set", true),
-      delete: call("hash.delete", true),
-      getAll: call("hash.getAll", false),
-      increment: call("hash.increment", true),
-    },
-    scan: (options = {}) => scan(run, namespace, options),
+});
+
+function countKeys(name: "delete" | "exists"): Run<Target> {
+  const isWrite = name === "delete";
+  return ({ run, namespace }, args) => {
+    return run((coordinator) => {
+      const keys = (args as readonly Bytes[]).map(keyOf);
+      const work = () => countOver(coordinator, isWrite ? "delete" : "count", { namespace, keys });
+      if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
+      return together(coordinator, { namespace, keys, isWrite }, work);
+    });
   };
 }
 

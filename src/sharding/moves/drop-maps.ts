@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { childKind, decodeNamespace, globalId } from "../../models/namespaces/rows.ts";
-import { mapOfRow, mapRows, ZSpace } from "../../models/zmap/rows.ts";
+import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
@@ -29,7 +29,7 @@ export async function dropMaps(
     }
     return from;
   };
-  for (let from: Key | undefined = mapRows.start; from !== undefined;) {
+  for (let from: Key | undefined = mapOperations.start; from !== undefined;) {
     const start: Key = from;
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
     if (from !== undefined) await new Promise<void>((resolve) => clock.soon(resolve));
@@ -48,7 +48,7 @@ export async function dropPurgedMaps(parts: Parts): Promise<void> {
 }
 
 /** The id of the first namespace whose map has a row here. */
-export function firstMap(view: ReadView, from: Key = mapRows.start): number | undefined {
-  const [first] = view.range(from, mapRows.end, { limit: 1 });
+export function firstMap(view: ReadView, from: Key = mapOperations.start): number | undefined {
+  const [first] = view.range(from, mapOperations.end, { limit: 1 });
   return first && mapOfRow(first[0]);
 }

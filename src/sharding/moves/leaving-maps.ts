@@ -9,7 +9,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
-import { mapOfRow, mapRows, ZSpace } from "../../models/zmap/rows.ts";
+import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 
 /** Of the changes in a piece, and of its rows; one large value may come on top. */
@@ -36,7 +36,7 @@ export class LeavingMaps {
   /** From the log, and in no piece yet. */
   readonly #changes = new Fifo<MapChange>();
   #nextIndex: number;
-  #nextRow: Key | undefined = mapRows.start;
+  #nextRow: Key | undefined = mapOperations.start;
 
   constructor(shard: Shard, isLeaving: (namespaceId: number) => boolean) {
     this.#shard = shard;
@@ -77,7 +77,7 @@ export class LeavingMaps {
     const sink = {
       put: note,
       delete: (row: Key) => note(row, undefined),
-      deleteRange: (start: Key, end: Key | undefined) => note(start, end ?? mapRows.end),
+      deleteRange: (start: Key, end: Key | undefined) => note(start, end ?? mapOperations.end),
     };
     const last = Math.min(until, this.#nextIndex + READ_RECORDS);
     for (let bytes = 0; this.#nextIndex <= last && bytes < READ_BYTES;) {
@@ -94,7 +94,7 @@ export class LeavingMaps {
     while (this.#nextRow !== undefined && rows < PART_ROWS && bytes < PART_BYTES) {
       const start = this.#nextRow;
       this.#nextRow = undefined;
-      for (const [row, value] of this.#shard.durable.range(start, mapRows.end)) {
+      for (const [row, value] of this.#shard.durable.range(start, mapOperations.end)) {
         rows++;
         const id = mapOfRow(row) as number;
         if (!this.#isLeaving(id)) {

@@ -3,6 +3,7 @@
  * library, and the parts of commands on keys of several shards. Arguments and results are plain.
  */
 import type { Key } from "../../base/key.ts";
+import { invoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
 import { copyOf, replaceKey } from "../../models/keys/key-copies.ts";
 import type { KeyCopy } from "../../models/keys/key-copies.ts";
@@ -10,20 +11,9 @@ import { neighbourOf, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import { getTexts, setString } from "../../models/keys/strings.ts";
-import type { HashScope, KeyOperations } from "../../engine/keys/keys-api.ts";
 import { keysScope } from "../../engine/keys/keys-scope.ts";
-import type { ZMapScope } from "../../engine/keys/zmap-api.ts";
 import { zmapScope } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-
-/** A method of the library's keys. */
-export type KeyMethod = Exclude<keyof KeyOperations, "hash"> | `hash.${keyof HashScope}`;
-
-type NumberType = "i64" | "f64" | "d128";
-/** One of its ordered maps. */
-export type MapMethod =
-  | Exclude<keyof ZMapScope, NumberType>
-  | `${NumberType}.${keyof ZMapScope[NumberType]}`;
 
 export interface SliceRequest {
   readonly prefix: Key;
@@ -39,13 +29,13 @@ export interface ListedSlice {
 }
 
 export const keyOperations = {
-  call(session: Session, method: KeyMethod, args: readonly unknown[]): unknown {
+  call(session: Session, method: string, args: readonly unknown[]): unknown {
     const keys = session.keys();
-    return session.write((tx) => callIn(keysScope(tx, keys), method, args));
+    return session.write((tx) => invoker(method)(keysScope(tx, keys), args));
   },
-  callMap(session: Session, method: MapMethod, args: readonly unknown[]): unknown {
+  callMap(session: Session, method: string, args: readonly unknown[]): unknown {
     const space = session.zmap;
-    return session.write((tx) => callIn(zmapScope(tx, space), method, args));
+    return session.write((tx) => invoker(method)(zmapScope(tx, space), args));
   },
   get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
     const texts = getTexts(session.view(), session.keys(), names);
@@ -96,12 +86,6 @@ export const keyOperations = {
     return keys;
   },
 } as const;
-
-function callIn(scope: object, method: string, args: readonly unknown[]): unknown {
-  const [first = "", second] = method.split(".");
-  const target = second === undefined ? scope : (Reflect.get(scope, first) as object);
-  return Reflect.apply(Reflect.get(target, second ?? first) as () => unknown, target, args);
-}
 
 export type KeyOperation = keyof typeof keyOperations;
 export type ArgumentsOf<Name extends KeyOperation> =

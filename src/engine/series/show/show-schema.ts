@@ -137,10 +137,10 @@ export function* showSeries(statement: StatementOf<"show series">, state: ShowSt
       if (++seen % STEP_ITEMS === 0) yield;
     }
   }
-  yield* pieces(["key"], keyRows(yield* keys.sorted()), statement);
+  yield* pieces(["key"], keyOperations(yield* keys.sorted()), statement);
 }
 
-function* keyRows(keys: readonly string[]): RowGroups {
+function* keyOperations(keys: readonly string[]): RowGroups {
   for (let start = 0; start < keys.length; start += STEP_ITEMS) {
     yield keys.slice(start, start + STEP_ITEMS).map((key) => [textOf(key)]);
   }

@@ -23,14 +23,15 @@ const DEPTH_MAX = 8;
 
 /** The message for a value. */
 export function encodeData(value: DataValue | void): DataValueMessage {
-  if (value === undefined) return {};
+  // Options of the library may be null for "not set".
+  if (value === undefined || value === null) return {};
   if (typeof value === "boolean") return { boolean: value };
   if (typeof value === "number") return { number: value };
   if (typeof value === "bigint") return { integer: value.toString() };
   if (typeof value === "string") return { text: value };
   if (isBytes(value)) return { bytes: value };
   if (isList(value)) return { list: { values: value.map(encodeData) } };
-  const entries = Object.entries(value).filter(([, each]) => each !== undefined);
+  const entries = Object.entries(value).filter(([, each]) => each !== undefined && each !== null);
   const values = entries.map(([name, each]) => [name, encodeData(each)] as const);
   return { fields: { values: Object.fromEntries(values) } };
 }

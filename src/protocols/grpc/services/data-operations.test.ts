@@ -6,7 +6,8 @@ import { asCommand } from "../../resp/subcommands.ts";
 import { dataOperations } from "./data-operations.ts";
 
 test("dataOperations: each names a RESP command, with that command's categories", () => {
-  for (const [name, { command, categories }] of dataOperations) {
+  for (const [name, { operation }] of dataOperations) {
+    const { command, categories } = operation.rule;
     const [word = "", second] = command.split("|");
     const found = commandTable.find(Buffer.from(word));
     assert.ok(found !== undefined, name);

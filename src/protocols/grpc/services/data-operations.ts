@@ -1,117 +1,125 @@
-/**
- * The operations of DataService: the library's, by their names. Each names the equivalent RESP
- * command, because access rules are about RESP commands.
- */
+/** The operations of DataService: the rows of engine/operations, by the library's names. */
 import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
-import type { Access } from "../../../engine/auth/access.ts";
-import { usableNames } from "../../../engine/auth/namespace-access.ts";
-import type { KeysApi } from "../../../engine/keys/keys-api.ts";
+import { homeNamespace, usableNames } from "../../../engine/auth/namespace-access.ts";
+import type { NamesBelow } from "../../../engine/auth/namespace-access.ts";
+import type { Account } from "../../../engine/auth/users.ts";
+import { callNames } from "../../../engine/documents/library/document-source.ts";
+import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
+import type { KeyScanOptions } from "../../../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
 import type { ZMapApi } from "../../../engine/keys/zmap-api.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
-import { mutationKinds } from "../../../models/zmap/mutations.ts";
-import { keySelectors, selectedFrom } from "../../../models/zmap/scan.ts";
-import type { DataArguments } from "../messages/data-arguments.ts";
+import type { Namespace } from "../../../engine/library/database-api.ts";
+import { refusalIn } from "../../../engine/operations/check-calls.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { gate } from "../../../engine/operations/gate.ts";
+import type { Caller } from "../../../engine/operations/gate.ts";
+import { keyOperations, mapScopeOperations } from "../../../engine/operations/key-operations.ts";
+import { namespaceOperations } from "../../../engine/operations/key-operations.ts";
+import { flatten, invoker } from "../../../engine/operations/operation.ts";
+import type { Arguments, Operation, Run, Table } from "../../../engine/operations/operation.ts";
+import { selectedFrom } from "../../../models/zmap/scan.ts";
+import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { bucketOperations } from "./bucket-operations.ts";
-import type { DataOperation } from "./data-operation.ts";
+import { checkedArguments } from "./bucket-operations.ts";
 
 /** Keys that one answer of keys.scan has at most. */
 const SCAN_KEYS_MAX = 1000;
 
-type Run<Api> = (api: Api, args: DataArguments, access?: Access) => Promise<DataValue | void>;
-type KeyArguments = DataOperation["keys"];
-
-/** An operation on keys: command and categories, what it does, which arguments are keys. */
-function keys(row: string, run: Run<KeysApi>, keyArguments: KeyArguments = "first"): DataOperation {
-  return operation(row, keyArguments, ({ database, namespace }, args) => {
-    return run(database.namespace(namespace).keys, args);
-  });
+/** What the operations work on. */
+export interface DataDatabase {
+  namespace(name: string): Pick<Namespace, "keys" | "zmap">;
+  documentsIn(namespace: string): DocumentSource;
+  /** `check` throws PERMISSION_DENIED, given the namespaces that exist when the operation runs. */
+  namespacesFor?(check: (namesBelow: NamesBelow) => void): NamespacesApi;
 }
 
-function zmap(row: string, run: Run<ZMapApi>, keyArguments: KeyArguments = "first"): DataOperation {
-  return operation(`${row} zmap`, keyArguments, ({ database, namespace, access }, args) => {
-    return run(database.namespace(namespace).zmap, args, access);
-  });
+export interface DataCaller extends Caller {
+  readonly database: DataDatabase;
 }
 
-function namespaces(row: string, run: Run<NamespacesApi>): DataOperation {
-  const command = `namespace|${row} namespace slow`;
-  const some = operation(command, "none", ({ database, access, check }, args) => {
-    const checked = check && database.namespacesFor?.(check);
-    const api = checked ?? database.namespaces;
-    if (api !== undefined) return run(api, args, access);
-    throw new CronosError("INVALID_ARGUMENT", `Namespaces cannot be changed here: ${row}`);
-  });
-  return { ...some, namespaces: "all" };
+export interface DataOperation {
+  readonly operation: Operation;
+  /** Checks permissions and arguments first. */
+  run(caller: DataCaller, values: readonly DataValue[]): Promise<unknown>;
 }
 
-function operation(row: string, keyArguments: KeyArguments, run: DataOperation["run"]) {
-  const [command = "", ...categories] = row.split(" ");
-  const namespacesOf = "the request's" as const;
-  return { command, categories, keys: keyArguments, namespaces: namespacesOf, run };
-}
+type ApiOf = (caller: DataCaller, operation: Operation, args: Arguments) => object;
 
-const setOptions = {
-  ex: "number",
-  px: "number",
-  keepTtl: "boolean",
-  nx: "boolean",
-  xx: "boolean",
-  get: "boolean",
-} as const;
-const rangeOptions = { begin: "bytes", end: "bytes", limit: "number", reverse: "boolean" } as const;
-const scanOptions = { match: "text", after: "bytes" } as const;
-
-const keyOperations: Readonly<Record<string, DataOperation>> = {
-  "keys.get": keys("get read string fast", (api, args) => api.get(args.bytes(0))),
-  "keys.set": keys("set write string slow", async (api, args) => {
-    return { ...(await api.set(args.bytes(0), args.bytes(1), args.options(2, setOptions))) };
-  }),
-  "keys.delete": keys(
-    "del write keyspace slow",
-    (api, args) => api.delete(...args.bytesFrom(0)),
-    "all",
-  ),
-  "keys.exists": keys(
-    "exists read keyspace fast",
-    (api, args) => api.exists(...args.bytesFrom(0)),
-    "all",
-  ),
-  "keys.expire": keys("pexpire write keyspace fast", (api, args) => {
-    return api.expire(args.bytes(0), args.number(1));
-  }),
-  "keys.ttl": keys("pttl read keyspace fast", (api, args) => api.ttl(args.bytes(0))),
-  "keys.persist": keys("persist write keyspace fast", (api, args) => api.persist(args.bytes(0))),
-  "keys.increment": keys("incrby write string fast", (api, args) => {
-    return api.increment(args.bytes(0), args.optionalInteger(1));
-  }),
-  "keys.type": keys("type read keyspace fast", (api, args) => api.type(args.bytes(0))),
-  "keys.scan": keys("scan read keyspace slow", scan, "none"),
-  "keys.hash.get": keys("hget read hash fast", ({ hash }, args) => {
-    return hash.get(args.bytes(0), args.bytes(1));
-  }),
-  "keys.hash.set": keys("hset write hash fast", ({ hash }, args) => {
-    return hash.set(args.bytes(0), args.bytesByName(1));
-  }),
-  "keys.hash.delete": keys("hdel write hash fast", ({ hash }, args) => {
-    return hash.delete(args.bytes(0), ...args.bytesFrom(1));
-  }),
-  "keys.hash.getAll": keys("hgetall read hash slow", async ({ hash }, args) => {
-    return (await hash.getAll(args.bytes(0))).map((entry) => ({ ...entry }));
-  }),
-  "keys.hash.increment": keys("hincrby write hash fast", ({ hash }, args) => {
-    return hash.increment(args.bytes(0), args.bytes(1), args.optionalInteger(2));
-  }),
+const keysOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).keys;
+const mapOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).zmap;
+const treeOf = (caller: DataCaller, operation: Operation, args: Arguments): NamespacesApi => {
+  const check = (namesBelow: NamesBelow) => gate({ ...caller, namesBelow }, operation, args);
+  const tree = caller.database.namespacesFor?.(check);
+  if (tree !== undefined) return tree;
+  throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
 };
 
+/** Operations that do more than call the library's function. */
+const special: Readonly<Record<string, Run<DataCaller>>> = {
+  "keys.scan": scan,
+  "zmap.key": selectedKey,
+  "namespaces.list": async (caller, args) => {
+    const [path] = args as readonly [string?];
+    const names = await treeOf(caller, namespaceOperations.list, args).list(path);
+    return usableNames(names, path, caller.account?.access);
+  },
+};
+
+function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperation][] {
+  return flatten(table).map(([member, operation]) => {
+    const [name, call] = [`${prefix}.${member}`, invoker(member)];
+    const run: DataOperation["run"] = async (caller, args) => {
+      gate(caller, operation, args);
+      const refusal = refusalIn(name, operation, args);
+      if (refusal !== undefined) throw refusal;
+      return special[name]?.(caller, args) ?? call(apiOf(caller, operation, args), args);
+    };
+    return [name, { operation, run }];
+  });
+}
+
+/** Their arguments are the bucket's name and a document in BSON: see document-source.ts. */
+const onBuckets = callNames.map((call): [string, DataOperation] => {
+  const [name, operation] = [`bucket.${call}`, documentOperations[call]];
+  const run: DataOperation["run"] = async (caller, values) => {
+    gate({ ...caller, bucket: String(values[0] ?? "") }, operation);
+    const given = new DataArguments(name, values);
+    const [bucket, args] = [given.text(0), checkedArguments(given.bytes(1))];
+    return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
+  };
+  return [name, { operation, run }];
+});
+
+export const dataOperations: ReadonlyMap<string, DataOperation> = new Map([
+  ...served("keys", keyOperations, keysOf),
+  ...served("zmap", mapScopeOperations, mapOf),
+  ...served("namespaces", namespaceOperations, treeOf),
+  ...onBuckets,
+]);
+
+/** Throws INVALID_ARGUMENT for an unknown name. */
+export function findOperation(name: string): DataOperation {
+  const operation = dataOperations.get(name);
+  if (operation !== undefined) return operation;
+  throw new CronosError("INVALID_ARGUMENT", `Call ${JSON.stringify(name)}: no such operation`);
+}
+
+/** The full name of the namespace of a request: by default the caller's home. */
+export function namespaceOf(
+  { namespace }: { readonly namespace: string },
+  account: Account | undefined,
+): string {
+  return namespace === "" ? homeNamespace(account?.access) : namespace;
+}
+
 /** Returns { keys, isEnd }; the caller continues after the last key. */
-async function scan(api: KeysApi, args: DataArguments): Promise<DataValue> {
-  const type = args.optionalText(1) === undefined ? undefined : args.word(1, ["string", "hash"]);
+async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
+  const given = new DataArguments("keys.scan", args as readonly DataValue[]);
+  const type = args[1] === undefined ? {} : { type: given.word(1, ["string", "hash"]) };
   const found: Buffer[] = [];
-  const options = { ...args.options(0, scanOptions), ...(type === undefined ? {} : { type }) };
-  for await (const key of api.scan(options)) {
+  for await (const key of keysOf(caller).scan({ ...(args[0] as KeyScanOptions), ...type })) {
     found.push(key);
     if (found.length >= SCAN_KEYS_MAX) return { keys: found, isEnd: false };
   }
@@ -119,12 +127,9 @@ async function scan(api: KeysApi, args: DataArguments): Promise<DataValue> {
 }
 
 /** The key that a selector selects among the readable ones. */
-async function selectedKey(
-  api: ZMapApi,
-  args: DataArguments,
-  access?: Access,
-): Promise<DataValue> {
-  const [bytes, selector] = [args.bytes(0), args.word(1, keySelectors)];
+async function selectedKey(caller: DataCaller, args: Arguments): Promise<DataValue> {
+  const [bytes, selector] = args as Parameters<ZMapApi["key"]>;
+  const [api, access] = [mapOf(caller), caller.account?.access];
   if (access === undefined || access.isUnrestricted) return api.key(bytes, selector);
   const key = keyFromBytes(bytesOf(bytes));
   const within = access.readableAround(key);
@@ -137,70 +142,3 @@ async function selectedKey(
   });
   return found?.key;
 }
-
-const zmapOperations: Readonly<Record<string, DataOperation>> = {
-  "zmap.get": zmap("zget read fast", (api, args) => api.get(args.bytes(0))),
-  "zmap.set": zmap("zset write fast", (api, args) => api.set(args.bytes(0), args.bytes(1))),
-  "zmap.delete": zmap("zdel write fast", (api, args) => api.delete(args.bytes(0))),
-  "zmap.deleteRange": zmap(
-    "zdelrange write slow",
-    (api, args) => api.deleteRange(args.options(0, rangeOptions)),
-    "range",
-  ),
-  "zmap.range": zmap(
-    "zgetrange read slow",
-    async (api, args) => {
-      const entries = await api.range(args.options(0, rangeOptions));
-      return entries.map((entry) => ({ ...entry }));
-    },
-    "range",
-  ),
-  "zmap.key": zmap("zgetkey read fast", selectedKey),
-  "zmap.mutate": zmap("zmutate write fast", (api, args) => {
-    return api.mutate(args.bytes(0), args.word(1, mutationKinds), args.bytes(2));
-  }),
-  "zmap.i64.get": zmap("zget.i64 read fast", ({ i64 }, args) => i64.get(args.bytes(0))),
-  "zmap.i64.set": zmap("zset.i64 write fast", ({ i64 }, args) => {
-    return i64.set(args.bytes(0), args.integer(1));
-  }),
-  "zmap.i64.increment": zmap("zinc.i64 write fast", ({ i64 }, args) => {
-    return i64.increment(args.bytes(0), args.integer(1));
-  }),
-  "zmap.f64.get": zmap("zget.f64 read fast", ({ f64 }, args) => f64.get(args.bytes(0))),
-  "zmap.f64.set": zmap("zset.f64 write fast", ({ f64 }, args) => {
-    return f64.set(args.bytes(0), args.number(1));
-  }),
-  "zmap.f64.increment": zmap("zinc.f64 write fast", ({ f64 }, args) => {
-    return f64.increment(args.bytes(0), args.number(1));
-  }),
-  "zmap.d128.get": zmap("zget.d128 read fast", ({ d128 }, args) => d128.get(args.bytes(0))),
-  "zmap.d128.set": zmap("zset.d128 write fast", ({ d128 }, args) => {
-    return d128.set(args.bytes(0), args.text(1));
-  }),
-  "zmap.d128.increment": zmap("zinc.d128 write fast", ({ d128 }, args) => {
-    return d128.increment(args.bytes(0), args.text(1));
-  }),
-};
-
-const namespaceOperations: Readonly<Record<string, DataOperation>> = {
-  "namespaces.create": namespaces("create write", (api, args) => api.create(args.text(0))),
-  "namespaces.exists": namespaces("exists read", (api, args) => api.exists(args.text(0))),
-  "namespaces.list": namespaces("list read", async (api, args, access) => {
-    const path = args.optionalText(0);
-    return usableNames(await api.list(path), path, access);
-  }),
-  "namespaces.move": namespaces("move write", (api, args) => {
-    return api.move(args.text(0), args.text(1));
-  }),
-  "namespaces.remove": namespaces("remove write", (api, args) => api.remove(args.text(0))),
-  "namespaces.purge": namespaces("purge write", (api, args) => api.purge(args.text(0))),
-};
-
-export const dataOperations: ReadonlyMap<string, DataOperation> = new Map(
-  Object.entries({
-    ...keyOperations,
-    ...zmapOperations,
-    ...bucketOperations,
-    ...namespaceOperations,
-  }),
-);

@@ -8,10 +8,11 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import type { NamesBelow } from "../../../engine/auth/namespace-access.ts";
-import { DataArguments } from "../messages/data-arguments.ts";
-import type { DataDatabase, DataOperation } from "./data-operation.ts";
-import { checkData, findOperation, namespaceOf } from "./data-request.ts";
+import { gate } from "../../../engine/operations/gate.ts";
+import { mapOperations } from "../../../engine/operations/key-operations.ts";
+import type { DataValue } from "../messages/data-values.ts";
+import type { DataDatabase } from "./data-operations.ts";
+import { findOperation, namespaceOf } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -39,13 +40,8 @@ export function dataServiceHandlers(
         const operation = findOperation(request.operation);
         const account = callerOf(engine, call);
         const namespace = namespaceOf(request, account);
-        const check = (namesBelow?: NamesBelow): void => {
-          checkData(account, operation, { values, namespace, namesBelow });
-        };
-        check();
-        const args = new DataArguments(request.operation, values);
-        const scope = { database: data, namespace, access: account?.access, check };
-        return encodeData(await operation.run(scope, args));
+        const result = await operation.run({ database: data, account, namespace }, values);
+        return encodeData(result as DataValue);
       });
       serve(call, callback);
     },
@@ -55,16 +51,6 @@ export function dataServiceHandlers(
 }
 
 type DataCall = ServerUnaryCall<DataRequest, DataValueMessage>;
-
-const zwatch: DataOperation = {
-  command: "zwatch",
-  categories: ["read", "zmap", "blocking", "slow"],
-  keys: "first",
-  namespaces: "the request's",
-  run: async () => undefined,
-};
-
-const zget = findOperation("zmap.get");
 
 /** A watch ends with a change, with the client, or with the server. */
 function watchHandler(
@@ -77,9 +63,9 @@ function watchHandler(
     try {
       const account = callerOf(engine, call);
       namespace = namespaceOf(call.request, account);
-      checkData(account, zwatch, { values: [key], namespace });
+      gate({ account, namespace }, mapOperations.watch, [key]);
       // The comparison reveals the value.
-      if (known !== null) checkData(account, zget, { values: [key], namespace });
+      if (known !== null) gate({ account, namespace }, mapOperations.get, [key]);
     } catch (thrown) {
       callback(statusOf(thrown));
       return;

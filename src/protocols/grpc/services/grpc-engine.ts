@@ -11,7 +11,7 @@ import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
-import type { DataDatabase } from "./data-operation.ts";
+import type { DataDatabase } from "./data-operations.ts";
 
 export interface GrpcEngine {
   /** Keys, ordered maps, namespaces. Without it there is no DataService. */

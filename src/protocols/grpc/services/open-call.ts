@@ -236,7 +236,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     if (this.#method !== "Call") return !reading.test(this.#method);
     const isObject = typeof message === "object" && message !== null;
     const name = isObject && "operation" in message ? String(message.operation) : "";
-    return dataOperations.get(name)?.categories.includes("write") === true;
+    return dataOperations.get(name)?.operation.writes([]) === true;
   }
 
   #received(handler: Listener, message: unknown): void {

@@ -18,7 +18,7 @@ import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { admitIn } from "./call-limits.ts";
-import { checkData, findOperation, namespaceOf } from "./data-request.ts";
+import { findOperation, namespaceOf } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
@@ -154,7 +154,5 @@ async function run(
     return cursors.run({ account, namespace, args, operation: request.operation });
   }
   const operation = findOperation(request.operation);
-  checkData(account, operation, { values, namespace });
-  const scope = { database: conversation, namespace, access: account?.access };
-  return operation.run(scope, args);
+  return (await operation.run({ database: conversation, account, namespace }, values)) as DataValue;
 }

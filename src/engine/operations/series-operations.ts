@@ -1,12 +1,12 @@
 /** The arguments of the functions on time series. Points are checked where they become lines. */
-import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../../series/statements/series-api.ts";
-import type { SeriesRunOptions, SeriesStreamOptions } from "../../series/statements/series-api.ts";
-import type { SeriesWriteOptions } from "../../series/statements/series-api.ts";
-import type { Point } from "../../series/results/point-lines.ts";
-import { atOnce, checkedBy, takes } from "../check-calls.ts";
-import { anything, fields, object, oneOf, optional, orNull } from "../../common/shape.ts";
-import { refusalOf, signal, text } from "../../common/shape.ts";
-import type { FieldShapes, Shape } from "../../common/shape.ts";
+import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../series/statements/series-api.ts";
+import type { SeriesRunOptions, SeriesStreamOptions } from "../series/statements/series-api.ts";
+import type { SeriesWriteOptions } from "../series/statements/series-api.ts";
+import type { Point } from "../series/results/point-lines.ts";
+import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import { anything, fields, object, oneOf, optional, orNull } from "../common/shape.ts";
+import { refusalOf, signal, text } from "../common/shape.ts";
+import type { FieldShapes, Shape } from "../common/shape.ts";
 
 /** What is in them is checked where they become lines. */
 const pointFields: FieldShapes<Point> = {

@@ -49,7 +49,7 @@ const beside = (key: string, selector: "first_greater_than" | "last_less_than"):
   return async (db) => String(await db.zmap().key(key, selector));
 };
 
-test("checkData: ranges need a pattern of the form prefix*, selectors find no other keys", (t) => {
+test("DataService: ranges need a pattern such as prefix*, selectors find no other keys", (t) => {
   const within = /may not use key .*: a range must be within b\* \(from b to before c\)/;
   return checkRows(t, [
     ["+@all ~b*", (db) => keysOf(db, { begin: "b", end: "c" }), ["b1", "b2"]],
@@ -70,7 +70,7 @@ test("checkData: ranges need a pattern of the form prefix*, selectors find no ot
   ]);
 });
 
-test("checkData: an operation needs the rights to its keys that its command needs", (t) => {
+test("DataService: an operation needs the rights to its keys that its command needs", (t) => {
   const stored = { stored: true, old: undefined };
   return checkRows(t, [
     ["+@all %W~a*", (db) => db.keys.set("a", "1"), stored],
@@ -84,7 +84,7 @@ test("checkData: an operation needs the rights to its keys that its command need
   ]);
 });
 
-test("checkData: what happens to a namespace must be allowed for all below it", (t) => {
+test("DataService: what happens to a namespace must be allowed for all below it", (t) => {
   const some = "~* ns:pub ns:mine* ns:own* ns:team";
   return checkRows(t, [
     [`+@all ${some}`, (db) => db.namespaces.move("pub", "mine"), /namespace pub.secret/],

@@ -1,7 +1,7 @@
 /** The options of db.close(). */
-import type { CloseOptions } from "../../library/database-api.ts";
-import { checkDelay } from "../../events/check-delay.ts";
-import { checkShape, fields, number, optional } from "../../common/shape.ts";
+import type { CloseOptions } from "./database-api.ts";
+import { checkDelay } from "../events/check-delay.ts";
+import { checkShape, fields, number, optional } from "../common/shape.ts";
 
 /** How long close() waits for running handlers. */
 const CLOSE_MS_DEFAULT = 30_000;

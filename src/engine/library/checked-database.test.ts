@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import type { TestContext } from "node:test";
 import { checkedDatabase } from "./checked-database.ts";
-import type { Database } from "../library/database-api.ts";
+import type { Database } from "./database-api.ts";
 import { open } from "../open/open.ts";
 
 async function start(t: TestContext): Promise<Database> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KeyScanOptions, KeysApi } from "./keys-api.ts";
+import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
 import { open } from "../open/open.ts";
 
 async function listed(keys: KeysApi, options?: KeyScanOptions): Promise<string> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SeriesInput, SeriesScope } from "../../series/statements/series-api.ts";
-import { checkedSeriesScope } from "./series-arguments.ts";
+import type { SeriesInput, SeriesScope } from "../series/statements/series-api.ts";
+import { checkedSeriesScope } from "./series-operations.ts";
 
 const written: SeriesInput[] = [];
 const scope: SeriesScope = checkedSeriesScope({ write: (input) => void written.push(input) });

@@ -4,17 +4,17 @@
  *
  * Protocols do not use this: they check types when they decode a request.
  */
-import { bucketName, checkedBucket } from "./document-operations.ts";
-import { checkedBy, gives, takes } from "./check-calls.ts";
-import { closeTimeoutMs } from "./arguments/close-arguments.ts";
-import { checkedKeys, checkedNamespaces, checkedZMap } from "./arguments/data-arguments.ts";
-import { keyRows, mapRows } from "./arguments/data-arguments.ts";
-import { checkedEvents, eventRows } from "./arguments/event-arguments.ts";
-import { checkedSeries } from "./arguments/series-arguments.ts";
+import { bucketName, checkedBucket } from "../operations/document-operations.ts";
+import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import { closeTimeoutMs } from "./close-options.ts";
+import { checkedKeys, checkedNamespaces, checkedZMap } from "../operations/key-operations.ts";
+import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import { checkedEvents, eventRows } from "../operations/arguments/event-arguments.ts";
+import { checkedSeries } from "../operations/series-operations.ts";
 import { func, namespaceName, optional, refusalOf, text } from "../common/shape.ts";
-import { checkedScope } from "./arguments/transaction-arguments.ts";
-import type { Database, TransactionScope } from "../library/database-api.ts";
-import type { Namespace } from "../library/database-api.ts";
+import { checkedScope } from "./checked-scope.ts";
+import type { Database, TransactionScope } from "./database-api.ts";
+import type { Namespace } from "./database-api.ts";
 import { showOthers } from "../common/show-others.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);
@@ -22,8 +22,8 @@ const bucket = gives(takes({ name: bucketName }), checkedBucket);
 const checkedNamespace = checkedBy<Namespace>("namespace()", {
   name: "data",
   events: eventRows,
-  keys: keyRows,
-  zmap: mapRows,
+  keys: keyOperations,
+  zmap: mapOperations,
   bucket,
 });
 

@@ -1,0 +1,31 @@
+/** The arguments of the functions inside a transaction, here and over the network. */
+import type { TransactionScope } from "./database-api.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import type { KeysScope } from "../keys/keys-api.ts";
+import type { ZMapScope } from "../keys/zmap-api.ts";
+import { bucketName, checkedBucketScope } from "../operations/document-operations.ts";
+import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import { keyOperations, mapScopeOperations } from "../operations/key-operations.ts";
+import { eventScopeRows } from "../operations/arguments/event-arguments.ts";
+import { checkedSeriesScope } from "../operations/series-operations.ts";
+import { namespaceName, optional, text } from "../common/shape.ts";
+
+const inNamespace = takes({ namespace: namespaceName });
+const inSomeNamespace = takes({ namespace: optional(namespaceName) });
+
+export const checkedScope = checkedBy<TransactionScope>(
+  "tx",
+  {
+    now: "data",
+    events: eventScopeRows,
+    eventsIn: gives(inNamespace, checkedBy<EventsScope>("tx.eventsIn()", eventScopeRows, "values")),
+    keys: gives(inSomeNamespace, checkedBy<KeysScope>("tx.keys()", keyOperations, "values")),
+    zmap: gives(inSomeNamespace, checkedBy<ZMapScope>("tx.zmap()", mapScopeOperations, "values")),
+    bucket: gives(
+      takes({ name: bucketName, namespace: optional(namespaceName) }),
+      checkedBucketScope,
+    ),
+    series: gives(takes({ database: text }), checkedSeriesScope),
+  },
+  "values",
+);

@@ -1,0 +1,62 @@
+/**
+ * The keys of one namespace, for users of the library: every call is an operation of its own, which
+ * finds the namespace by its name.
+ */
+import type { Key } from "../../base/key.ts";
+import type { KeyContext } from "../../models/keys/keys.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { nextTurn } from "../../ports/machine-time.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
+import { keysScope, scanPage, scanStart } from "../keys/keys-scope.ts";
+import type { ScanPage } from "../keys/keys-scope.ts";
+import type { KeysShared } from "../keys/keys-shared.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import { keyOperations } from "../operations/key-operations.ts";
+import { implement, invoker } from "../operations/operation.ts";
+
+export interface NamespaceKeysOptions {
+  readonly shard: Pick<Shard, "execute">;
+  readonly clock: Clock;
+  readonly keys: KeysShared;
+  readonly namespaces: NamespacesService;
+}
+
+interface Target extends NamespaceKeysOptions {
+  readonly namespace: string;
+}
+
+export const namespaceKeys = implement<KeysApi, Target>(keyOperations, (name) => {
+  if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
+  const call = invoker(name);
+  return (target, args) => execute(target, (tx, keys) => call(keysScope(tx, keys), args));
+});
+
+async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Buffer> {
+  let from: Key | undefined = scanStart(options);
+  while (from !== undefined) {
+    const start: Key = from;
+    const page: ScanPage = await execute(target, (tx, keys) => {
+      return scanPage(tx, keys, { from: start, options });
+    });
+    yield* page.keys;
+    from = page.next;
+    // Rows in memory are read without waiting, so other clients get a turn after each page.
+    if (from !== undefined) await new Promise<void>((resolve) => nextTurn(resolve));
+  }
+}
+
+function execute<T>(target: Target, run: (tx: Transaction, keys: KeyContext) => T): Promise<T> {
+  return target.shard.execute((tx) => run(tx, keyContext(tx, target, target.namespace)));
+}
+
+/** The KeyContext of a namespace. Throws NOT_FOUND. */
+export function keyContext(
+  tx: Transaction,
+  { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,
+  namespace: string,
+): KeyContext {
+  const space = keys.spaceOf(namespaces.find(tx, namespace));
+  return { space, now: clock.now(), watcher: keys };
+}

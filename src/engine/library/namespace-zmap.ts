@@ -1,0 +1,52 @@
+/**
+ * The ordered map of one namespace, for users of the library: every call is an operation of its
+ * own, which finds the namespace by its name.
+ */
+import type { Shard } from "../../shard/shard.ts";
+import { ZSpace } from "../../models/zmap/rows.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { keyOf, zmapScope } from "../keys/zmap-scope.ts";
+import type { ZMapWatches } from "../keys/zmap-watches.ts";
+import { mapOperations } from "../operations/key-operations.ts";
+import { implement, invoker } from "../operations/operation.ts";
+
+export interface NamespaceZMapOptions {
+  readonly shard: Pick<Shard, "execute" | "tip" | "tipDurable">;
+  readonly namespaces: NamespacesService;
+  readonly watches: ZMapWatches;
+}
+
+type WatchArguments = Parameters<ZMapApi["watch"]>;
+
+interface Target extends NamespaceZMapOptions {
+  readonly namespace: string;
+}
+
+export const namespaceZMap = implement<ZMapApi, Target>(mapOperations, (name) => {
+  if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
+  const call = invoker(name);
+  return ({ shard, namespaces, namespace }, args) => {
+    return shard.execute((tx) => {
+      return call(zmapScope(tx, new ZSpace(namespaces.find(tx, namespace).id)), args);
+    });
+  };
+});
+
+async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments): Promise<void> {
+  const { shard, namespaces, watches, namespace } = target;
+  signal?.throwIfAborted();
+  // What was written before is then part of the durable value that the watch begins with.
+  await shard.tipDurable();
+  const { id } = namespaces.find(shard.tip, namespace);
+  const { changed, cancel } = watches.watch(new ZSpace(id).row(keyOf(key)));
+  if (signal === undefined) return changed;
+  await new Promise<void>((resolve, reject) => {
+    const abort = (): void => {
+      cancel();
+      reject(signal.reason);
+    };
+    signal.addEventListener("abort", abort, { once: true });
+    changed.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}

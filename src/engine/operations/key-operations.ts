@@ -1,0 +1,163 @@
+/** The operations on keys, ordered maps and namespaces, each named like its RESP command. */
+import { isBytes } from "../../base/any-realm.ts";
+import { keySelectors } from "../../models/zmap/scan.ts";
+import { mutationKinds } from "../../models/zmap/mutations.ts";
+import type { AccessRequest } from "../auth/access-request.ts";
+import { binary } from "../auth/binary.ts";
+import { keyUses } from "../auth/key-use.ts";
+import { namespaceNeeds } from "../auth/namespace-access.ts";
+import { bytes, fields, flag, int64, number, oneOf, onOff, optional } from "../common/shape.ts";
+import { recordOf, signal, text, textOrNumber, value } from "../common/shape.ts";
+import type { Shape } from "../common/shape.ts";
+import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
+import type { NamespacesApi } from "../keys/namespaces-api.ts";
+import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
+import { atOnce, checkedBy, takes, takesMany } from "./check-calls.ts";
+import type { Row } from "./check-calls.ts";
+import { fieldOf, requestIn, ruleOf } from "./operation.ts";
+import type { Arguments, Operation } from "./operation.ts";
+
+/**
+ * Which keys an operation uses. That decides its permissions, its shard and its locks.
+ *
+ *   key     its first argument
+ *   keys    all of its arguments
+ *   near    those around its first argument
+ *   range   those between the bounds in its first argument
+ *   any     whichever it finds
+ */
+export type Reach = "key" | "keys" | "near" | "range" | "any";
+
+export interface KeyOperation extends Operation {
+  readonly reach: Reach;
+}
+
+function on(command: string, row: Row, reach: Reach = "key"): KeyOperation {
+  const rule = ruleOf(command);
+  const writes = rule.categories.includes("write");
+  const needs: Operation["needs"] = (args, { namespace }) => {
+    const getsOld = command === "set" && fieldOf(args[2], "get") === true;
+    const uses = keyUses({ name: rule.command, writes, getsOld }, keysIn(args, reach));
+    const ranges = reach === "range" ? [rangeIn(args[0])] : [];
+    return [{ ...requestIn(namespace, rule), uses, ranges }];
+  };
+  return { ...row, rule, reach, writes: () => writes, needs };
+}
+
+function keysIn(args: Arguments, reach: Reach): readonly string[] {
+  if (reach === "keys") return args.map(binaryOf);
+  return reach === "key" || reach === "near" ? [binaryOf(args[0])] : [];
+}
+
+function rangeIn(options: unknown): NonNullable<AccessRequest["ranges"]>[number] {
+  const [begin, end] = ["begin", "end"].map((name) => {
+    const bound = fieldOf(options, name);
+    return bound === undefined ? undefined : binaryOf(bound);
+  });
+  return { begin, end };
+}
+
+function binaryOf(key: unknown): string {
+  return isBytes(key) ? Buffer.from(key).toString("latin1") : binary(String(key ?? ""));
+}
+
+const ofKey = takes({ key: bytes });
+const ofKeys = takesMany(takes(), "keys", bytes);
+const setOptions = fields<KeySetOptions>({
+  ex: optional(number),
+  px: optional(number),
+  keepTtl: optional(flag),
+  nx: optional(flag),
+  xx: optional(flag),
+  get: optional(flag),
+});
+const scanOptions = fields<KeyScanOptions>({
+  match: optional(text),
+  type: optional(oneOf(["string", "hash"])),
+  after: optional(bytes),
+});
+
+export const keyOperations = {
+  get: on("get", ofKey),
+  set: on("set", takes({ key: bytes, value, options: optional(setOptions) })),
+  delete: on("del", ofKeys, "keys"),
+  exists: on("exists", ofKeys, "keys"),
+  expire: on("pexpire", takes({ key: bytes, ms: number })),
+  ttl: on("pttl", ofKey),
+  persist: on("persist", ofKey),
+  increment: on("incrby", takes({ key: bytes, by: optional(int64) })),
+  type: on("type", ofKey),
+  hash: {
+    get: on("hget", takes({ key: bytes, field: bytes })),
+    set: on("hset", takes({ key: bytes, fields: recordOf(value) })),
+    delete: on("hdel", takesMany(ofKey, "fields", bytes)),
+    getAll: on("hgetall", ofKey),
+    increment: on("hincrby", takes({ key: bytes, field: bytes, by: optional(int64) })),
+  },
+  scan: on("scan", atOnce(takes({ options: optional(scanOptions) })), "any"),
+};
+
+const bounds = { begin: optional(bytes), end: optional(bytes) };
+const range = fields<ZMapRange>({ ...bounds, limit: optional(number), reverse: optional(onOff) });
+const watchOptions = fields<{ readonly signal?: AbortSignal }>({ signal: optional(signal) });
+
+function numbers(type: string, shape: Shape) {
+  return {
+    get: on(`zget.${type} read zmap fast`, ofKey),
+    set: on(`zset.${type} write zmap fast`, takes({ key: bytes, value: shape })),
+    increment: on(`zinc.${type} write zmap fast`, takes({ key: bytes, delta: shape })),
+  };
+}
+
+export const mapScopeOperations = {
+  get: on("zget read zmap fast", ofKey),
+  set: on("zset write zmap fast", takes({ key: bytes, value })),
+  delete: on("zdel write zmap fast", ofKey),
+  deleteRange: on(
+    "zdelrange write zmap slow",
+    takes({ bounds: fields<ZMapBounds>(bounds) }),
+    "range",
+  ),
+  range: on("zgetrange read zmap slow", takes({ range }), "range"),
+  key: on("zgetkey read zmap fast", takes({ key: bytes, selector: oneOf(keySelectors) }), "near"),
+  // The parameter is compared or added bit by bit, so a number's text would be a wrong one.
+  mutate: on(
+    "zmutate write zmap fast",
+    takes({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
+  ),
+  i64: numbers("i64", int64),
+  f64: numbers("f64", number),
+  d128: numbers("d128", textOrNumber),
+};
+
+export const mapOperations = {
+  ...mapScopeOperations,
+  watch: on(
+    "zwatch read zmap blocking slow",
+    takes({ key: bytes, options: optional(watchOptions) }),
+  ),
+};
+
+function onTree(word: string, kind: "read" | "write", row: Row): Operation {
+  const rule = ruleOf(`namespace|${word} ${kind} namespace slow`);
+  const needs: Operation["needs"] = (args, { namespace, namesBelow = () => [] }) => {
+    const paths = args.filter((each) => typeof each === "string");
+    return [{ ...requestIn(namespace, rule), ...namespaceNeeds(word, paths, namesBelow) }];
+  };
+  return { ...row, rule, writes: () => kind === "write", needs };
+}
+
+const ofPath = takes({ path: text });
+
+export const namespaceOperations = {
+  create: onTree("create", "write", ofPath),
+  exists: onTree("exists", "read", ofPath),
+  list: onTree("list", "read", takes({ path: optional(text) })),
+  move: onTree("move", "write", takes({ from: text, to: text })),
+  remove: onTree("remove", "write", ofPath),
+  purge: onTree("purge", "write", ofPath),
+};
+
+export const checkedKeys = checkedBy<KeysApi>("keys", keyOperations);
+export const checkedZMap = checkedBy<ZMapApi>("zmap()", mapOperations);
+export const checkedNamespaces = checkedBy<NamespacesApi>("namespaces", namespaceOperations);
