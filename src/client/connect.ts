@@ -17,7 +17,8 @@ import { Worker } from "../engine/events/worker.ts";
 import type { Namespace } from "../engine/library/database-api.ts";
 import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import type { Clock, Timer } from "../ports/clock.ts";
+import type { Clock } from "../ports/clock.ts";
+import { within } from "../ports/sleep.ts";
 import { checkTransact } from "./client-arguments.ts";
 import { RemoteAcks } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
@@ -149,15 +150,8 @@ class Consumers {
 
   /** False: the server did not answer in time. */
   async close(timeoutMs: number): Promise<boolean> {
-    let timer: Timer | undefined;
-    const late = new Promise<false>((resolve) => {
-      timer = this.#clock.after(timeoutMs + RETURN_MS, () => resolve(false));
-    });
-    try {
-      return await Promise.race([this.#closeAll(timeoutMs).then(() => true), late]);
-    } finally {
-      timer?.cancel();
-    }
+    const closed = this.#closeAll(timeoutMs).then(() => true);
+    return (await within(this.#clock, timeoutMs + RETURN_MS, closed)) ?? false;
   }
 
   async #closeAll(timeoutMs: number): Promise<void> {

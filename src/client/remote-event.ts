@@ -10,7 +10,9 @@ import { checkDelay } from "../engine/events/check-delay.ts";
 import type { TakenEvent } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";
 import { STACK_BYTES_MAX } from "../models/events/groups/retry.ts";
+import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import type { SingleDelivery } from "./decode-delivery.ts";
 import type { AckMessage, RemoteAcks } from "./remote-acks.ts";
 import { isNotLeading } from "./retries.ts";
@@ -19,8 +21,7 @@ import { isNotLeading } from "./retries.ts";
 const FRESH_MS = 500;
 
 /** Delay between retries of an unanswered acknowledgement, and their total time. */
-const RESEND_MS = 200;
-const RESEND_MS_MAX = 1_000;
+const RESEND_BACKOFF = { firstMs: 200, maxMs: 1_000 };
 const RESEND_FOR_MS = 60_000;
 
 interface Parts {
@@ -195,21 +196,19 @@ export class RemoteEvent implements TakenEvent {
   async #sendAnswer(message: AckMessage): Promise<void> {
     const { acks, clock, isReturning } = this.#parts;
     const start = clock.monotonic();
-    for (let waitMs = RESEND_MS, isAgain = false; !this.#isOnItsOwn; isAgain = true) {
+    for (let retries = 0; !this.#isOnItsOwn; retries++) {
       try {
         await acks.send(this.deliveryId, message);
         return;
       } catch (error) {
         if (this.#isOnItsOwn) return;
         // The first one arrived, and its answer got lost.
-        if (isAgain && isCronosError(error) && error.details["isSettled"] === true) return;
+        if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
         const isPassing = isCronosError(error) && isNotLeading(error);
         if (isLate || !isReturning || !isPassing) throw error;
       }
-      const pauseMs = waitMs;
-      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
-      waitMs = Math.min(waitMs * 2, RESEND_MS_MAX);
+      await sleep(clock, backoffMs(RESEND_BACKOFF, retries));
     }
   }
 }

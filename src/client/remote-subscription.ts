@@ -20,6 +20,7 @@ import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
 import { eventsOf } from "../engine/events/event-source.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
 import { cancelledReason } from "../models/events/groups/unanswered.ts";
+import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { errorOfStatus } from "../protocols/grpc/messages/grpc-status.ts";
@@ -33,9 +34,8 @@ import type { RemoteAcks } from "./remote-acks.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { RemoteEvent } from "./remote-event.ts";
 
-const backoffMsMin = 50;
-/** With that of the connection (remote-calls.ts) it is how long a restart may go unnoticed. */
-const backoffMsMax = 400;
+/** A restart may go unnoticed for this maximum plus that of the connection (remote-calls.ts). */
+const backoff = { firstMs: 50, maxMs: 400 };
 
 /**
  * If handlers block the event loop for this long, messages that arrived meanwhile are read first.
@@ -70,7 +70,7 @@ export class RemoteSubscription implements EventSource {
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
   #retry: Timer | undefined;
-  #backoffMs = backoffMsMin;
+  #retries = 0;
   /** The server accepted the subscription at least once. */
   #wasOpen = false;
   /** Of a private subscription: where another one continues. */
@@ -241,7 +241,7 @@ export class RemoteSubscription implements EventSource {
       this.#wasOpen = true;
       this.#lostAt = undefined;
       this.#parts.connection?.connected();
-      this.#backoffMs = backoffMsMin;
+      this.#retries = 0;
       // Events that were given up meanwhile may belong to another consumer: their handlers are
       // notified.
       for (const event of this.#inWork.values()) event.keep();
@@ -312,8 +312,8 @@ export class RemoteSubscription implements EventSource {
       this.#group = { hasEnded: false };
     }
     this.#parts.connection?.failed(error);
-    this.#retry = this.#parts.clock.after(this.#backoffMs, () => this.#connect());
-    this.#backoffMs = Math.min(this.#backoffMs * 2, backoffMsMax);
+    const delayMs = backoffMs(backoff, this.#retries++);
+    this.#retry = this.#parts.clock.after(delayMs, () => this.#connect());
   }
 
   get #retryMs(): number {

@@ -12,9 +12,11 @@
  */
 import { isError } from "../base/any-realm.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
+import { backoffMs } from "../ports/backoff.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
+import { sleep } from "../ports/sleep.ts";
 
 const TRIES_DEFAULT = 20;
 /**
@@ -24,9 +26,8 @@ const TRIES_DEFAULT = 20;
 const QUERY_MS_MIN = 30_000;
 /** How long it waits for an unreachable server: it may be restarting. */
 const RETRY_MS_DEFAULT = 30_000;
-/** The pause after the first try is at most so long; each further one twice as long. */
-const PAUSE_MS_FIRST = 4;
-const PAUSE_MS_MAX = 1_000;
+/** The upper bound of the random pause between tries. */
+const BACKOFF = { firstMs: 4, maxMs: 1_000 };
 
 const realClock = new RealClock();
 const random = new RealRandom();
@@ -240,8 +241,7 @@ function isOverloaded(error: unknown): boolean {
 }
 
 async function pause<Tx>({ clock = realClock }: Lane<Tx>, count: number): Promise<void> {
-  const longest = Math.min(PAUSE_MS_MAX, PAUSE_MS_FIRST * 2 ** (count - 1));
   const alive = clock.keepAlive();
-  await new Promise<void>((resolve) => clock.after(random.next() * longest, resolve));
+  await sleep(clock, random.next() * backoffMs(BACKOFF, count - 1));
   alive.cancel();
 }

@@ -13,8 +13,10 @@ import { connectivityState, status } from "@grpc/grpc-js";
 import type { Client } from "@grpc/grpc-js";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
+import { backoffMs } from "../ports/backoff.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
+import { sleep } from "../ports/sleep.ts";
 
 /** How long a connection may take; twice as long after each round of all addresses. */
 const CONNECT_MS_MIN = 2_000;
@@ -22,9 +24,8 @@ const CONNECT_MS_MAX = 16_000;
 /** With no other server to try, giving up early would only fail the calls to a slow one. */
 const CONNECT_MS_OF_ONE = 10_000;
 
-/** Most of the pause after the first round; twice as long after each further address. */
-const PAUSE_MS_MIN = 100;
-const PAUSE_MS_MAX = 1_000;
+/** The upper bound of the random pause before the next address, once all have failed. */
+const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 
 export interface ServerChannelOptions {
   readonly addresses: readonly string[];
@@ -114,17 +115,13 @@ export class ServerChannel {
     const { length } = this.#options.addresses;
     if (length === 1) return CONNECT_MS_OF_ONE;
     const rounds = Math.floor(this.#failures / length);
-    return Math.min(CONNECT_MS_MAX, CONNECT_MS_MIN * 2 ** rounds);
+    return backoffMs({ firstMs: CONNECT_MS_MIN, maxMs: CONNECT_MS_MAX }, rounds);
   }
 
   async #move(): Promise<void> {
     const { addresses, open, clock, random } = this.#options;
     const further = ++this.#failures - addresses.length;
-    if (further >= 0) {
-      const longest = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** further);
-      const pauseMs = longest * (0.5 + random.next() / 2);
-      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
-    }
+    if (further >= 0) await sleep(clock, backoffMs(BACKOFF, further) * (0.5 + random.next() / 2));
     const left = this.#client;
     const isStalled = this.#isOverdue && stateOf(left) === connectivityState.CONNECTING;
     this.#isOverdue = false;

@@ -1,6 +1,6 @@
 /** Lets a follower wait until it has what the leader has now. */
-import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep, within } from "../ports/sleep.ts";
 import { askNode } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 

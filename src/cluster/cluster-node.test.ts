@@ -7,9 +7,9 @@ import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simu
 import { bytes, rowsOf } from "../../test/support/test-shard.ts";
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { sleep } from "../log/jetstream/sleep.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import { Shard } from "../shard/shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { catchUp } from "./catch-up.ts";

@@ -4,6 +4,7 @@
  */
 import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 
 /** After that it is up to the supervisor of the process. */
 export const CONNECT_MS_MAX = 60_000;
@@ -33,7 +34,7 @@ export async function connectPatiently<T>(
       if (message !== reported) warn(`${message}. Trying again for ${patienceMs / 1_000} s`);
       reported = message;
       const awake = clock.keepAlive();
-      await new Promise<void>((resolve) => void clock.after(AGAIN_MS, resolve));
+      await sleep(clock, AGAIN_MS);
       awake.cancel();
     }
   }

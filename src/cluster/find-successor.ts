@@ -1,7 +1,7 @@
 /** For a hand-over: finds the node that leads next, and waits until it has all records. */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { within } from "../ports/sleep.ts";
 import type { Members, News } from "./members.ts";
 import type { Leader } from "./node-options.ts";
 import { askNode } from "./node-request.ts";

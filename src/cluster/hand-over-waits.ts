@@ -1,7 +1,7 @@
 /** What the nodes wait for during a hand-over. Both waits throw UNAVAILABLE. */
 import { CronosError } from "../base/errors.ts";
-import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 
 const READY_LOOK_MS = 10;

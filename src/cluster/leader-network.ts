@@ -7,10 +7,10 @@
  * committed, after the next leader has done just that.
  */
 import { CronosError } from "../base/errors.ts";
-import { within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel, ChannelReader, Listening, Network } from "../ports/network.ts";
 import type { Random } from "../ports/random.ts";
+import { within } from "../ports/sleep.ts";
 import { LINK_VERSION } from "./link.ts";
 import type { NodeStream } from "./node-stream.ts";
 import { NodeStreams } from "./node-streams.ts";

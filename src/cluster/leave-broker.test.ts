@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sleep } from "../log/jetstream/sleep.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
 
 test("a connection leaves its server only for one that answers when that does not", async () => {

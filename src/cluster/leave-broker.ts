@@ -4,8 +4,8 @@
  * server that does, so it stays where it is during an election. If it cannot even connect to most
  * of the servers, there will be no election on its side, which it reports.
  */
-import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 
 const LOOK_MS = 2_000;
 

@@ -20,13 +20,13 @@ import { runsOfTail } from "../log/jetstream/fenced-runs.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
 import { recordOf } from "../log/jetstream/message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
-import { sleep } from "../log/jetstream/sleep.ts";
 import { endOfLog, readTail } from "../log/jetstream/stream-tail.ts";
 import type { LogPlace } from "../log/jetstream/stream-tail.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import type { SegmentLog } from "../log/segments/segment-log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
+import { sleep } from "../ports/sleep.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 

@@ -9,8 +9,8 @@
 import { assert, must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
-import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep, within } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import { ApplyGate } from "./apply-gate.ts";
 import type { Members } from "./members.ts";

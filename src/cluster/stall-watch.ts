@@ -9,8 +9,8 @@
  * process that is frozen, waits for a hung disk, or loops for ever still loses the lease.
  */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
-import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import { claimOf } from "./lease-claim.ts";
 import type { Renewal } from "./lease-claim.ts";
 

@@ -4,8 +4,8 @@
  * than a service manager allows (10 s in Docker). This is one limit for all of them.
  */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
-import { sleep, within } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep, within } from "../ports/sleep.ts";
 
 /** Unanswered requests in a row. They are counted, so that a stall of this process is only one. */
 const UNANSWERED_MAX = 3;

@@ -8,6 +8,7 @@ import { leaderOf } from "../cluster/cluster-view.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { OpenNode } from "../engine/open/open-node.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";
 import type { ListenerName } from "./server.ts";
@@ -71,7 +72,7 @@ export class LeaderRoutes {
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
       if (refusal !== undefined) throw new CronosError("UNAVAILABLE", refusal);
       // Nothing of the client was sent yet, so it can be tried again.
-      await new Promise<void>((resolve) => void this.#clock.after(LOOK_MS, resolve));
+      await sleep(this.#clock, LOOK_MS);
     }
     throw new CronosError("UNAVAILABLE", "No node leads the database now: try again");
   }

@@ -9,7 +9,6 @@
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { META } from "../cluster/slot-map.ts";
-import { within } from "../log/jetstream/sleep.ts";
 import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
@@ -23,6 +22,7 @@ import {
   hasDrained,
   removeDrained,
 } from "../engine/open/own-directories.ts";
+import { within } from "../ports/sleep.ts";
 import { spreadOver, withoutCluster } from "./placement/plan.ts";
 import { checkWhole, storedShards } from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";

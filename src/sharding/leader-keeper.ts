@@ -6,8 +6,8 @@ import type { ReplicaProcess } from "../cluster/replica-process.ts";
 import { leaderAmong } from "../cluster/roster.ts";
 import type { ShardReplica } from "../cluster/roster.ts";
 import { META } from "../cluster/slot-map.ts";
-import { sleep } from "../log/jetstream/sleep.ts";
 import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import type { Shards } from "./shards.ts";
 
 const LOOK_MS = 250;

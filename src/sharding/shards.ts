@@ -6,10 +6,10 @@ import type { CronosError } from "../base/errors.ts";
 import { Links } from "../cluster/links.ts";
 import type { LinksParts, Service } from "../cluster/links.ts";
 import { firstShards, META } from "../cluster/slot-map.ts";
-import { within } from "../log/jetstream/sleep.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
+import { within } from "../ports/sleep.ts";
 import { SpreadTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
@@ -39,7 +39,7 @@ import { MetaCopy } from "./links/meta-copy.ts";
 import type { MetaParts } from "./links/meta-copy.ts";
 import { Mover } from "./moves/mover.ts";
 import type { OwnShard, ShardParts } from "./links/own-shard.ts";
-import { persist } from "./links/own-shard.ts";
+import { retryUntilDone } from "./links/own-shard.ts";
 import { processesNeeded, spreadOver } from "./placement/plan.ts";
 import { Prepared } from "./transactions/prepared.ts";
 import { ReadBack } from "./links/read-back.ts";
@@ -201,7 +201,7 @@ export class Shards implements OtherShards {
 
   /** On the meta shard: see balancer.ts. */
   async spreadOver(count: number): Promise<void> {
-    await persist(this.#own, () => this.balancer.change((plan) => spreadOver(plan, count)));
+    await retryUntilDone(this.#own, () => this.balancer.change((plan) => spreadOver(plan, count)));
     await this.balancer.reached();
   }
 

@@ -8,9 +8,9 @@
  *   two who each withdraw only if the other has not never both do         no write skew
  */
 import assert from "node:assert/strict";
-import { sleep } from "../../src/log/jetstream/sleep.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { sleep } from "../../src/ports/sleep.ts";
 import { closed } from "../support/pipe-client.ts";
 import type { Answer, PipeClient } from "../support/pipe-client.ts";
 

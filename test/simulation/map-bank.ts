@@ -8,7 +8,7 @@
  */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
-import { sleep } from "../../src/log/jetstream/sleep.ts";
+import { sleep } from "../../src/ports/sleep.ts";
 import type { Answer, PipeClient } from "../support/pipe-client.ts";
 import { mapNamespaces, stamping } from "../support/sharded-maps.ts";
 import { isError, outcomeOf } from "./bank.ts";

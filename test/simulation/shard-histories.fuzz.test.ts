@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sleep } from "../../src/log/jetstream/sleep.ts";
+import { sleep } from "../../src/ports/sleep.ts";
 import { NotDone, RandomHistory } from "../isolation/random-history.ts";
 import type { Connection } from "../isolation/random-history.ts";
 import { closed } from "../support/pipe-client.ts";

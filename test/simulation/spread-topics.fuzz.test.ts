@@ -9,8 +9,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { EncodedDelivery } from "../../src/engine/events/encoded-events.ts";
-import { sleep } from "../../src/log/jetstream/sleep.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
+import { sleep } from "../../src/ports/sleep.ts";
 import { TopicShards } from "../support/spread-topics.ts";
 import { replayable, seeds } from "../support/torture.ts";
 

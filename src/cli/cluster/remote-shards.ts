@@ -1,7 +1,7 @@
 /** The shards of a running database, as seen and changed through its HTTP interface. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { ShardsStatus, ShardStatus } from "../../sharding/shard-control.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { formatSize } from "../../server/config/units.ts";
 import { ask, tableOf } from "./remote-cluster.ts";

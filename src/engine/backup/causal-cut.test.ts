@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { untilSettled } from "../../../test/support/simulated-stream.ts";
 import { must } from "../../base/assert.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import { causalCut } from "./causal-cut.ts";
 import type { GrowingLog } from "./causal-cut.ts";
 

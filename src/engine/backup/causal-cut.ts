@@ -13,8 +13,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 
 const PATIENCE_MS_MAX = 60_000;
 const ROUND_MS = 10;

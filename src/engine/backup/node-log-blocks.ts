@@ -5,13 +5,13 @@ import type { HeldLog } from "../../cluster/log-holds.ts";
 import { runsOfTail } from "../../log/jetstream/fenced-runs.ts";
 import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
 import { recordBytes } from "../../log/record.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { packed } from "./encode-backup.ts";
 

@@ -1,5 +1,6 @@
 /** Slows a backup down that a server makes beside its other work. */
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 
 /** With the time that reading back takes, a backup still has 100 MB/s. */
 const BYTES_PER_MS = 200 * 1024;
@@ -18,6 +19,6 @@ export async function* paced(
     dueMs = Math.max(dueMs, nowMs - WAIT_MS_MIN) + chunk.length / BYTES_PER_MS;
     const waitMs = dueMs - nowMs;
     if (waitMs < WAIT_MS_MIN) continue;
-    await new Promise<void>((resolve) => void clock.after(waitMs, resolve));
+    await sleep(clock, waitMs);
   }
 }

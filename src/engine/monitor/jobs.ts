@@ -3,6 +3,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
 import { jobPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -109,10 +110,7 @@ export class Jobs {
 
   /** Resolves when the job rests, or after so long. */
   async rested(id: number, ms: number): Promise<void> {
-    let timer: Timer | undefined;
-    const late = new Promise<void>((resolve) => (timer = this.#parts.clock.after(ms, resolve)));
-    await Promise.race([this.#working.get(id), late]);
-    timer?.cancel();
+    await within(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
   }
 
   /** Sets the row at once, together with `also`; resolves when that is durable. */

@@ -21,10 +21,10 @@ import { logIndex } from "../../base/ids.ts";
 import { incompleteError } from "../../base/incomplete.ts";
 import { isPassing } from "../../log/jetstream/fetch-message.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import { removeLog } from "../../log/segments/begin-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
+import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
@@ -94,16 +94,9 @@ async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
   const own = options.databaseId?.();
   if (own === undefined) return false;
   const lease = new LeaderLease({ ...options, stream: options.leases });
-  const until = options.clock.monotonic() + LOOK_MS_MAX;
-  for (;;) {
-    try {
-      await lease.look();
-      return (lease.claim.database ?? own) !== own;
-    } catch (error) {
-      if (!isPassing(error) || options.clock.monotonic() > until) throw error;
-      await sleep(options.clock, LOOK_AGAIN_MS);
-    }
-  }
+  const rule = { firstMs: LOOK_AGAIN_MS, forMs: LOOK_MS_MAX, isTransient: isPassing };
+  await retry(options.clock, rule, () => lease.look());
+  return (lease.claim.database ?? own) !== own;
 }
 
 /** Earlier releases, and the alignment of shards, write rows without the file `history`. */

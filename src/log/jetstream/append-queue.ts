@@ -23,16 +23,16 @@
 import { assert } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
+import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import { fenceSpan } from "./fence.ts";
 import { recordOf, streamCorruption } from "./message.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
-import { sleep } from "./sleep.ts";
 import { fencedError } from "./take-over.ts";
 
-const retryMsMin = 20;
-/** Also how long after the election of a new leader appends may begin to flow again. */
-const retryMsMax = 250;
+/** The maximum is also how long appends may stay paused after a new leader is elected. */
+const backoff = { firstMs: 20, maxMs: 250 };
 /** Longer than a server that was cut off takes itself for the leader of the stream. */
 const shortMsMax = 20_000;
 
@@ -173,13 +173,13 @@ export class AppendQueue {
   }
 
   async #resolveDoubt(): Promise<void> {
-    for (let retryMs = retryMsMin; ; retryMs = Math.min(retryMs * 2, retryMsMax)) {
+    for (let retries = 0; ; retries++) {
       await Promise.all(this.#entries.map((entry) => entry.sending));
       this.#takeStored();
       const failure = this.#refusal() ?? (await this.#lookBack());
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
-      await sleep(this.#options.clock, retryMs);
+      await sleep(this.#options.clock, backoffMs(backoff, retries));
       // After a loss another writer fills the stream again, and the condition would hold once.
       if (this.#shortSince !== undefined) continue;
       for (const entry of this.#entries) {

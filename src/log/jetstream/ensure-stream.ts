@@ -8,8 +8,8 @@ import type { StreamAPI, StreamInfo } from "@nats-io/jetstream";
 import { PermissionViolationError } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
+import { backoffMs, retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { sleep } from "./sleep.ts";
 import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
@@ -24,8 +24,7 @@ const limitRequiredCode = 10113;
 const OPEN_MS_MAX = 30_000;
 const RETRY_MS = 250;
 /** Doubled for each attempt: a dropped request is soon repeated, and a slow server gets time. */
-const ASK_MS_MIN = 1_000;
-const ASK_MS_MAX = 4_000;
+const REQUEST_TIMEOUT = { firstMs: 1_000, maxMs: 4_000 };
 /** The answer comes when the new stream has its leader. */
 const CREATE_MS_MAX = 15_000;
 
@@ -67,23 +66,19 @@ export async function ensureStream(
   return created;
 }
 
-async function afterElections(servers: StreamServers, wanted: WantedStream): Promise<StreamInfo> {
+function afterElections(servers: StreamServers, wanted: WantedStream): Promise<StreamInfo> {
   const { required } = wanted;
   const { clock, warn } = servers;
-  const until = clock.monotonic() + OPEN_MS_MAX;
   let hasWarned = false;
-  for (let askMs = ASK_MS_MIN; ; askMs = Math.min(2 * askMs, ASK_MS_MAX)) {
-    try {
-      return await findOrCreate(servers, wanted, askMs);
-    } catch (error) {
-      const isElecting = hasCode(error, electingCode);
-      const isLost = isError(error) && error.name === "TimeoutError";
-      if (!(isElecting || isLost) || clock.monotonic() > until) throw error;
-      if (isElecting && !hasWarned) warn?.(`Waiting for stream ${required.name}: ${String(error)}`);
-      hasWarned ||= isElecting;
-    }
-    await sleep(clock, RETRY_MS);
-  }
+  const isTransient = (error: unknown): boolean => {
+    const isElecting = hasCode(error, electingCode);
+    if (isElecting && !hasWarned) warn?.(`Waiting for stream ${required.name}: ${String(error)}`);
+    hasWarned ||= isElecting;
+    return isElecting || (isError(error) && error.name === "TimeoutError");
+  };
+  return retry(clock, { firstMs: RETRY_MS, forMs: OPEN_MS_MAX, isTransient }, (retries) =>
+    findOrCreate(servers, wanted, backoffMs(REQUEST_TIMEOUT, retries)),
+  );
 }
 
 async function findOrCreate(

@@ -11,6 +11,7 @@
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
+import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
@@ -18,7 +19,6 @@ import { fetchMessage, isPassing } from "./fetch-message.ts";
 import { fenceOf, isFence, recordOf } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
-import { sleep } from "./sleep.ts";
 import { sequenceUnderFence } from "./stream-tail.ts";
 import type { StreamTail } from "./stream-tail.ts";
 
@@ -126,17 +126,12 @@ export async function loadRuns(
  * The oldest message. The request is repeated if it gets no answer, as while the servers elect a
  * leader, and if a server that is behind names a message that was purged.
  */
-async function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage> {
-  const until = clock.monotonic() + lookMsMax;
-  for (;;) {
-    try {
-      const { firstSequence } = await stream.state();
-      return await fetchMessage(stream, clock, firstSequence);
-    } catch (error) {
-      if (!isPassing(error) || stream.isClosed() || clock.monotonic() > until) throw error;
-      await sleep(clock, lookAgainMs);
-    }
-  }
+function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage> {
+  const isTransient = (error: unknown): boolean => isPassing(error) && !stream.isClosed();
+  return retry(clock, { firstMs: lookAgainMs, forMs: lookMsMax, isTransient }, async () => {
+    const { firstSequence } = await stream.state();
+    return fetchMessage(stream, clock, firstSequence);
+  });
 }
 
 function runOfRecord({ sequence, fence, record }: PlacedRecord): FencedRun {

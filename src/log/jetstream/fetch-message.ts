@@ -5,16 +5,16 @@
  * it is certain, and there are two reasons: the message was purged, or the stream has a hole.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { within } from "../../ports/sleep.ts";
 import { streamCorruption } from "./message.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
-import { sleep, within } from "./sleep.ts";
 
 /** How long a read of an expected message is retried; a failover takes up to 10 s. */
 const fetchMsMax = 30_000;
-const retryMsMin = 20;
-const retryMsMax = 1_000;
+const backoff = { firstMs: 20, maxMs: 1_000 };
 
 /**
  * Messages requested ahead of the reader: at most this many, and by the size of the latest ones at
@@ -27,21 +27,16 @@ const aheadBytesMax = 16 * 1024 * 1024;
 const feedCountMin = 200;
 
 /** The message at `sequence`. Throws OUT_OF_RANGE (purged), CORRUPTION (a hole), UNAVAILABLE. */
-export async function fetchMessage(
+export function fetchMessage(
   stream: ShardStream,
   clock: Clock,
   sequence: number,
 ): Promise<StreamMessage> {
-  const startedAt = clock.monotonic();
-  let from: "any" | "leader" = "any";
-  for (let retryMs = retryMsMin; ; retryMs = Math.min(retryMs * 2, retryMsMax)) {
-    const problem = await attempt(stream, sequence, from);
-    if (!(problem instanceof CronosError)) return problem;
-    const isFinal = problem.code === "OUT_OF_RANGE" || stream.isClosed();
-    if (isFinal || clock.monotonic() - startedAt > fetchMsMax) throw problem;
-    await sleep(clock, retryMs);
-    from = from === "any" ? "leader" : "any";
-  }
+  const isTransient = (error: unknown): boolean =>
+    error instanceof CronosError && error.code !== "OUT_OF_RANGE" && !stream.isClosed();
+  return retry(clock, { ...backoff, forMs: fetchMsMax, isTransient }, (retries) =>
+    attempt(stream, sequence, retries % 2 === 0 ? "any" : "leader"),
+  );
 }
 
 /** The messages from `from` to `to` in order: many at a time, as far as that goes well. */
@@ -117,21 +112,16 @@ async function attempt(
   stream: ShardStream,
   sequence: number,
   from: "any" | "leader",
-): Promise<StreamMessage | CronosError> {
-  try {
-    const message = await stream.get(sequence, from);
-    if (message !== null) return message;
-    const { firstSequence } = await stream.state();
-    if (sequence >= firstSequence) {
-      return streamCorruption(stream.name, sequence, "the message is missing");
-    }
-    return new CronosError(
-      "OUT_OF_RANGE",
-      `Cannot read sequence ${sequence} of stream ${stream.name}: purged before ${firstSequence}`,
-      { details: { stream: stream.name, sequence, firstSequence } },
-    );
-  } catch (error) {
-    if (error instanceof CronosError) return error;
-    throw error;
+): Promise<StreamMessage> {
+  const message = await stream.get(sequence, from);
+  if (message !== null) return message;
+  const { firstSequence } = await stream.state();
+  if (sequence >= firstSequence) {
+    throw streamCorruption(stream.name, sequence, "the message is missing");
   }
+  throw new CronosError(
+    "OUT_OF_RANGE",
+    `Cannot read sequence ${sequence} of stream ${stream.name}: purged before ${firstSequence}`,
+    { details: { stream: stream.name, sequence, firstSequence } },
+  );
 }

@@ -16,9 +16,9 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import type { Random } from "../../ports/random.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { Log } from "../log.ts";
 import { openStreamLog } from "./jetstream-log.ts";
-import { sleep } from "./sleep.ts";
 import { SplittingStream } from "./splitting-stream.ts";
 
 /** "failed": recovered since, or fenced. "unknown": everything else that was not acknowledged. */

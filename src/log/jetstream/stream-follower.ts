@@ -14,6 +14,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep, within } from "../../ports/sleep.ts";
 import type { LogFollower } from "../log-follower.ts";
 import type { LogRecord } from "../log.ts";
 import { fenceSpan } from "./fence.ts";
@@ -24,7 +25,6 @@ import { compareHistory, endsEarly, markOf } from "./own-history.ts";
 import type { OwnHistory } from "./own-history.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
-import { sleep, within } from "./sleep.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 
 const RETRY_MS = 200;

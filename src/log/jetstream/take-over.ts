@@ -14,20 +14,20 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Epoch } from "../../base/ids.ts";
+import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import { encodeFence, fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import { isPassing } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
-import { sleep } from "./sleep.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 import type { LogPlace, StreamTail } from "./stream-tail.ts";
 
 /** A cluster that lost its leader has a new one within 10 s. */
 const takeOverMsMax = 30_000;
-const retryMsMin = 20;
-/** Also how long after the election of a new leader a takeover may go on. */
-const retryMsMax = 250;
+/** The maximum is also how long a takeover may stay paused after a new leader is elected. */
+const backoff = { firstMs: 20, maxMs: 250 };
 
 export interface Claim {
   readonly epoch: Epoch;
@@ -53,7 +53,7 @@ export async function takeOver(
   const startedAt = clock.monotonic();
   let placedAt = 0;
   let problem: unknown;
-  for (let retryMs = retryMsMin; ; ) {
+  for (let retries = 0; ; ) {
     try {
       const tail = await readTail(stream, clock);
       const own = ownFence(tail, claim);
@@ -70,8 +70,7 @@ export async function takeOver(
       problem = error;
     }
     if (clock.monotonic() - startedAt > takeOverMsMax) throw unavailable(stream, problem);
-    await sleep(clock, retryMs);
-    retryMs = Math.min(retryMs * 2, retryMsMax);
+    await sleep(clock, backoffMs(backoff, retries++));
   }
 }
 

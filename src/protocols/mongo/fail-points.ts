@@ -11,6 +11,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
 import { ofChangeStream } from "./request/failure.ts";
 import { Fields, numberOf } from "./request/fields.ts";
 
@@ -118,16 +119,12 @@ export class FailPoints {
     const error = errorOf(data);
     const ms = data.flag("blockConnection") === true ? (data.count("blockTimeMS") ?? 0) : 0;
     return {
-      delay: ms > 0 ? this.#wait(Math.min(ms, BLOCK_MS_MAX)) : undefined,
+      delay: ms > 0 ? sleep(this.#clock, Math.min(ms, BLOCK_MS_MAX)) : undefined,
       closesConnection: data.flag("closeConnection") === true,
       error: error !== undefined && isOfCursors ? ofChangeStream(error) : error,
       writeConcernError: data.document("writeConcernError"),
       labels: data.array("errorLabels"),
     };
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(ms, resolve));
   }
 }
 

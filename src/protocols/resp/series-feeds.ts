@@ -6,6 +6,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { StreamItem } from "../../engine/series/standing/query-stream.ts";
 import type { ColumnType } from "../../influxql/column-type.ts";
 import type { SeriesChunk, Value } from "../../influxql/result.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { isWholeType } from "../../influxql/column-type.ts";
@@ -91,7 +92,7 @@ export class SeriesFeeds {
   async #room(name: string): Promise<void> {
     const { connection, server } = this.#client;
     while (this.#open.has(name) && connection.waitingBytes.output > WAITING_BYTES_MAX) {
-      await new Promise<void>((resolve) => server.clock.after(RESUME_MS, resolve));
+      await sleep(server.clock, RESUME_MS);
     }
   }
 

@@ -1,8 +1,8 @@
 /** What other processes have served of gRPC and HTTP, for the metrics of the meta shard. */
 import type { Links, Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
+import { within } from "../../ports/sleep.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
 import type { RequestTracker } from "../../protocols/http/influx/request-tracker.ts";

@@ -18,10 +18,11 @@ import {
   refuseHalfDetached,
   removeDrained,
 } from "../../engine/open/own-directories.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
+import { backoffMs } from "../../ports/backoff.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { privateDirectory, removeDirectory } from "../../ports/real-directories.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
 import { Child } from "./child.ts";
@@ -33,8 +34,7 @@ import { ClientPorts } from "./client-ports.ts";
 import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
-const RESTART_MS_MIN = 100;
-const RESTART_MS_MAX = 30_000;
+const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
 
 export interface SupervisorParts extends Pick<ServerParts, "clock" | "log"> {
   readonly values: SettingValues;
@@ -166,7 +166,7 @@ export class Supervisor {
     for (const shard of firstShards(count)) if (!this.#children.has(shard)) this.#fork(shard);
   }
 
-  #fork(shard: number, restartMs = RESTART_MS_MIN): Child {
+  #fork(shard: number, failedStarts = 0): Child {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
     const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
@@ -178,13 +178,13 @@ export class Supervisor {
     void child.ended.then(({ message }) => {
       this.#ports.ended(child);
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
-      const hasRun = child.heard("ready") !== undefined;
-      const afterMs = hasRun ? RESTART_MS_MIN : Math.min(2 * restartMs, RESTART_MS_MAX);
+      const failures = child.heard("ready") === undefined ? failedStarts + 1 : 0;
+      const afterMs = backoffMs(RESTART_BACKOFF, failures);
       this.#parts.log.error({ shard, afterMs }, `${message}. It is started again`);
       const alive = this.#parts.clock.keepAlive();
       const timer = this.#parts.clock.after(afterMs, () => {
         alive.cancel();
-        this.#fork(shard, afterMs);
+        this.#fork(shard, failures);
       });
       this.#restarts.set(shard, timer);
     });

@@ -9,7 +9,7 @@ import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
 import type { LinksParts, Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
+import { within } from "../../ports/sleep.ts";
 import { followsError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";

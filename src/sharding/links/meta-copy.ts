@@ -24,7 +24,7 @@ import type { Users } from "../../engine/auth/users.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
-import { persist, withoutQuotas } from "./own-shard.ts";
+import { retryUntilDone, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import {
   identityKey,
@@ -218,14 +218,14 @@ export class MetaCopy {
   }
 
   #purgeMapsSoon(): void {
-    void persist(this.#own, async () => this.behind ?? dropPurgedMaps(this.#own));
+    void retryUntilDone(this.#own, async () => this.behind ?? dropPurgedMaps(this.#own));
   }
 
   /** Removes the keys of namespaces that were purged. Their ids are never used again. */
   #purgeSoon(): void {
     const { shard } = this.#own;
     this.#purgeMapsSoon();
-    void persist(this.#own, () => {
+    void retryUntilDone(this.#own, () => {
       return shard.execute((tx) => {
         const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
         const nextId = nextNamespaceId(tx);

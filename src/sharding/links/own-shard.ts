@@ -2,6 +2,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
+import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLocked } from "../../shard/spread.ts";
@@ -31,20 +32,17 @@ export interface OwnShard extends ShardParts {
   readonly routes: Routes;
 }
 
-/** Between two tries of what must be done in the end. */
-const RETRY_MS = 250;
+/** Errors are not logged: a process that is down and a full disk are reported elsewhere. */
+const UNTIL_DONE = { firstMs: 250, isTransient: () => true };
 
-/** Runs work until it succeeds, or the shard is closed. */
-export async function persist(own: OwnShard, work: () => Promise<unknown>): Promise<void> {
-  while (!own.links.isClosed) {
-    try {
-      await work();
-      return;
-    } catch {
-      // A process is down or a disk is full: both are reported where they are noticed.
-      await new Promise<void>((resolve) => own.clock.after(RETRY_MS, resolve));
-    }
-  }
+/** Repeats `work` until it succeeds or the shard is closed. */
+export function retryUntilDone(
+  own: Pick<OwnShard, "clock" | "links">,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  return retry(own.clock, UNTIL_DONE, async () => {
+    if (!own.links.isClosed) await work();
+  });
 }
 
 /** Runs operations that no quota may refuse: they add nothing that was not allowed before. */

@@ -8,7 +8,7 @@ import type { FieldRow } from "../../models/keys/key-copies.ts";
 import { fieldKind, headerKind } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Branch } from "../transactions/branch.ts";
-import { persist, voided, withoutQuotas } from "../links/own-shard.ts";
+import { retryUntilDone, voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { arrivingKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
 
@@ -56,7 +56,7 @@ export class ArrivingFields {
       tx.delete(arrivingKind + name);
       tx.deleteRange(fieldsOf(name), keyAfterPrefix(fieldsOf(name)));
     };
-    const removed = persist(this.#own, async () => {
+    const removed = retryUntilDone(this.#own, async () => {
       await lock.granted;
       locks.as(lock, () => shard.run(remove));
       await shard.tipDurable();

@@ -13,7 +13,6 @@ import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { StoppedAt } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStream } from "../../engine/backup/growing-stream.ts";
 import {
@@ -25,6 +24,7 @@ import {
 } from "../../engine/open/leave-cluster.ts";
 import type { ApplyParts, DetachOptions, OwnConnection } from "../../engine/open/leave-cluster.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
+import { within } from "../../ports/sleep.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
 /** A connection to a server that hangs is not waited for. */

@@ -6,9 +6,9 @@
  * before it, until those on their way are done.
  */
 import { CronosError } from "../../base/errors.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
+import { within } from "../../ports/sleep.ts";
 
 /** How long commands on their way are waited for, and how long others wait for the new map. */
 const DRAIN_MS_MAX = 500;

@@ -6,8 +6,8 @@
  */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { within } from "../../ports/sleep.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { placeOf, shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";

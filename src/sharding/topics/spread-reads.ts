@@ -2,7 +2,6 @@
 import { keyU48, keyU48Max } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
 import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
@@ -32,6 +31,7 @@ import type {
   TopicReads,
 } from "../../engine/monitor/topic-reads.ts";
 import type { EventLife } from "../../engine/monitor/topic-reads.ts";
+import { within } from "../../ports/sleep.ts";
 import { joinDeadErrors, joinedBy, joinGroupStandings } from "./join-parts.ts";
 import { joinTimelines, joinTopicStandings } from "./join-parts.ts";
 import { mergePages } from "./merge-pages.ts";

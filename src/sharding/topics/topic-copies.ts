@@ -10,7 +10,6 @@ import { CronosError } from "../../base/errors.ts";
 import { keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { sleep } from "../../log/jetstream/sleep.ts";
 import { outlivesMove } from "../../models/events/events-model.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -28,6 +27,7 @@ import {
 } from "../../models/events/topics/rows.ts";
 import { movedAway, Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRow } from "../../models/events/topics/topic.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";

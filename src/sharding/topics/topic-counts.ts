@@ -1,6 +1,6 @@
 /** The figures of events of all shards: a backlog must not seem to be gone because its shard is. */
-import { within } from "../../log/jetstream/sleep.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
+import { within } from "../../ports/sleep.ts";
 import { addedUp } from "./join-parts.ts";
 import { countsOfShards } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";

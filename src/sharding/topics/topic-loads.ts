@@ -1,8 +1,8 @@
 /** What a shard tells the meta shard now and then: which topics are busy, and its metrics. */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { within } from "../../log/jetstream/sleep.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
+import { within } from "../../ports/sleep.ts";
 import type { TopicRate } from "./next-move.ts";
 import { whyWhole } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";

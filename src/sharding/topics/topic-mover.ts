@@ -10,10 +10,10 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { sleep, within } from "../../log/jetstream/sleep.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
+import { sleep, within } from "../../ports/sleep.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import type { KeptTopic, TopicCopies, TopicPage } from "./topic-copies.ts";

@@ -8,7 +8,7 @@
 import { must } from "../../base/assert.ts";
 import type { Service } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { persist } from "../links/own-shard.ts";
+import { retryUntilDone } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { decisionKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
 
@@ -62,7 +62,7 @@ export class Decisions {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
     this.#own.clock.after(SWEEP_MS, () => {
-      void persist(this.#own, () => this.#forget());
+      void retryUntilDone(this.#own, () => this.#forget());
     });
   }
 

@@ -13,7 +13,7 @@ import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Decisions } from "./decisions.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { persist, withoutQuotas } from "../links/own-shard.ts";
+import { retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
 import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
@@ -113,7 +113,7 @@ export class Prepared {
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
     entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
-      void persist(this.#own, () => this.#finish(entry, isCommitted));
+      void retryUntilDone(this.#own, () => this.#finish(entry, isCommitted));
     });
     return entry.finishing;
   }
@@ -129,11 +129,11 @@ export class Prepared {
   async #ask(entry: Entry): Promise<void> {
     const { id, decider } = entry;
     let isCommitted: boolean | undefined;
-    await persist(this.#own, async () => {
+    await retryUntilDone(this.#own, async () => {
       if (entry.finishing !== undefined || !this.#entries.has(id)) return;
       isCommitted = await this.#decisions.outcomeOf(id, decider);
     });
-    // Outside of persist(), which would hide a failed assertion.
+    // Outside of retryUntilDone(), which would hide a failed assertion.
     if (isCommitted !== undefined) await this.finish(id, isCommitted);
   }
 

@@ -16,6 +16,7 @@ import type { DecodedEvent } from "../../../models/events/messages/stored-event.
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Session } from "../../sessions/session.ts";
@@ -119,7 +120,7 @@ export class BoundTopic {
       } catch (error) {
         // Nothing can be written now.
         if (!this.#isStopped) this.#options.warn(toCronosError(error).message);
-        await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
+        await sleep(clock, PAUSE_MS);
       }
     } while (this.#waiting.size > 0 && !this.#isStopped);
     this.#isRunning = false;

@@ -10,11 +10,11 @@
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { keyU32, keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { sleep } from "../../../log/jetstream/sleep.ts";
 import { outboxPrefix, rangeOf } from "../../../models/series/catalog/rows.ts";
 import { decodeEntry, encodeEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";

@@ -17,6 +17,7 @@ import { maskedUrl } from "../../../base/masked-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { backoffMs } from "../../../ports/backoff.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -29,8 +30,7 @@ import { EchoWatch, LOOP_OVER_MS, LoopProbes, PROBE_MS } from "./loop-probes.ts"
 import type { ProbePlace } from "./loop-probes.ts";
 
 const POSITION_MS = 1000;
-const RETRY_MS_FIRST = 100;
-const RETRY_MS_MAX = 30_000;
+const BACKOFF = { firstMs: 100, maxMs: 30_000 };
 /** Probes of others that a sender passes on at the same time. */
 const PASSED_ON_MAX = 16;
 const LOOP = "stopped, since the points come back here in a loop";
@@ -243,7 +243,7 @@ class DestinationSender {
   /** Retries until a destination has accepted the lines. */
   async #deliver(lines: string, hasEcho: boolean): Promise<void> {
     const { send, shown, warn } = this.#options;
-    let wait = RETRY_MS_FIRST;
+    let rounds = 0;
     while (!this.#isStopped) {
       await this.#allowed();
       if (this.#isStopped) return;
@@ -257,11 +257,10 @@ class DestinationSender {
       } catch (error) {
         const problem = `cannot send to ${maskedUrl(destination)}: ${toCronosError(error).message}`;
         this.#problem = problem;
-        if (wait === RETRY_MS_FIRST) warn(`Subscription ${shown(this.#subscription)} ${problem}`);
+        if (rounds === 0) warn(`Subscription ${shown(this.#subscription)} ${problem}`);
         this.#next++;
         if (this.#next % this.#destinations.length === 0) {
-          await this.#sleep(wait);
-          wait = Math.min(wait * 2, RETRY_MS_MAX);
+          await this.#sleep(backoffMs(BACKOFF, rounds++));
         }
       }
     }

@@ -18,6 +18,7 @@ import type { Login } from "../../../engine/auth/logins.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import type { LeaderRoute } from "../../leader-route.ts";
 import { isAllowed, otherSiteError } from "../cross-origin.ts";
 import { isAtHost, isFromConsole, siteOf } from "./page-site.ts";
@@ -155,7 +156,7 @@ async function findLogin(
     if (leader === undefined || waits === LOGIN_WAITS_MAX) return undefined;
     // A busy node may be further behind than these waits are long.
     if (waits === 0) await leader.catchUp();
-    else await new Promise<void>((resolve) => void clock.after(LOGIN_WAIT_MS, resolve));
+    else await sleep(clock, LOGIN_WAIT_MS);
     leader.refresh(waits === 0 ? "logins" : "keys");
   }
 }

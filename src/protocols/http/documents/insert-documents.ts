@@ -11,6 +11,7 @@ import { plainBytes, plainText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import type { CallersDocuments } from "./http-documents.ts";
 import { itemsOf } from "./json-items.ts";
 import type { JsonItem } from "./json-items.ts";
@@ -107,7 +108,7 @@ export async function insertLines(
   let line = 0;
   for await (const given of linesOf(body)) {
     const waitMs = count(given.length + 1);
-    if (waitMs > 0) await new Promise<void>((resolve) => place.clock.after(waitMs, resolve));
+    if (waitMs > 0) await sleep(place.clock, waitMs);
     const bytes = ++line === 1 ? plainBytes(given) : given;
     let document: Buffer;
     try {

@@ -1,4 +1,5 @@
 /** Small commands about the server: TIME, TICK, ROLE. */
+import { sleep } from "../../../ports/sleep.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -101,7 +102,7 @@ function wait(
   };
   const look = async (): Promise<void> => {
     while (!waiting.isOver && count() < wanted && clock.monotonic() < until) {
-      await new Promise<void>((resolve) => void clock.after(WAIT_LOOK_MS, resolve));
+      await sleep(clock, WAIT_LOOK_MS);
     }
     client.cancelWait = undefined;
     reply.integer(count());

@@ -1,12 +1,12 @@
-/** Waiting on a Clock, for code that polls. */
-import type { Clock, Timer } from "../../ports/clock.ts";
+/** Delays and timeouts as promises. Neither keeps the process alive. */
+import type { Clock, Timer } from "./clock.ts";
 
 /** Resolves after `delayMs` of monotonic time. */
-export function sleep(clock: Clock, delayMs: number): Promise<void> {
+export function sleep(clock: Pick<Clock, "after">, delayMs: number): Promise<void> {
   return new Promise((resolve) => void clock.after(delayMs, resolve));
 }
 
-/** What `work` gives, or undefined if that takes too long. */
+/** The result of `work`, or undefined after `ms`. The work is not cancelled. */
 export async function within<T>(
   clock: Clock,
   ms: number,
