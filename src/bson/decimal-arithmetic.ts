@@ -2,11 +2,9 @@
  * Calculating with decimals as IEEE 754 says it: 34 digits, half to even. A result that is exact
  * keeps the exponent that its operands suggest (1.20 + 1.3 = 2.50); all others have 34 digits.
  */
+import { DIGITS_MAX, EXPONENT_MAX, EXPONENT_MIN } from "./decimal.ts";
 import type { Decimal, FiniteDecimal } from "./decimal.ts";
 
-const DIGITS_MAX = 34;
-const EXPONENT_MIN = -6176;
-const EXPONENT_MAX = 6111;
 const fullCoefficient = 10n ** BigInt(DIGITS_MAX);
 
 export const decimalNaN: Decimal = { kind: "nan" };
@@ -18,13 +16,13 @@ export function infiniteDecimal(isNegative: boolean): Decimal {
 /** value * 10^exponent, rounded to what a decimal can hold. */
 export function decimalOf(value: bigint, exponent = 0): Decimal {
   const isNegative = value < 0n;
-  return fitted({ isNegative, coefficient: isNegative ? -value : value, exponent });
+  return roundedDecimal({ isNegative, coefficient: isNegative ? -value : value, exponent });
 }
 
 type Parts = Omit<FiniteDecimal, "kind">;
 
-/** Rounds digits away that are too many, and makes infinity of what is too large. */
-function fitted({ isNegative, coefficient, exponent }: Parts): Decimal {
+/** The nearest decimal128, half to even. A number that is too large becomes infinite. */
+export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
   const extra = Math.max(digits - DIGITS_MAX, EXPONENT_MIN - exponent, 0);
   let [rounded, power] = [coefficient, exponent + extra];
@@ -79,23 +77,23 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
   }
   if (b.kind === "infinity") return b;
   const [high, low] = a.exponent >= b.exponent ? [a, b] : [b, a];
-  let [small, exponent] = [signed(low), low.exponent];
+  let [small, exponent] = [signedCoefficient(low), low.exponent];
   if (high.exponent - exponent > FAR_BELOW && high.coefficient !== 0n) {
     if (small !== 0n) small = small < 0n ? -1n : 1n;
     exponent = high.exponent - FAR_BELOW;
   }
-  if (high.coefficient === 0n) return sumOf(signed(low), low.exponent, [a, b]);
-  const large = signed(high) * 10n ** BigInt(high.exponent - exponent);
+  if (high.coefficient === 0n) return sumOf(signedCoefficient(low), low.exponent, [a, b]);
+  const large = signedCoefficient(high) * 10n ** BigInt(high.exponent - exponent);
   return sumOf(large + small, exponent, [a, b]);
 }
 
 function sumOf(value: bigint, exponent: number, parts: readonly FiniteDecimal[]): Decimal {
   if (value !== 0n) return decimalOf(value, exponent);
   const isNegative = parts.every((part) => part.isNegative);
-  return fitted({ isNegative, coefficient: 0n, exponent });
+  return roundedDecimal({ isNegative, coefficient: 0n, exponent });
 }
 
-function signed({ isNegative, coefficient }: FiniteDecimal): bigint {
+export function signedCoefficient({ isNegative, coefficient }: FiniteDecimal): bigint {
   return isNegative ? -coefficient : coefficient;
 }
 
@@ -110,7 +108,7 @@ export function multiplyDecimals(a: Decimal, b: Decimal): Decimal {
     return isZeroDecimal(a) || isZeroDecimal(b) ? decimalNaN : infiniteDecimal(isNegative);
   }
   const coefficient = a.coefficient * b.coefficient;
-  return fitted({ isNegative, coefficient, exponent: a.exponent + b.exponent });
+  return roundedDecimal({ isNegative, coefficient, exponent: a.exponent + b.exponent });
 }
 
 export function divideDecimals(a: Decimal, b: Decimal): Decimal {
@@ -120,13 +118,13 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
     return b.kind === "infinity" ? decimalNaN : infiniteDecimal(isNegative);
   }
   if (b.kind === "infinity") {
-    return fitted({ isNegative, coefficient: 0n, exponent: EXPONENT_MIN });
+    return roundedDecimal({ isNegative, coefficient: 0n, exponent: EXPONENT_MIN });
   }
   if (b.coefficient === 0n) {
     return a.coefficient === 0n ? decimalNaN : infiniteDecimal(isNegative);
   }
   const best = a.exponent - b.exponent;
-  if (a.coefficient === 0n) return fitted({ isNegative, coefficient: 0n, exponent: best });
+  if (a.coefficient === 0n) return roundedDecimal({ isNegative, coefficient: 0n, exponent: best });
   const longer = countDigits(b.coefficient) - countDigits(a.coefficient);
   const shift = Math.max(0, DIGITS_MAX + 2 + longer);
   const dividend = a.coefficient * 10n ** BigInt(shift);
@@ -134,13 +132,14 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   let exponent = best - shift;
   if (coefficient * b.coefficient !== dividend) {
     // One more digit stands for all that follow, so that a half is none.
-    return fitted({ isNegative, coefficient: 10n * coefficient + 1n, exponent: exponent - 1 });
+    coefficient = 10n * coefficient + 1n;
+    return roundedDecimal({ isNegative, coefficient, exponent: exponent - 1 });
   }
   while (exponent < best && coefficient % 10n === 0n) {
     coefficient /= 10n;
     exponent++;
   }
-  return fitted({ isNegative, coefficient, exponent });
+  return roundedDecimal({ isNegative, coefficient, exponent });
 }
 
 /** The rest of a division that is cut to a whole number; it has the sign of `a`. */
@@ -150,7 +149,7 @@ export function remainderOfDecimals(a: Decimal, b: Decimal): Decimal {
   const exponent = Math.min(a.exponent, b.exponent);
   const dividend = a.coefficient * 10n ** BigInt(a.exponent - exponent);
   const coefficient = dividend % (b.coefficient * 10n ** BigInt(b.exponent - exponent));
-  return fitted({ isNegative: a.isNegative, coefficient, exponent });
+  return roundedDecimal({ isNegative: a.isNegative, coefficient, exponent });
 }
 
 export type RoundingMode = "even" | "cut" | "floor" | "ceil";
@@ -185,14 +184,14 @@ export function rootOfDecimal(value: Decimal): Decimal {
   let root = wholeRoot(square);
   let power = (exponent - shift) / 2;
   if (root * root !== square) {
-    return fitted({ isNegative: false, coefficient: 10n * root + 1n, exponent: power - 1 });
+    return roundedDecimal({ isNegative: false, coefficient: 10n * root + 1n, exponent: power - 1 });
   }
   const best = Math.floor(exponent / 2);
   while (power < best && root % 10n === 0n) {
     root /= 10n;
     power++;
   }
-  return fitted({ isNegative: false, coefficient: root, exponent: power });
+  return roundedDecimal({ isNegative: false, coefficient: root, exponent: power });
 }
 
 /** The largest whole number whose square is not above `value`, by Newton's method. */

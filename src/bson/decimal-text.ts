@@ -2,19 +2,17 @@
  * Decimal128 as text, by the rules of IEEE 754 and BSON: "1.20" and "1.2" are different texts of
  * equal values, and both are kept. Large and small ones are in scientific form: "1.2E+10".
  */
-import { readDecimal, writeDecimal } from "./decimal.ts";
-import type { Decimal, FiniteDecimal } from "./decimal.ts";
+import { roundedDecimal } from "./decimal-arithmetic.ts";
+import { DIGITS_MAX, readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal128 } from "./types.ts";
 
-const DIGITS_MAX = 34;
-const EXPONENT_MIN = -6176;
-const EXPONENT_MAX = 6111;
 /** Plain text is for numbers from 0.000001 on. */
 const PLAIN_EXPONENT_MIN = -6;
 /** Exponents beyond this mean zero or infinity, whatever the digits are. */
 const EXPONENT_BOUND = 1e9;
 
-const finitePattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
+/** Captures the sign, the digits before and after the point, and the exponent. */
+export const finitePattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const infinityPattern = /^([+-]?)inf(?:inity)?$/i;
 const nanPattern = /^[+-]?nan$/i;
 
@@ -50,47 +48,6 @@ function shortened(
   return { coefficient: BigInt(digits.slice(0, kept) + rest), exponent: exponent + left };
 }
 
-/**
- * The nearest number that Decimal128 has, of two equally near ones the even one. Too large ones are
- * infinite.
- */
-export function roundedDecimal({
-  isNegative,
-  coefficient,
-  exponent,
-}: Omit<FiniteDecimal, "kind">): Decimal {
-  const { length } = String(coefficient);
-  const surplus = Math.max(length - DIGITS_MAX, EXPONENT_MIN - exponent);
-  if (surplus > 0) {
-    const rounded = surplus > length ? 0n : withoutDigits(coefficient, surplus);
-    // 99…9 may have become 100…0, with a digit too many.
-    if (String(rounded).length > DIGITS_MAX) {
-      return roundedDecimal({ isNegative, coefficient: rounded, exponent: exponent + surplus });
-    }
-    return withExponent({ isNegative, coefficient: rounded, exponent: exponent + surplus });
-  }
-  return withExponent({ isNegative, coefficient, exponent });
-}
-
-/** Divides by 10^count and rounds. */
-function withoutDigits(coefficient: bigint, count: number): bigint {
-  const unit = 10n ** BigInt(count);
-  const [kept, rest] = [coefficient / unit, 2n * (coefficient % unit)];
-  const isUp = rest > unit || (rest === unit && kept % 2n === 1n);
-  return isUp ? kept + 1n : kept;
-}
-
-/** Moves an exponent that is too large into the digits, as far as there is place. */
-function withExponent(decimal: Omit<FiniteDecimal, "kind">): Decimal {
-  const { isNegative, coefficient, exponent } = decimal;
-  const zeros = exponent - EXPONENT_MAX;
-  if (zeros <= 0) return { kind: "finite", ...decimal };
-  if (coefficient === 0n) return { kind: "finite", ...decimal, exponent: EXPONENT_MAX };
-  if (String(coefficient).length + zeros > DIGITS_MAX) return { kind: "infinity", isNegative };
-  const padded = coefficient * 10n ** BigInt(zeros);
-  return { kind: "finite", isNegative, coefficient: padded, exponent: EXPONENT_MAX };
-}
-
 /** The text that parseDecimal() reads as exactly this number. */
 export function printDecimal(value: Decimal128): string {
   const decimal = readDecimal(value);
@@ -99,12 +56,20 @@ export function printDecimal(value: Decimal128): string {
   if (decimal.kind === "infinity") return `${sign}Infinity`;
   const { coefficient, exponent } = decimal;
   const digits = String(coefficient);
+  const isPlain = exponent <= 0 && exponent + digits.length - 1 >= PLAIN_EXPONENT_MIN;
+  return sign + (isPlain ? plainNotation(digits, exponent) : scientificNotation(digits, exponent));
+}
+
+/** digits * 10^exponent without an exponent: "0.050", "1500". */
+export function plainNotation(digits: string, exponent: number): string {
+  if (exponent >= 0) return digits === "0" ? digits : digits + "0".repeat(exponent);
+  const padded = digits.padStart(1 - exponent, "0");
+  return `${padded.slice(0, exponent)}.${padded.slice(exponent)}`;
+}
+
+/** digits * 10^exponent with one digit before the point: "1.25E+10". */
+export function scientificNotation(digits: string, exponent: number): string {
+  const fraction = digits.length > 1 ? `.${digits.slice(1)}` : "";
   const power = exponent + digits.length - 1;
-  if (exponent > 0 || power < PLAIN_EXPONENT_MIN) {
-    const fraction = digits.length > 1 ? `.${digits.slice(1)}` : "";
-    return `${sign}${digits[0]}${fraction}E${power < 0 ? "" : "+"}${power}`;
-  }
-  if (exponent === 0) return sign + digits;
-  const all = digits.padStart(1 - exponent, "0");
-  return `${sign}${all.slice(0, exponent)}.${all.slice(exponent)}`;
+  return `${digits[0]}${fraction}E${power < 0 ? "" : "+"}${power}`;
 }

@@ -9,9 +9,12 @@
  */
 import { Decimal128 } from "./types.ts";
 
-const EXPONENT_BIAS = 6176;
+export const DIGITS_MAX = 34;
+export const EXPONENT_MIN = -6176;
+export const EXPONENT_MAX = 6111;
+const EXPONENT_BIAS = -EXPONENT_MIN;
 const COEFFICIENT_BITS = 113n;
-const coefficientMax = 10n ** 34n - 1n;
+const coefficientMax = 10n ** BigInt(DIGITS_MAX) - 1n;
 const coefficientMask = (1n << COEFFICIENT_BITS) - 1n;
 
 /** coefficient * 10^exponent; the coefficient has no sign. */
@@ -27,15 +30,15 @@ export type Decimal =
   | { readonly kind: "infinity"; readonly isNegative: boolean }
   | { readonly kind: "nan" };
 
-/** What the 16 bytes mean. */
+/** Decodes the 16 bytes. */
 export function readDecimal({ bytes }: Decimal128): Decimal {
   const bits = (bytes.readBigUInt64LE(8) << 64n) | bytes.readBigUInt64LE(0);
   const isNegative = bits >> 127n === 1n;
   const combination = Number((bits >> 122n) & 0x1fn);
   if (combination === 0b11111) return { kind: "nan" };
   if (combination === 0b11110) return { kind: "infinity", isNegative };
-  // Exponents that begin with 11 stand two bits further and mean coefficients that are too large:
-  // by the standard those count as zero.
+  // Exponents that begin with 11 are two bits lower and imply a coefficient that is too large,
+  // which the standard reads as zero.
   const isLarge = combination >> 3 === 0b11;
   const shift = isLarge ? COEFFICIENT_BITS - 2n : COEFFICIENT_BITS;
   const exponent = Number((bits >> shift) & 0x3fffn) - EXPONENT_BIAS;
@@ -44,7 +47,7 @@ export function readDecimal({ bytes }: Decimal128): Decimal {
   return { kind: "finite", isNegative, coefficient, exponent };
 }
 
-/** The opposite; a coefficient and exponent that do not fit are an error of the caller. */
+/** Encodes a decimal. Its coefficient and exponent must be in range: see roundedDecimal(). */
 export function writeDecimal(decimal: Decimal): Decimal128 {
   const bytes = Buffer.allocUnsafe(16);
   let bits: bigint;

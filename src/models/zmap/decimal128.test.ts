@@ -60,6 +60,7 @@ test("encodeDecimal128() refuses what is out of range, showing it", () => {
     ["1E+6145", "1E+6145"],
     ["-12.5E+6150", "-1.25E+6151"],
     ["1E-6177", "1E-6177"],
+    ["-95E-6177", "-9.5E-6176"],
     ["1E+999999999", "1E+999999999"],
   ] as const) {
     assert.throws(() => encodeDecimal128(parseDecimal(text)), {
