@@ -1,4 +1,5 @@
 /** The SELECT statement. */
+import { namedZone } from "../base/time-zone.ts";
 import type { Expression, Field, Fill, SelectStatement, Target } from "./ast.ts";
 import {
   acceptComma,
@@ -18,7 +19,6 @@ import {
 import { parseSources } from "./parse-source.ts";
 import { printExpression } from "./print-expression.ts";
 import { fieldName } from "./select/compile/column-names.ts";
-import { isKnownZone } from "./time-zone.ts";
 import { isWord } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 import { anyExpression } from "./walk.ts";
@@ -194,6 +194,7 @@ function parseTimeZone(cursor: TokenCursor): string | undefined {
     throw new ParseError("tz requires exactly one argument");
   }
   if (zone.kind !== "string") throw new ParseError("expected string argument in tz()");
-  if (isKnownZone(zone.value)) return zone.value === "" ? "UTC" : zone.value;
+  if (zone.value === "") return "UTC";
+  if (namedZone(zone.value) !== undefined) return zone.value;
   throw new ParseError(`unable to find time zone ${zone.value}`);
 }

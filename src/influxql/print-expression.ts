@@ -4,6 +4,7 @@
  * read as another tree.
  */
 import { unreachable } from "../base/assert.ts";
+import { dayOf } from "../base/calendar.ts";
 import type { Binary, Expression, Reference } from "./ast.ts";
 import { formatDuration, formatMonths } from "./duration.ts";
 import { plainDigits } from "./plain-digits.ts";
@@ -105,7 +106,7 @@ export function printNumber(value: number): string {
 export function printTime(ns: bigint): string {
   const nanos = ((ns % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
   const { days, secondOfDay } = daysOf((ns - nanos) / 1_000_000_000n);
-  const { year, month, day } = civilDate(days);
+  const { year, month, day } = dayOf(days);
   const clock = [secondOfDay / 3600, (secondOfDay / 60) % 60, secondOfDay % 60]
     .map((part) => String(Math.floor(part)).padStart(2, "0"))
     .join(":");
@@ -131,24 +132,4 @@ function pad(part: number): string {
 function daysOf(seconds: bigint): { days: number; secondOfDay: number } {
   const secondOfDay = Number(((seconds % 86_400n) + 86_400n) % 86_400n);
   return { days: Number((seconds - BigInt(secondOfDay)) / 86_400n), secondOfDay };
-}
-
-/** Date of a day counted from 1970-01-01, in the Gregorian calendar. */
-function civilDate(days: number): { year: number; month: number; day: number } {
-  // Years that start in March, so that the leap day comes last; eras of 400 years.
-  const shifted = days + 719_468;
-  const era = Math.floor(shifted / 146_097);
-  const dayOfEra = shifted - era * 146_097;
-  const leaps =
-    Math.floor(dayOfEra / 1460) - Math.floor(dayOfEra / 36_524) + Math.floor(dayOfEra / 146_096);
-  const yearOfEra = Math.floor((dayOfEra - leaps) / 365);
-  const leapDays = Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100);
-  const dayOfYear = dayOfEra - (365 * yearOfEra + leapDays);
-  const marchMonth = Math.floor((5 * dayOfYear + 2) / 153);
-  const month = marchMonth < 10 ? marchMonth + 3 : marchMonth - 9;
-  return {
-    year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0),
-    month,
-    day: dayOfYear - Math.floor((153 * marchMonth + 2) / 5) + 1,
-  };
 }

@@ -14,7 +14,7 @@ import { queryWords, statementOf } from "./statement.ts";
 import { formats } from "./formats.ts";
 import { tokensOf, typedAs } from "./tokens.ts";
 import { words } from "./words.ts";
-import { townOf } from "./zone.ts";
+import { townOf } from "../../base/time-zone.ts";
 
 const CANDIDATES_MAX = 400;
 

@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { spanText, timeText } from "./people-text.ts";
 import { TIME_MAX, typedDuration, typedTime } from "./typed-time.ts";
-import { DAY_MS, Zone } from "./zone.ts";
+import { Zone } from "./zone.ts";
+import { DAY_MS } from "../../base/calendar.ts";
 
 const names = ["UTC", "Europe/Berlin", "America/Santiago", "Australia/Lord_Howe", "Asia/Kathmandu"];
 const zones = fc.constantFrom(...names).map((name) => new Zone(name));

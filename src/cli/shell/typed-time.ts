@@ -7,7 +7,7 @@
  *
  * Nothing is guessed: 1/2/2030 and a number without a unit are no times.
  */
-import { DAY_MS } from "./zone.ts";
+import { DAY_MS } from "../../base/calendar.ts";
 import type { Zone } from "./zone.ts";
 
 /** The last moment of the year 9999: RFC 3339 ends there. */

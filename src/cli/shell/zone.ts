@@ -2,16 +2,16 @@
  * The time zone in which the shell reads and shows times. A *wall time* is what the zone's clocks
  * show, counted in ms as if it were UTC.
  */
+import { must } from "../../base/assert.ts";
+import { DAY_MS } from "../../base/calendar.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { isKnownZone } from "../../influxql/time-zone.ts";
-import { zoneOffset } from "../../influxql/select/compile/zone-time.ts";
+import { namedZone, timeOfLocal, townOf } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import { suggestion, wrongUse } from "./failures.ts";
-
-export const DAY_MS = 86_400_000;
-const MS_NS = 1_000_000n;
 
 export class Zone {
   #name: string | undefined;
+  #rules: TimeZone | undefined;
 
   /** Without a name: that of the machine, which is looked up when it is first needed. */
   constructor(name?: string) {
@@ -28,7 +28,7 @@ export class Zone {
     if (found !== undefined) return new Zone(found);
     if (/^(?:utc|gmt|z)$/i.test(given)) return new Zone("UTC");
     // Abbreviations are not what people think: BST is Bangladesh.
-    if (given.includes("/") && isKnownZone(given)) return new Zone(given);
+    if (given.includes("/") && namedZone(given) !== undefined) return new Zone(given);
     const meant = suggestion(nearestName(townOf(given), zones.map(townOf)));
     throw wrongUse(
       `Invalid zone ${text}: expected one such as Europe/Berlin, Tokyo or UTC${meant}`,
@@ -39,7 +39,7 @@ export class Zone {
     if (this.#name !== undefined) return this.#name;
     // With a TZ that it does not know, Node has no name or one that it refuses.
     const own: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-    this.#name = own !== undefined && isKnownZone(own) ? own : "UTC";
+    this.#name = own !== undefined && namedZone(own) !== undefined ? own : "UTC";
     return this.#name;
   }
 
@@ -48,23 +48,21 @@ export class Zone {
     return townOf(this.name).replaceAll("_", " ");
   }
 
-  wallOf(time: number): number {
-    return time + Number(zoneOffset(this.name)(BigInt(Math.floor(time)) * MS_NS) / MS_NS);
+  get #zone(): TimeZone {
+    return (this.#rules ??= must(namedZone(this.name)));
   }
 
-  /** Of an hour that comes twice the first; a time that the clocks skip is that much later. */
+  wallOf(time: number): number {
+    return time + this.#zone.offsetAt(time);
+  }
+
+  /** The inverse of wallOf(): see timeOfLocal(). */
   timeOf(wall: number): number {
-    const byOffsetAt = (near: number): number => wall - (this.wallOf(near) - near);
-    const [before, after] = [byOffsetAt(wall - DAY_MS), byOffsetAt(wall + DAY_MS)];
-    return this.wallOf(before) !== wall && this.wallOf(after) === wall ? after : before;
+    return timeOfLocal(this.#zone, wall);
   }
 
   /** The wall time at which the day of `time` begins. */
   midnightOf(time: number): number {
     return Math.floor(this.wallOf(time) / DAY_MS) * DAY_MS;
   }
-}
-
-export function townOf(zone: string): string {
-  return zone.slice(zone.lastIndexOf("/") + 1);
 }

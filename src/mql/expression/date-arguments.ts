@@ -1,10 +1,11 @@
 /** Dates, time zones and units as arguments of operators. */
+import { TIME_MAX } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeName } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import type { Value } from "./scope.ts";
-import { TIME_MAX, timeZoneOf } from "./time-zone.ts";
-import type { TimeZone } from "./time-zone.ts";
+import { timeZoneOf } from "./time-zone.ts";
 
 /** What has a time: a date, a timestamp, or an ObjectId with when it was made. Unix ms. */
 export function timeOf(value: Value): number | undefined {

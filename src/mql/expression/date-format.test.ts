@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { utc } from "../../base/time-zone.ts";
 import { formatTime, isoFormat } from "./date-format.ts";
-import { timeZoneOf, utc } from "./time-zone.ts";
+import { timeZoneOf } from "./time-zone.ts";
 
 test("formatTime() shows old and negative times", () => {
   const cases = [

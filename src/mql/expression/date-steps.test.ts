@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { utc } from "../../base/time-zone.ts";
 import { addUnits, countUnits, truncateTime } from "./date-steps.ts";
-import { timeZoneOf, utc } from "./time-zone.ts";
+import { timeZoneOf } from "./time-zone.ts";
 
 const units = ["year", "quarter", "month", "week", "day", "hour", "minute", "second"] as const;
 

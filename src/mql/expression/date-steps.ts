@@ -1,9 +1,9 @@
 /** Adding units of time to dates, counting and cutting at them, in a time zone. */
-import { DAY_MS, dayOf, daysAt, daysInMonth, daysOf, HOUR_MS } from "./calendar.ts";
-import { MINUTE_MS, modulo, SECOND_MS, weekdayOf } from "./calendar.ts";
+import { DAY_MS, dayOf, daysAt, daysInMonth, daysOf, HOUR_MS } from "../../base/calendar.ts";
+import { MINUTE_MS, modulo, SECOND_MS, weekdayOf } from "../../base/calendar.ts";
+import { timeOfLocal } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import type { TimeUnit } from "./date-arguments.ts";
-import { timeOfLocal } from "./time-zone.ts";
-import type { TimeZone } from "./time-zone.ts";
 
 /** Units that always last the same. */
 const lengths: Partial<Record<TimeUnit, number>> = {

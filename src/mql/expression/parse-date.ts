@@ -2,13 +2,13 @@
  * Dates in texts, as people and programs write them: "2024-01-31T10:00:00.5+01:00", "7/4/17",
  * "July 4th, 2017 11am". Or by a format, as of $dateToString.
  */
+import { daysInMonth, MINUTE_MS } from "../../base/calendar.ts";
+import { timeOfLocal, utc } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
-import { daysInMonth, MINUTE_MS } from "./calendar.ts";
 import { checkFormat, monthNames } from "./date-format.ts";
 import { localOfFields } from "./date-fields.ts";
 import type { DateFields } from "./date-fields.ts";
-import { timeOfLocal, utc } from "./time-zone.ts";
-import type { TimeZone } from "./time-zone.ts";
 import { offsetOfZone, zonePattern } from "./zone-text.ts";
 
 /** Longer texts are none of dates. */

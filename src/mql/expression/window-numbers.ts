@@ -1,11 +1,11 @@
 /** $derivative, $integral and covariances: functions of the numbers in a window. */
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, doubleOf, isArray, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./calendar.ts";
 import { compileExpression } from "./compile-expression.ts";
 import type { Expression } from "./expression.ts";
 import { fieldsOf } from "./operator.ts";

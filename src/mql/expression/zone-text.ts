@@ -1,5 +1,5 @@
 /** Time zones as texts of dates have them: Z, GMT+2, +05:30, CEST, and letters of the military. */
-import { HOUR_MS, MINUTE_MS } from "./calendar.ts";
+import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
 
 /** At the beginning of a text, perhaps behind blanks. */
 export const zonePattern =

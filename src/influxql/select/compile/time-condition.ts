@@ -2,11 +2,12 @@
  * Takes the bounds of time out of a WHERE condition. As in 1.x bounds are joined by intersection
  * wherever they stand, under OR too; what remains is the condition on tags and fields.
  */
+import { daysInMonth, daysOf } from "../../../base/calendar.ts";
 import type { BinaryOperator, Expression } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
-import { daysFromDate, floorDivide, zoneOffset } from "./zone-time.ts";
+import { floorDivide, instantOf, zoneOffset } from "./zone-time.ts";
 
 /** Both included; undefined: not bounded. */
 export interface TimeRange {
@@ -221,15 +222,13 @@ export function parseTime(text: string, zone: string | undefined): bigint | unde
   const fields = [month, day, hour, minute, second].map((part) => Number(part ?? 0));
   const [m = 0, d = 0, h = 0, min = 0, s = 0] = fields;
   if (m < 1 || m > 12 || d < 1 || h > 23 || min > 59 || s > 59) return undefined;
-  const days = daysFromDate(Number(year), m - 1, d);
-  if (days >= daysFromDate(Number(year), m, 1)) return undefined;
+  if (d > daysInMonth(Number(year), m)) return undefined;
+  const days = daysOf({ year: Number(year), month: m, day: d });
   const seconds = BigInt(days * 86_400 + h * 3600 + min * 60 + s);
   const nanos = BigInt((fraction ?? "").padEnd(9, "0"));
   const local = seconds * 1_000_000_000n + nanos;
   if (offset !== undefined) return local - offsetNs(offset);
-  if (zone === undefined) return local;
-  const offsetAt = zoneOffset(zone);
-  return local - offsetAt(local - offsetAt(local));
+  return zone === undefined ? local : instantOf(local, zoneOffset(zone));
 }
 
 function offsetNs(offset: string): bigint {

@@ -5,7 +5,8 @@
  */
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffset } from "./zone-time.ts";
-import { floorDivide, floorRemainder, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
+import { floorDivide, floorRemainder, instantOf, monthOf, monthStart } from "./zone-time.ts";
+import { zoneOffset } from "./zone-time.ts";
 
 export interface TimeInterval {
   /** Length, ns; 0: no GROUP BY time, or months. */
@@ -105,12 +106,6 @@ function monthWindow(
     start: instantOf(monthStart(first), zone) + interval.offsetNs,
     end: instantOf(monthStart(first + interval.months), zone) + interval.offsetNs,
   };
-}
-
-function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
-  if (zone === undefined) return local;
-  const guess = local - zone(local);
-  return local - zone(guess);
 }
 
 /** How many windows of the interval there are from one instant to another, both included. */

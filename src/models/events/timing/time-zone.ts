@@ -5,6 +5,7 @@
  * (BST is Bangladesh there). These are rejected, because a rule must mean the same everywhere.
  */
 import { editDistance } from "../../../base/nearest-name.ts";
+import { namedZone, townOf } from "../../../base/time-zone.ts";
 import { didYouMean, invalidRule } from "./invalid-rule.ts";
 
 /** The names of three letters that the IANA database has. */
@@ -20,19 +21,9 @@ export function checkTimeZone(timeZone: unknown): void {
 }
 
 function isTimeZone(name: string): boolean {
-  if (!/^[a-z][\w+/-]{0,63}$/i.test(name)) return false;
+  if (name.length > 64) return false;
   if (name.length === 3 && !abbreviations.test(name)) return false;
-  return resolvedZone(name) !== undefined;
-}
-
-/** The zone's name in the time zone library; undefined when it knows none of this name. */
-function resolvedZone(name: string): string | undefined {
-  try {
-    return Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions().timeZone;
-  } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
-  }
+  return namedZone(name) !== undefined;
 }
 
 /** The zone that a wrong name most likely stands for. */
@@ -43,7 +34,7 @@ function meantZone(text: string): string | undefined {
   if (letters === "z") return "UTC";
   // Summer times of Europe: the zones are named after the winter.
   if (/^[cew]est$/.test(letters)) return `${letters[0]}et`.toUpperCase();
-  if (/^\s*[a-z]{3}\s*$/i.test(text)) return resolvedZone(letters);
+  if (/^\s*[a-z]{3}\s*$/i.test(text)) return namedZone(letters)?.name;
   if (letters.length < 4) return undefined;
   const zones = Intl.supportedValuesOf("timeZone");
   // With more than one wrong letter it may well be another town.
@@ -51,7 +42,7 @@ function meantZone(text: string): string | undefined {
     const isAsLong = Math.abs(name.length - letters.length) <= 1;
     return isAsLong && letters.length > 4 && editDistance(name, letters) === 1;
   };
-  const namesOf = (zone: string): readonly string[] => [zone, placeOf(zone)].map(lettersOf);
+  const namesOf = (zone: string): readonly string[] => [zone, townOf(zone)].map(lettersOf);
   return (
     zones.find((zone) => namesOf(zone).includes(letters)) ??
     zones.find((zone) => namesOf(zone).some(isNear))
@@ -62,11 +53,7 @@ function meantZone(text: string): string | undefined {
 function zoneOfOffset(isAhead: boolean, hours: number): string | undefined {
   if (hours === 0) return "UTC";
   const zone = `Etc/GMT${isAhead ? "-" : "+"}${hours}`;
-  return resolvedZone(zone) === undefined ? undefined : zone;
-}
-
-function placeOf(zone: string): string {
-  return zone.slice(zone.lastIndexOf("/") + 1);
+  return namedZone(zone) === undefined ? undefined : zone;
 }
 
 function lettersOf(text: string): string {

@@ -1,4 +1,6 @@
 /** Calculating with dates: $dateAdd, $dateDiff and $dateTrunc. */
+import { TIME_MAX, utc } from "../../../base/time-zone.ts";
+import type { TimeZone } from "../../../base/time-zone.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -10,8 +12,6 @@ import { named } from "../operator.ts";
 import type { Call, Given, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
-import { TIME_MAX, utc } from "../time-zone.ts";
-import type { TimeZone } from "../time-zone.ts";
 
 export const dateOperators: Operators = {
   $dateAdd: moving(1),

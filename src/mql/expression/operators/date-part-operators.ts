@@ -1,11 +1,12 @@
 /** The parts of dates: $year and the like, $dateToParts and $dateFromParts. */
+import { DAY_MS, dayOf, dayOfYear, daysAt, HOUR_MS, isoWeekOf } from "../../../base/calendar.ts";
+import { MINUTE_MS, modulo, SECOND_MS, weekdayOf, weekOfYear } from "../../../base/calendar.ts";
+import { timeOfLocal } from "../../../base/time-zone.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
 import { BsonDate, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { DAY_MS, dayOf, dayOfYear, daysAt, HOUR_MS, isoWeekOf } from "../calendar.ts";
-import { MINUTE_MS, modulo, SECOND_MS, weekdayOf, weekOfYear } from "../calendar.ts";
 import { checkedTime, dateArgument, zoneArgument } from "../date-arguments.ts";
 import { localOfFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";
@@ -14,7 +15,6 @@ import { combined, named } from "../operator.ts";
 import type { Call, Given, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
-import { timeOfLocal } from "../time-zone.ts";
 import { hasNull, zoneOf } from "./date-operators.ts";
 
 /** `local` is the time on the clock, `days` the day that it is in. */

@@ -15,7 +15,7 @@ export interface CalendarDay {
   readonly day: number;
 }
 
-/** Days since 1970-01-01; a month or day outside of its year or month counts on. */
+/** Days since 1970-01-01; a month or day outside of its year or month carries over. */
 export function daysOf({ year, month, day }: CalendarDay): number {
   // Years begin in March here, so that a leap day is their last one.
   const months = year * 12 + (month - 1) - 2;
@@ -28,7 +28,7 @@ export function daysOf({ year, month, day }: CalendarDay): number {
 
 const DAYS_OF_400_YEARS = 146_097;
 
-/** The opposite. */
+/** The inverse of daysOf(). */
 export function dayOf(days: number): CalendarDay {
   const shifted = days + 719468;
   const cycle = Math.floor(shifted / DAYS_OF_400_YEARS);
@@ -65,7 +65,7 @@ export function weekdayOf(days: number): number {
   return modulo(days + 4, 7);
 }
 
-/** At least 0, other than with %. */
+/** Never negative, unlike the result of %. */
 export function modulo(value: number, by: number): number {
   return value - Math.floor(value / by) * by;
 }
@@ -86,7 +86,7 @@ export function isoWeekOf(days: number): IsoWeek {
   return { year: dayOf(thursday).year, week: Math.ceil(dayOfYear(thursday) / 7) };
 }
 
-/** The Monday of an ISO week; weeks outside of their year count on. */
+/** The Monday of an ISO week; weeks outside of their year carry over. */
 export function daysOfIsoWeek({ year, week }: IsoWeek): number {
   const fourth = daysOf({ year, month: 1, day: 4 });
   return fourth - modulo(weekdayOf(fourth) - 1, 7) + (week - 1) * 7;

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "./assert.ts";
+import { HOUR_MS, MINUTE_MS } from "./calendar.ts";
+import { namedZone, TIME_MAX, timeOfLocal } from "./time-zone.ts";
+
+test("namedZone() accepts names in any case, and no offsets", () => {
+  assert.equal(namedZone("europe/BERLIN")?.name, "Europe/Berlin");
+  assert.equal(namedZone("Etc/GMT+3")?.offsetAt(0), -3 * HOUR_MS);
+  assert.equal(namedZone("Asia/Tokyo")?.offsetAt(TIME_MAX), 9 * HOUR_MS);
+  for (const name of ["Mars/Olympus", "", "+01:00", "a b", "Asia/To\u212Ayo"]) {
+    assert.equal(namedZone(name), undefined, name);
+  }
+});
+
+test("offsetAt() changes at the instant at which the clocks change", () => {
+  const changes = [
+    ["Europe/Berlin", "2024-03-31T01:00Z", 60, 120],
+    // Not at a quarter of an hour.
+    ["America/St_Johns", "2010-03-14T03:31Z", -210, -150],
+    ["Africa/Monrovia", "1972-01-07T00:44:30Z", -44.5, 0],
+    // Daylight saving time of one week.
+    ["America/Recife", "2000-10-08T03:00Z", -180, -120],
+    ["America/Recife", "2000-10-15T02:00Z", -120, -180],
+  ] as const;
+  for (const [name, at, before, after] of changes) {
+    const zone = must(namedZone(name));
+    const offsets = [-1, 0].map((ms) => zone.offsetAt(Date.parse(at) + ms) / MINUTE_MS);
+    assert.deepEqual(offsets, [before, after], `${name} ${at}`);
+  }
+});
+
+test("timeOfLocal() moves skipped times forward, and takes the first of two", () => {
+  const zone = must(namedZone("Europe/Berlin"));
+  assert.equal(timeOfLocal(zone, Date.UTC(2024, 2, 31, 2, 30)), Date.UTC(2024, 2, 31, 1, 30));
+  assert.equal(timeOfLocal(zone, Date.UTC(2024, 9, 27, 2, 30)), Date.UTC(2024, 9, 27, 0, 30));
+  assert.equal(timeOfLocal(zone, Date.UTC(2024, 9, 27, 3, 30)), Date.UTC(2024, 9, 27, 2, 30));
+  assert.equal(timeOfLocal(zone, Date.UTC(2024, 6, 1)), Date.UTC(2024, 5, 30, 22));
+});

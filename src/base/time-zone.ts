@@ -1,0 +1,112 @@
+/**
+ * Time zones of the IANA database, from the runtime's Intl. Times are Unix ms; a *local time* is
+ * what the zone's clocks show, counted as if it were UTC. A call of Intl takes microseconds, so
+ * offsets are cached.
+ */
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./calendar.ts";
+
+/** The range of Date, less the largest offset. */
+export const TIME_MAX = 8.64e15 - 2 * DAY_MS;
+
+export interface TimeZone {
+  readonly isUtc: boolean;
+  /** Local time minus UTC at an instant, ms. */
+  offsetAt(time: number): number;
+}
+
+export interface NamedZone extends TimeZone {
+  /** As the runtime spells it. */
+  readonly name: string;
+}
+
+export const utc: TimeZone = { isUtc: true, offsetAt: () => 0 };
+
+export function fixedZone(offsetMs: number): TimeZone {
+  return offsetMs === 0 ? utc : { isUtc: false, offsetAt: () => offsetMs };
+}
+
+/** By name in lower case, so there are at most about 600. */
+const zones = new Map<string, NamedZone>();
+
+/** The zone with this name, in any case. Offsets such as +01:00 are not names. */
+export function namedZone(name: string): NamedZone | undefined {
+  if (!/^[A-Za-z][\w+/-]*$/.test(name)) return undefined;
+  const key = name.toLowerCase();
+  try {
+    if (!zones.has(key)) zones.set(key, new IntlZone(name));
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+  }
+  return zones.get(key);
+}
+
+/** "New_York" for "America/New_York". */
+export function townOf(name: string): string {
+  return name.slice(name.lastIndexOf("/") + 1);
+}
+
+/**
+ * The instant of a local time. If the time occurs twice, it is the first; a skipped time moves
+ * forward by the length of the gap. NaN: out of range.
+ */
+export function timeOfLocal(zone: TimeZone, local: number): number {
+  if (!(Math.abs(local) <= TIME_MAX)) return Number.NaN;
+  if (zone.isUtc) return local;
+  const [before, after] = [zone.offsetAt(local - DAY_MS), zone.offsetAt(local + DAY_MS)];
+  if (before === after || zone.offsetAt(local - before) === before) return local - before;
+  return zone.offsetAt(local - after) === after ? local - after : local - before;
+}
+
+/** A span has at most one change: the closest ones, as in Recife in 2000, are a week apart. */
+const SPAN_MS = 6 * DAY_MS;
+/** About 200 years. */
+const SPANS_MAX = 12_000;
+
+/** The offset is `before` until `change`, and then `after`. */
+interface Span {
+  readonly before: number;
+  readonly after: number;
+  readonly change: number;
+}
+
+class IntlZone implements NamedZone {
+  readonly isUtc = false;
+  readonly name: string;
+  readonly #format: Intl.DateTimeFormat;
+  readonly #spans = new Map<number, Span>();
+
+  constructor(timeZone: string) {
+    this.#format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
+    this.name = this.#format.resolvedOptions().timeZone;
+  }
+
+  offsetAt(time: number): number {
+    const number = Math.floor(time / SPAN_MS);
+    const span = this.#spans.get(number) ?? this.#addSpan(number);
+    return time < span.change ? span.before : span.after;
+  }
+
+  /** Finds the change by bisection. Changes are at whole seconds. */
+  #addSpan(number: number): Span {
+    let [low, high] = [number * SPAN_MS, (number + 1) * SPAN_MS - SECOND_MS];
+    const [before, after] = [this.#readOffset(low), this.#readOffset(high)];
+    if (before === after) high = low;
+    while (high - low > SECOND_MS) {
+      const middle = low + Math.floor((high - low) / (2 * SECOND_MS)) * SECOND_MS;
+      if (this.#readOffset(middle) === before) low = middle;
+      else high = middle;
+    }
+    const span = { before, after, change: high };
+    if (this.#spans.size >= SPANS_MAX) this.#spans.clear();
+    this.#spans.set(number, span);
+    return span;
+  }
+
+  #readOffset(time: number): number {
+    const text = this.#format.format(Math.max(-TIME_MAX, Math.min(TIME_MAX, time)));
+    const [, sign, hours = 0, minutes = 0, seconds = 0] =
+      /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?/.exec(text) ?? [];
+    const ms = Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS + Number(seconds) * SECOND_MS;
+    return sign === "-" ? -ms : ms;
+  }
+}
