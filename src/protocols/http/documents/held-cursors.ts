@@ -9,12 +9,12 @@ import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
-import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
+import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import type { Caller } from "./caller.ts";
 
 const CURSORS_MAX = 1000;
-/** An open cursor keeps an old state of the database. */
 const IDLE_MS_MAX = 60_000;
 /** Nobody can guess the name of a cursor. */
 const NAME_BYTES = 15;
@@ -43,37 +43,33 @@ export interface Page {
   readonly next: string | undefined;
 }
 
-interface Held {
-  readonly query: PagedQuery;
-  readonly timer: Timer;
-}
-
 export class HeldCursors {
-  readonly #clock: Clock;
   readonly #random: Random;
-  /** The oldest is the first. */
-  readonly #held = new Map<string, Held>();
+  readonly #held: CursorRegistry<string, PagedQuery>;
 
   constructor({ clock, random }: { readonly clock: Clock; readonly random: Random }) {
-    this.#clock = clock;
     this.#random = random;
+    this.#held = new CursorRegistry(clock, {
+      countMax: CURSORS_MAX,
+      idleMs: IDLE_MS_MAX,
+      close: ({ cursor }) => cursor.close(),
+    });
   }
 
-  /** Goes on with a query of the same user, namespace and bucket. */
+  /** Continues a query of the same user, namespace and bucket. */
   take(name: string, place: CursorPlace, bucket: string): PagedQuery {
     const held = this.#held.get(name);
     const isOwn =
-      held?.query.bucket === bucket &&
-      held.query.place.caller.namespace === place.caller.namespace &&
-      held.query.place.caller.account === place.caller.account;
+      held?.bucket === bucket &&
+      held.place.caller.namespace === place.caller.namespace &&
+      held.place.caller.account === place.caller.account;
     if (held === undefined || !isOwn) {
       if (!/^[\w-]{20}$/.test(name)) throw invalid("after", name, "the next of an earlier page");
       const text = "Page was not asked for within a minute, or twice: begin with the first one";
       throw new CronosError("NOT_FOUND", text);
     }
-    this.#held.delete(name);
-    held.timer.cancel();
-    return held.query;
+    this.#held.take(name);
+    return held;
   }
 
   /** Reads a page, and holds what is left. */
@@ -104,22 +100,12 @@ export class HeldCursors {
   }
 
   close(): void {
-    for (const name of this.#held.keys()) this.#drop(name);
+    this.#held.endAll();
   }
 
   #hold(query: PagedQuery): string {
-    const [oldest] = this.#held.keys();
-    if (this.#held.size >= CURSORS_MAX && oldest !== undefined) this.#drop(oldest);
     const name = Buffer.from(this.#random.bytes(NAME_BYTES)).toString("base64url");
-    const timer = this.#clock.after(IDLE_MS_MAX, () => this.#drop(name));
-    this.#held.set(name, { query, timer });
+    this.#held.add(name, query);
     return name;
-  }
-
-  #drop(name: string): void {
-    const held = this.#held.get(name);
-    this.#held.delete(name);
-    held?.timer.cancel();
-    held?.query.cursor.close();
   }
 }

@@ -1,11 +1,12 @@
 /**
- * Open cursors of all clients. A cursor is not bound to a connection: drivers may go on with it on
+ * Open cursors of all clients. A cursor is not bound to a connection: drivers may continue it on
  * another one. It ends when it is read to its end, killed, or not used for ten minutes.
  */
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Account } from "../../../engine/auth/users.ts";
+import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import type { BatchSource } from "./batch-source.ts";
 import type { ReadCollection } from "./read-collection.ts";
 
@@ -26,37 +27,37 @@ export interface CursorOptions {
 
 export interface OpenCursor extends CursorOptions {
   readonly id: bigint;
-  /** Monotonic ms. */
-  lastUse: number;
   /** A command reads it now. */
   isInUse: boolean;
 }
 
 export class Cursors {
-  readonly #clock: Clock;
   readonly #random: Random;
-  readonly #cursors = new Map<bigint, OpenCursor>();
-  #timer: Timer | undefined;
+  readonly #cursors: CursorRegistry<bigint, OpenCursor>;
 
   constructor(clock: Clock, random: Random) {
-    this.#clock = clock;
     this.#random = random;
+    this.#cursors = new CursorRegistry(clock, {
+      countMax: CURSORS_MAX,
+      idleMs: CURSOR_IDLE_MS,
+      close: ({ source }) => source.close(),
+      isInUse: ({ isInUse }) => isInUse,
+    });
   }
 
   get size(): number {
     return this.#cursors.size;
   }
 
+  /** At the limit, the new cursor is refused: no client loses one to another client. */
   add(options: CursorOptions): OpenCursor {
     if (this.#cursors.size >= CURSORS_MAX) {
       options.source.close();
       const text = `Cannot open a cursor: ${CURSORS_MAX} are open, which is the most`;
       throw mqlError("ExceededMemoryLimit", text, { kind: "OVERLOADED" });
     }
-    const lastUse = this.#clock.monotonic();
-    const cursor = { ...options, id: this.#newId(), lastUse, isInUse: false };
-    this.#cursors.set(cursor.id, cursor);
-    this.#timer ??= this.#clock.after(CURSOR_IDLE_MS, () => this.#endIdle());
+    const cursor = { ...options, id: this.#newId(), isInUse: false };
+    this.#cursors.add(cursor.id, cursor);
     return cursor;
   }
 
@@ -77,43 +78,25 @@ export class Cursors {
 
   release(cursor: OpenCursor): void {
     cursor.isInUse = false;
-    cursor.lastUse = this.#clock.monotonic();
+    this.#cursors.touch(cursor.id);
   }
 
   /** False: there is none of this account. */
   end(id: bigint, account?: Account): boolean {
-    const cursor = this.#cursors.get(id);
-    if (cursor === undefined) return false;
-    if (account !== undefined && cursor.account !== account) return false;
-    this.#cursors.delete(id);
-    cursor.source.close();
-    return true;
+    if (account !== undefined && this.#cursors.get(id)?.account !== account) return false;
+    return this.#cursors.end(id);
   }
 
-  /** Ends those of a session. */
+  /** Ends the cursors of a session. */
   endOf(lsid: string): void {
-    for (const { id, lsid: own } of this.#cursors.values()) if (own === lsid) this.end(id);
+    this.#cursors.endWhere((cursor) => cursor.lsid === lsid);
   }
 
   close(): void {
-    this.#timer?.cancel();
-    for (const id of this.#cursors.keys()) this.end(id);
+    this.#cursors.endAll();
   }
 
-  #endIdle(): void {
-    const now = this.#clock.monotonic();
-    let oldest = now;
-    for (const { id, isInUse, lastUse } of this.#cursors.values()) {
-      if (isInUse) continue;
-      if (now - lastUse >= CURSOR_IDLE_MS) this.end(id);
-      else oldest = Math.min(oldest, lastUse);
-    }
-    const waitMs = oldest + CURSOR_IDLE_MS - now;
-    const hasMore = this.#cursors.size > 0;
-    this.#timer = hasMore ? this.#clock.after(waitMs, () => this.#endIdle()) : undefined;
-  }
-
-  /** Never guessed, never 0: that stands for a cursor that has ended. */
+  /** Random, and never 0, which stands for a cursor that has ended. */
   #newId(): bigint {
     const bytes = Buffer.from(this.#random.bytes(8));
     return (bytes.readBigUInt64LE() & 0x7fffffffffffffffn) | 1n;

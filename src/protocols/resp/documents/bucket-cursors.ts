@@ -1,21 +1,19 @@
 /**
- * The cursors of a connection: what BUCKET.ADVANCE goes on with. Their numbers count from 1.
+ * The cursors of a connection, which BUCKET.ADVANCE continues. Their ids count from 1.
  *
  *   open ── nothing is left ──> exhausted     answers empty batches, and holds nothing
  *   any ── BUCKET.CLOSE, RESET, 10 minutes without use, 100 newer ones ──> gone
- *
- * Many clients never close a cursor: so the one that was not used for the longest time makes room.
  */
 import { must } from "../../../base/assert.ts";
-import type { Timer } from "../../../ports/clock.ts";
 import type { Soon } from "../../../engine/documents/documents-api.ts";
+import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ReplyError } from "../reply-error.ts";
 
 const CURSORS_MAX = 100;
-/** As MongoDB does: an open cursor keeps an old state of the database. */
+/** As in MongoDB. */
 const IDLE_MS_MAX = 10 * 60 * 1000;
 
 export const cursorKinds = ["QUERY", "UPDATE", "DELETE"] as const;
@@ -52,26 +50,25 @@ interface Known {
   /** It reads this transaction. */
   readonly transaction: object | undefined;
   readonly cursor: BucketCursor;
-  /** Monotonic ms. */
-  usedAt: number;
 }
 
 const known = new WeakMap<RespClient, BucketCursors>();
 
 export class BucketCursors {
   readonly #client: RespClient;
-  /** The one that was used last is the last. */
-  readonly #cursors = new Map<number, Known>();
+  readonly #cursors: CursorRegistry<number, Known>;
   #last = 0;
-  #timer: Timer | undefined;
 
   private constructor(client: RespClient) {
     this.#client = client;
+    this.#cursors = new CursorRegistry(client.server.clock, {
+      countMax: CURSORS_MAX,
+      idleMs: IDLE_MS_MAX,
+      close: ({ cursor }) => cursor.close(),
+    });
     client.onReset(() => {
       known.delete(client);
-      this.#timer?.cancel();
-      for (const { cursor } of this.#cursors.values()) cursor.close();
-      this.#cursors.clear();
+      this.#cursors.endAll();
     });
   }
 
@@ -89,14 +86,11 @@ export class BucketCursors {
       cursor.close();
       return id;
     }
-    const [oldest] = this.#cursors.keys();
-    if (this.#cursors.size >= CURSORS_MAX && oldest !== undefined) this.#remove(oldest);
     const { session } = this.#client;
     const { namespaceName: namespace } = session;
     // What EXEC reads is over when it ends.
     const transaction = session.isAtomic ? {} : session.transaction;
-    this.#cursors.set(id, { kind, cursor, namespace, transaction, usedAt: this.#now });
-    this.#timer ??= this.#client.server.clock.after(IDLE_MS_MAX, () => this.#sweep());
+    this.#cursors.add(id, { kind, cursor, namespace, transaction });
     return id;
   }
 
@@ -110,8 +104,7 @@ export class BucketCursors {
       );
     }
     this.#check(found);
-    this.#cursors.delete(id);
-    this.#cursors.set(id, { ...found, usedAt: this.#now });
+    this.#cursors.touch(id);
     return found.cursor;
   }
 
@@ -131,35 +124,16 @@ export class BucketCursors {
 
   /** False: there is none. */
   close(kind: CursorKind, id: number): boolean {
-    if (this.#cursors.get(id)?.kind !== kind) return false;
-    this.#remove(id);
-    return true;
+    return this.#cursors.get(id)?.kind === kind && this.#cursors.end(id);
   }
 
   /** Numbers and filters, from the oldest on. */
   list(kind: CursorKind): readonly (readonly [id: number, query: string])[] {
-    return Array.from(this.#cursors)
+    return this.#cursors
+      .list()
       .filter(([, cursor]) => cursor.kind === kind)
       .map(([id, { cursor }]) => [id, cursor.query.text] as const)
       .sort(([a], [b]) => a - b);
-  }
-
-  get #now(): number {
-    return this.#client.server.clock.monotonic();
-  }
-
-  #remove(id: number): void {
-    this.#cursors.get(id)?.cursor.close();
-    this.#cursors.delete(id);
-  }
-
-  #sweep(): void {
-    const { clock } = this.#client.server;
-    const before = this.#now - IDLE_MS_MAX;
-    for (const [id, { usedAt }] of this.#cursors) if (usedAt <= before) this.#remove(id);
-    const [next] = this.#cursors.values();
-    const waitMs = next === undefined ? undefined : next.usedAt - before;
-    this.#timer = waitMs === undefined ? undefined : clock.after(waitMs, () => this.#sweep());
   }
 }
 
