@@ -1,7 +1,5 @@
 /**
- * Runs bindings: each due event writes its document in the operation that marks it consumed, so
- * exactly once. A binding is a consumer group of each of its topics (bound-groups.ts). What cannot
- * be written is a failed delivery: tried again, then among the group's dead letters.
+ * Writes the events of a topic to a bucket, one after the other. See events/binding-runner.ts.
  *
  *   delivered ──> waiting ── its turn ──> written and acknowledged, as one operation
  *                                ├──────> the same in a transaction, if it has to look for long
@@ -9,16 +7,16 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
 import { Fifo } from "../../../base/fifo.ts";
-import type { EventsModel } from "../../../models/events/events-model.ts";
-import type { Delivery, Member } from "../../../models/events/groups/group.ts";
+import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { BoundMember } from "../../events/binding-runner.ts";
+import type { BoundMemberOptions } from "../../events/binding-runner.ts";
 import type { Session } from "../../sessions/session.ts";
 import { failureText } from "./failure-text.ts";
 import type { WriteEvent } from "./write-event.ts";
@@ -27,22 +25,18 @@ import type { WriteEvent } from "./write-event.ts";
 const CREDITS = 1000;
 /** Events are written for so long, then others have a turn. */
 const SLICE_MS = 4;
-/** How often a transaction is tried that others are in the way of. */
+/** Tries of a transaction that conflicts with others. */
 const TRIES_MAX = 20;
 /** For all tries of an event. */
 const TRANSACTION_MS_MAX = 60_000;
 /** Until an event is tried again after a failure that is not its own, such as a full disk. */
 const PAUSE_MS = 1000;
 
-export interface BoundTopicOptions {
+export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | "handlers"> {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly model: EventsModel;
-  readonly topic: TopicRef;
-  readonly group: string;
   readonly session: Session;
   readonly write: WriteEvent;
-  readonly warn: (message: string) => void;
   /** The topic or the group is gone. */
   readonly onEnded: () => void;
 }
@@ -50,7 +44,7 @@ export interface BoundTopicOptions {
 /** One binding on one topic. */
 export class BoundTopic {
   readonly #options: BoundTopicOptions;
-  readonly #member: Promise<Member | undefined>;
+  readonly #member: BoundMember;
   readonly #waiting = new Fifo<Delivery>();
   #running: Promise<void> | undefined;
   #isRunning = false;
@@ -58,23 +52,7 @@ export class BoundTopic {
 
   constructor(options: BoundTopicOptions) {
     this.#options = options;
-    const request = {
-      topic: options.topic,
-      group: options.group,
-      partition: undefined,
-      from: "earliest",
-      replay: false,
-      credits: CREDITS,
-      subscriptionId: undefined,
-      batchSize: 1,
-      // They are written one after the other: the time of those that wait does not run.
-      handlers: 1,
-      heldIds: undefined,
-    } as const;
-    this.#member = options.model.consumers.subscribe(request, this).catch((error: unknown) => {
-      this.ended(toCronosError(error).message);
-      return undefined;
-    });
+    this.#member = new BoundMember({ ...options, credits: CREDITS, handlers: 1 }, this);
   }
 
   /** Resolves when nothing is written any more, and others can have its events. */
@@ -82,10 +60,10 @@ export class BoundTopic {
     this.#isStopped = true;
     // Ends a transaction, and with it what #run() waits for.
     this.#options.session.reset();
-    const [member] = await Promise.all([this.#member, this.#running]);
+    await this.#running;
+    await this.#member.leave();
+    // Leaving does not return the delivery that was in progress.
     const { consumers } = this.#options.model;
-    if (member !== undefined) await consumers.leave(member, { kind: "closed" });
-    // The one whose turn it was is not given back by that.
     const again = { ok: false, error: "It was stopped", delayMs: 0, isPostponed: true } as const;
     for (let each = this.#waiting.shift(); each !== undefined; each = this.#waiting.shift()) {
       if (each.isOut && !each.isSettling) await consumers.settle(each, again).catch(() => {});
@@ -112,7 +90,7 @@ export class BoundTopic {
   async #run(): Promise<void> {
     const { clock, shard } = this.#options;
     do {
-      // Whoever delivers is not to be held up.
+      // Do not block the dispatcher.
       await new Promise<void>((resolve) => clock.soon(resolve));
       try {
         await shard.room();
@@ -185,14 +163,10 @@ export class BoundTopic {
 
   #fail(delivery: Delivery, thrown: unknown): void {
     if (!delivery.isOut || delivery.isSettling || this.#isStopped) return;
-    const { model, warn } = this.#options;
     const failure = toCronosError(thrown);
     const isItsOwn = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
     const outcome = { ok: false, error: failureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
-    model.consumers.settle(delivery, isItsOwn ? outcome : postponed).catch((error: unknown) => {
-      // It is delivered again when its time is up.
-      warn(toCronosError(error).message);
-    });
+    this.#member.settle(delivery, isItsOwn ? outcome : postponed);
   }
 }

@@ -16,6 +16,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Users } from "../../auth/users.ts";
 import { shownName } from "../../auth/binary.ts";
+import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroup } from "../../events/bound-groups.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents-api.ts";
@@ -73,8 +74,8 @@ export interface DocumentBindingsParts {
 
 export class DocumentBindings {
   readonly #parts: DocumentBindingsParts;
-  /** By binding and topic. */
-  readonly #running = new Map<string, BoundTopic>();
+  /** Has one entry for each binding and topic. */
+  readonly #runner = new BindingRunner<BoundTopic>();
   /** Why bindings are stopped, as it was reported. */
   #stopped: ReadonlyMap<string, string> = new Map();
   #isStarted = false;
@@ -85,7 +86,7 @@ export class DocumentBindings {
     this.#parts = parts;
   }
 
-  /** Not on a node that follows. */
+  /** Not on a follower. */
   start(): void {
     const { shard, users, model } = this.#parts;
     this.#isStarted = true;
@@ -99,9 +100,7 @@ export class DocumentBindings {
   async close(): Promise<void> {
     this.#isStarted = false;
     this.#forgetRights?.();
-    const running = [...this.#running.values()];
-    this.#running.clear();
-    await Promise.all(running.map((each) => each.stop()));
+    await this.#runner.stopAll();
   }
 
   /** Those of the session's namespace. */
@@ -179,7 +178,7 @@ export class DocumentBindings {
     this.#parts.clock.soon(() => this.#look());
   }
 
-  /** Starts what is defined, allowed and does not run; stops what is no longer so. */
+  /** Runs exactly the bindings that are defined and allowed. */
   #look(): void {
     this.#isLooking = false;
     if (!this.#isStarted) return;
@@ -191,13 +190,8 @@ export class DocumentBindings {
       if (refusal !== undefined) stopped.set(title, refusal);
       else this.#want(binding, wanted);
     }
-    this.#tell(stopped);
-    for (const [key, bound] of this.#running) {
-      if (wanted.has(key)) continue;
-      this.#running.delete(key);
-      void bound.stop();
-    }
-    for (const [key, open] of wanted) if (!this.#running.has(key)) this.#running.set(key, open());
+    this.#logChanges(stopped);
+    this.#runner.update(wanted);
   }
 
   #want(binding: Binding, wanted: Map<string, () => BoundTopic>): void {
@@ -223,12 +217,12 @@ export class DocumentBindings {
       session: openSession(),
       write: eventWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
-      onEnded: () => this.#running.delete(key),
+      onEnded: () => this.#runner.running.delete(key),
     });
   }
 
   /** Warns of bindings that stop, and of those that continue. */
-  #tell(stopped: ReadonlyMap<string, string>): void {
+  #logChanges(stopped: ReadonlyMap<string, string>): void {
     const { warn } = this.#parts;
     for (const [title, refusal] of stopped) {
       if (!this.#stopped.has(title)) warn(`Stopped binding ${title}: ${refusal}`);

@@ -17,8 +17,8 @@ import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WorkPermissions } from "../results/work-users.ts";
-import { BindingRunner } from "./binding-runner.ts";
-import type { BindingPlan } from "./binding-runner.ts";
+import { SeriesBindings } from "./series-bindings.ts";
+import type { BindingPlan } from "./series-bindings.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
 import { continuousPlan } from "./continuous-plan.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
@@ -69,7 +69,7 @@ export class SeriesWork {
   readonly #continuous: ContinuousRunner;
   readonly #copier: ContinuousCopier;
   readonly #subscriptions: SubscriptionSender | undefined;
-  readonly #bindings: BindingRunner;
+  readonly #bindings: SeriesBindings;
   /** Of continuous queries, by database and text. */
   readonly #plans = new Map<string, ContinuousPlan>();
   /** Of all continuous queries. */
@@ -292,9 +292,9 @@ export class SeriesWork {
     });
   }
 
-  #openBindings(): BindingRunner {
+  #openBindings(): SeriesBindings {
     const { clock, events, models, warn } = this.#options;
-    return new BindingRunner({
+    return new SeriesBindings({
       now: () => clock.now(),
       model: events,
       definitions: models.bindings,

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
-import { BindingRunner } from "./binding-runner.ts";
+import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
 
-test("BindingRunner writes each due event once, no other", async () => {
+test("SeriesBindings writes each due event once, no other", async () => {
   const events = await EventsShard.open({ partitions: 1, maxAttempts: 2 });
   const { shard, clock, model } = events;
   const kind = definitionKind.binding;
   const definitions = new Definitions<BindingContent>(kind, shard.tip);
-  const open = (): BindingRunner =>
-    new BindingRunner({
+  const open = (): SeriesBindings =>
+    new SeriesBindings({
       model,
       definitions,
       plan: ({ content }) => ({ topic: content.text, measurement: "m", tags: [], fields: [] }),

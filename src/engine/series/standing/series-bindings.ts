@@ -1,15 +1,11 @@
-/**
- * Bindings: each due event of a topic writes a point, in the operation that marks it consumed, so
- * exactly once. A binding is a consumer group of the topic, named "binding:<database>:<name>". What
- * cannot become a point is a failed delivery: tried again, then among the group's dead letters.
- */
+/** Bindings of topics to time series: each event writes a point. See events/binding-runner.ts. */
 import { toCronosError } from "../../../base/errors.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import type { Delivery, Member } from "../../../models/events/groups/group.ts";
-import type { Outcome } from "../../../models/events/deliveries/settler.ts";
+import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { BindingRunner, BoundMember } from "../../events/binding-runner.ts";
 import { bindingGroup } from "../../events/bound-groups.ts";
 import { bindingLine } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
@@ -20,15 +16,13 @@ import type { ShowDefined } from "../results/standing-report.ts";
 
 /** Events that are delivered and not written yet. */
 const CREDITS = 5000;
-/** Events of one delivery: they fail together, and one that is no point must not fail others. */
-const BATCH_SIZE = 1;
 
 /** A binding as its statement says. */
 export interface BindingPlan extends BindingSpec {
   readonly topic: string;
 }
 
-export interface BindingRunnerOptions {
+export interface SeriesBindingsOptions {
   readonly model: EventsModel;
   readonly definitions: Definitions<BindingContent>;
   /** Reads a binding's statement. */
@@ -46,38 +40,31 @@ export interface BindingRunnerOptions {
   readonly warn: (message: string) => void;
 }
 
-export class BindingRunner {
-  readonly #options: BindingRunnerOptions;
-  readonly #running = new Map<string, BoundTopic>();
+export class SeriesBindings {
+  readonly #options: SeriesBindingsOptions;
+  readonly #runner = new BindingRunner<BoundTopic>();
   #isClosed = false;
 
-  constructor(options: BindingRunnerOptions) {
+  constructor(options: SeriesBindingsOptions) {
     this.#options = options;
   }
 
-  /** Starts what is defined, allowed and does not run; stops what is no longer so. */
+  /** Runs exactly the bindings that are defined and allowed. */
   changed(): void {
     if (this.#isClosed) return;
     const { definitions, refusal } = this.#options;
-    const wanted = new Map(
-      definitions
-        .list()
-        .filter((each) => refusal?.(each) === undefined)
-        .map((each) => [`${each.databaseId} ${each.name} ${each.content.text}`, each]),
-    );
-    for (const [key, bound] of this.#running) {
-      if (wanted.has(key)) continue;
-      this.#running.delete(key);
-      bound.stop();
+    const wanted = new Map<string, () => BoundTopic>();
+    for (const binding of definitions.list()) {
+      if (refusal?.(binding) !== undefined) continue;
+      const key = `${binding.databaseId} ${binding.name} ${binding.content.text}`;
+      wanted.set(key, () => new BoundTopic(this.#options, binding));
     }
-    for (const [key, each] of wanted) {
-      if (!this.#running.has(key)) this.#running.set(key, new BoundTopic(this.#options, each));
-    }
+    this.#runner.update(wanted);
   }
 
   /** Why the last event became no point. */
   problemOf({ databaseId, name }: Omit<Defined<unknown>, "content">): string | undefined {
-    for (const bound of this.#running.values()) {
+    for (const bound of this.#runner.running.values()) {
       const { binding } = bound;
       if (binding.databaseId === databaseId && binding.name === name) return bound.problem;
     }
@@ -86,59 +73,39 @@ export class BindingRunner {
 
   close(): void {
     this.#isClosed = true;
-    for (const bound of this.#running.values()) bound.stop();
-    this.#running.clear();
+    void this.#runner.stopAll();
   }
 }
 
 /** One binding, a member of its group. */
 class BoundTopic {
-  readonly #options: BindingRunnerOptions;
+  readonly #options: SeriesBindingsOptions;
   readonly binding: Defined<BindingContent>;
   problem: string | undefined;
   readonly #plan: BindingPlan;
   readonly #times: PointTimes;
-  readonly #member: Promise<Member | undefined>;
+  readonly #member: BoundMember;
 
-  constructor(options: BindingRunnerOptions, binding: Defined<BindingContent>) {
+  constructor(options: SeriesBindingsOptions, binding: Defined<BindingContent>) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);
     this.#times = new PointTimes(options.now());
-    const request = {
-      topic: this.#plan.topic,
-      group: bindingGroup(binding.databaseId, binding.name),
-      partition: undefined,
-      from: "earliest",
-      replay: false,
-      credits: CREDITS,
-      subscriptionId: undefined,
-      batchSize: BATCH_SIZE,
-      // Every event is answered at once.
-      handlers: CREDITS,
-      heldIds: undefined,
-    } as const;
-    this.#member = options.model.consumers.subscribe(request, this).catch((error: unknown) => {
-      this.ended(toCronosError(error).message);
-      return undefined;
-    });
+    const { model, shown } = options;
+    const { topic } = this.#plan;
+    const group = bindingGroup(binding.databaseId, binding.name);
+    const warn = (message: string): void => options.warn(`Binding ${shown(binding)}: ${message}`);
+    // Every event is answered at once.
+    const flow = { credits: CREDITS, handlers: CREDITS };
+    this.#member = new BoundMember({ model, topic, group, warn, ...flow }, this);
   }
 
-  stop(): void {
-    void this.#member.then((member) => {
-      if (member === undefined) return undefined;
-      return this.#options.model.consumers.leave(member, { kind: "closed" });
-    });
+  stop(): Promise<void> {
+    return this.#member.leave();
   }
 
   deliver(delivery: Delivery): boolean {
-    const { model, check, write, shown, warn } = this.#options;
-    const settle = (outcome: Outcome): void => {
-      model.consumers.settle(delivery, outcome).catch((error: unknown) => {
-        // It is delivered again when its time is up.
-        warn(`Binding ${shown(this.binding)}: ${toCronosError(error).message}`);
-      });
-    };
+    const { model, check, write } = this.#options;
     try {
       const refused = check(this.binding);
       if (refused !== undefined) throw new Error(refused);
@@ -151,10 +118,10 @@ class BoundTopic {
       });
       const text = lines.join("\n");
       this.problem = undefined;
-      settle({ ok: true, also: (tx) => write(tx, this.binding, text) });
+      this.#member.settle(delivery, { ok: true, also: (tx) => write(tx, this.binding, text) });
     } catch (error) {
       this.problem = toCronosError(error).message;
-      settle({ ok: false, error: this.problem });
+      this.#member.settle(delivery, { ok: false, error: this.problem });
     }
     return true;
   }
