@@ -108,7 +108,7 @@ export class EventsModel implements DerivedState {
   readonly retention: RetentionRunner;
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
-  onTopicCreated: () => void = () => {};
+  readonly onTopicCreated = new Set<() => void>();
   /** The same for the processes of other shards. */
   onTopicAdded: (topic: Topic) => void = () => {};
   /** The same when it is removed, which is not durable yet. */
@@ -476,7 +476,7 @@ export class EventsModel implements DerivedState {
 
   #created(topic: Topic): void {
     this.#adopt(topic);
-    this.onTopicCreated();
+    for (const listener of this.onTopicCreated) listener();
     this.onTopicAdded(topic);
   }
 

@@ -91,7 +91,7 @@ export class DocumentBindings {
     const { shard, users, model } = this.#parts;
     this.#isStarted = true;
     this.#forgetRights = users.onChange(() => this.#lookSoon());
-    model.onTopicCreated = () => this.#lookSoon();
+    model.onTopicCreated.add(this.#lookSoon);
     shard.attach({ rebuild: () => this.#lookSoon() });
     this.#look();
   }
@@ -172,11 +172,11 @@ export class DocumentBindings {
     return this.#parts.refusal(binding.user, places);
   }
 
-  #lookSoon(): void {
+  readonly #lookSoon = (): void => {
     if (this.#isLooking || !this.#isStarted) return;
     this.#isLooking = true;
     this.#parts.clock.soon(() => this.#look());
-  }
+  };
 
   /** Runs exactly the bindings that are defined and allowed. */
   #look(): void {

@@ -11,6 +11,7 @@ test("SeriesBindings writes each due event once, no other", async () => {
   const { shard, clock, model } = events;
   const kind = definitionKind.binding;
   const definitions = new Definitions<BindingContent>(kind, shard.tip);
+  const warnings: string[] = [];
   const open = (): SeriesBindings =>
     new SeriesBindings({
       model,
@@ -20,7 +21,7 @@ test("SeriesBindings writes each due event once, no other", async () => {
       check: () => undefined,
       write: (tx, { name }, lines) => tx.put(`${name} ${lines}`, Buffer.from("point")),
       shown: ({ name }) => `"${name}"`,
-      warn: assert.fail,
+      warn: (message) => warnings.push(message),
     });
   const runner = open();
   await shard.execute((tx) => {
@@ -45,6 +46,15 @@ test("SeriesBindings writes each due event once, no other", async () => {
   again.changed();
   await clock.advance(10_000);
   assert.match(rows().at(-1) ?? "", new RegExp(`^b m v=4 ${due}5`));
+  // The binding ends with its topic, and resumes when the topic is created again.
+  await shard.execute((tx) => model.catalog.remove(tx, "orders"));
+  await clock.advance(10_000);
+  assert.deepEqual(warnings.splice(0), ['Binding "b" ended: Topic orders was deleted']);
+  assert.equal(model.catalog.find("orders"), undefined);
+  await events.publish([event("5", '{"v":5}')]);
+  await clock.advance(10_000);
+  assert.match(rows().at(-1) ?? "", /^b m v=5 /);
+  assert.deepEqual([again.problemOf({ databaseId: 1, name: "b" }), warnings], [undefined, []]);
   again.close();
   await clock.advance(0);
   await events.close();

@@ -47,6 +47,7 @@ export class SeriesBindings {
 
   constructor(options: SeriesBindingsOptions) {
     this.#options = options;
+    options.model.onTopicCreated.add(this.#resumeEnded);
   }
 
   /** Runs exactly the bindings that are defined and allowed. */
@@ -62,6 +63,17 @@ export class SeriesBindings {
     this.#runner.update(wanted);
   }
 
+  /** Restarts the bindings that ended with their topic, if it exists again. */
+  readonly #resumeEnded = (): void => {
+    // Not within the operation that creates the topic.
+    void Promise.resolve().then(() => {
+      const { running } = this.#runner;
+      const ended = [...running].filter(([, bound]) => bound.canResume);
+      for (const [key] of ended) running.delete(key);
+      if (ended.length > 0) this.changed();
+    });
+  };
+
   /** Why the last event became no point. */
   problemOf({ databaseId, name }: Omit<Defined<unknown>, "content">): string | undefined {
     for (const bound of this.#runner.running.values()) {
@@ -73,6 +85,7 @@ export class SeriesBindings {
 
   close(): void {
     this.#isClosed = true;
+    this.#options.model.onTopicCreated.delete(this.#resumeEnded);
     void this.#runner.stopAll();
   }
 }
@@ -85,6 +98,7 @@ class BoundTopic {
   readonly #plan: BindingPlan;
   readonly #times: PointTimes;
   readonly #member: BoundMember;
+  #hasEnded = false;
 
   constructor(options: SeriesBindingsOptions, binding: Defined<BindingContent>) {
     this.#options = options;
@@ -98,6 +112,10 @@ class BoundTopic {
     // Every event is answered at once.
     const flow = { credits: CREDITS, handlers: CREDITS };
     this.#member = new BoundMember({ model, topic, group, warn, ...flow }, this);
+  }
+
+  get canResume(): boolean {
+    return this.#hasEnded && this.#options.model.catalog.find(this.#plan.topic) !== undefined;
   }
 
   stop(): Promise<void> {
@@ -127,6 +145,7 @@ class BoundTopic {
   }
 
   ended(reason: string): void {
+    this.#hasEnded = true;
     this.problem = `ended: ${reason}`;
     const { shown, warn } = this.#options;
     warn(`Binding ${shown(this.binding)} ${this.problem}`);
