@@ -14,8 +14,8 @@ import { projectRoot } from "../../tools/source-tree.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 
-/** The page of docs/reference/http.md, which prints the id of each event that comes. */
-const manual = readFileSync(join(projectRoot, "docs/reference/http.md"), "utf8");
+/** The page of docs/guides/http.md, which prints the id of each event that comes. */
+const manual = readFileSync(join(projectRoot, "docs/guides/http.md"), "utf8");
 const [, page = ""] = /^```js page\n([^]*?)^```$/m.exec(manual) ?? [];
 
 /** Says more about its connection; and waiting to connect again does not keep a process alive. */
