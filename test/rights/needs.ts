@@ -1,5 +1,5 @@
 /**
- * What an operation may need, in the words of rules for users (docs/operations/security.md). Each
+ * What an operation may need, in the words of rules for users (docs/reference/permissions.md). Each
  * row of the table says one of these.
  *
  * A command is allowed or forbidden by the last rule that names it or one of its categories. Only

@@ -56,7 +56,7 @@ function named(name: string, rules?: string, series?: TestUser["series"]): TestU
 export type Outcome = "allowed" | "refused" | "unknown user";
 
 /**
- * The expected outcome of an operation. Rules are applied as docs/operations/security.md describes.
+ * The expected outcome of an operation. Rules are applied as in docs/reference/permissions.md.
  */
 export function expected(user: TestUser, name: NeedName, place: Place): Outcome {
   const need = needs[name];
