@@ -1,8 +1,8 @@
 /** Whether `cronosdb backup` makes one file or a directory. */
 import { stat } from "node:fs/promises";
 
-/** A URL, or host and port with or without a user before them. */
-const address = /^(?:https?:\/\/\S+|(?:\S+@)?(?:[^\s/:@]+|\[[^\s/\]]+\]):\d{1,5}\/?)$/;
+/** A URL, or host and port with an optional user and path. */
+const address = /^(?:https?:\/\/\S+|(?:\S+@)?(?:[^\s/:@]+|\[[^\s/\]]+\]):\d{1,5}(?:\/\S*)?)$/;
 
 /** Whether `from` names a server. A directory may have any name. */
 export async function isServer(from: string): Promise<boolean> {

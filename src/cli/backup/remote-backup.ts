@@ -17,11 +17,11 @@ export async function remoteBackup(
   clock: Pick<Clock, "after">,
   since?: BackupEnd,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const { origin, authorization: headers } = httpTarget(url);
+  const { origin, prefix, authorization: headers } = httpTarget(url);
   const patience = new AbortController();
   const timer = clock.after(ANSWER_MS_MAX, () => patience.abort(new Error("it takes too long")));
   const query = since === undefined ? "" : queryOf(since);
-  const path = new URL(`/api/v1/backup${query}`, origin);
+  const path = new URL(`${origin}${prefix}/api/v1/backup${query}`);
   // fetch() takes twice the processor time for a large body.
   const { get } = await (path.protocol === "https:" ? import("node:https") : import("node:http"));
   let answer: IncomingMessage;

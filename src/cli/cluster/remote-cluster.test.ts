@@ -90,3 +90,9 @@ test("errors name the server without its password", async (t) => {
   await assert.rejects(gone, /No answer from .*127.0.0.1:1:/);
   await assert.rejects(readCluster("http://a b"), /URL must be as http:/);
 });
+
+test("readCluster() keeps the path of a server behind a proxy", async (t) => {
+  const answers = { "/db/api/v1/cluster": view, "/db/api/v1/cluster/brokers": brokers };
+  const { port } = await serve(t, answers);
+  assert.equal((await readCluster(`http://127.0.0.1:${port}/db/`)).leader, "n1");
+});

@@ -116,13 +116,13 @@ function rowOf(node: NodeView): string[] {
 }
 
 export async function ask(url: string, path: string, request: RequestInit): Promise<unknown> {
-  const { origin, authorization } = httpTarget(url);
+  const { origin, prefix, authorization } = httpTarget(url);
   const headers = { ...request.headers, ...authorization };
   const signal = AbortSignal.timeout(ANSWER_MS_MAX);
   let answer: Response;
   let text: string;
   try {
-    answer = await fetch(new URL(path, origin), { ...request, headers, signal });
+    answer = await fetch(origin + prefix + path, { ...request, headers, signal });
     text = await answer.text();
   } catch (error) {
     const { cause = error } = error as Error;
