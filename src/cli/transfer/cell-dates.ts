@@ -108,9 +108,9 @@ function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "o
   return { ...date, conversions };
 }
 
-const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?$/;
+const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(?:(\d\d)(\d\d)?)?)?$/;
 
-/** 20240131, 202401311030 or 20240131103000, where a date is expected and no number. */
+/** 20240131, also with hours, minutes and seconds, where a date is expected and no number. */
 export function dateInDigits(text: string, wallClock?: WallClock): CellDate | undefined {
   const found = digitsOnly.exec(text);
   return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), wallClock);

@@ -1,4 +1,5 @@
 /** Counts, for the summary, the values that an import guesses, converts or leaves out. */
+import { counted } from "./counted.ts";
 
 /** Pairs of a column and a conversion that are listed; the rest is counted together. */
 const LISTED_MAX = 100;
@@ -27,6 +28,7 @@ const conversionTexts = {
   repeatedHour: "the time occurs twice in this zone, and the earlier one is assumed",
   skippedHour: "the time does not exist in this zone, and is moved forward",
   spreadsheetDay: "read as the day number of a spreadsheet",
+  digits: "read as a date, YYYYMMDD[HH[MM[SS]]]; --types 'COLUMN=integer' reads Unix time",
   seconds: "read as Unix time in seconds",
   milliseconds: "read as Unix time in milliseconds",
   microseconds: "read as Unix time in microseconds",
@@ -71,7 +73,8 @@ export class Conversions {
         return `${column === "" ? "" : `${column}: `}${values}: ${text}`;
       });
     });
-    return this.#others === 0 ? notes : [...notes, `… and ${this.#others} more converted values`];
+    const others = `… and ${counted(this.#others, "more converted values")}`;
+    return this.#others === 0 ? notes : [...notes, others];
   }
 }
 

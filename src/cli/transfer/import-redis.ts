@@ -2,6 +2,7 @@
 import { dumpOf } from "./append-only-files.ts";
 import { CountedPart } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
+import { counted } from "./counted.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
 import type { OtherKey, RedisKey, RedisKeys } from "./redis-keys.ts";
@@ -34,12 +35,13 @@ export async function importRedis(
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
-        ? counted(readRdb(sourceBytes(file, read), { wanted, onOther }), checkpoint)
+        ? marked(readRdb(sourceBytes(file, read), { wanted, onOther }), checkpoint)
         : scanned(from, { wanted, onOther }, checkpoint);
     await writeKeys(keys, { to, limits: ownLimits }, tally);
     await from?.checkStable();
     for (const [other, count] of others) {
-      tally.note(`Database ${wanted} was read; ${count} keys are in another one: --db ${other}`);
+      const found = `${counted(count, "keys")} ${count === 1 ? "is" : "are"}`;
+      tally.note(`Database ${wanted} was read; ${found} in another one: --db ${other}`);
     }
   } finally {
     from?.close();
@@ -47,7 +49,7 @@ export async function importRedis(
   }
 }
 
-async function* counted(keys: RedisKeys, checkpoint: Checkpoint): MarkedKeys {
+async function* marked(keys: RedisKeys, checkpoint: Checkpoint): MarkedKeys {
   const part = new CountedPart(checkpoint, "keys");
   for await (const key of keys) {
     const onStored = part.whenStored();

@@ -13,6 +13,9 @@ function timeOf(rows: readonly object[], later = rows.at(-1) ?? {}): string {
 
 const cases: readonly (readonly [readonly object[], string])[] = [
   [[{ date: 20240131 }], "2024-01-31T00:00"],
+  [[{ ts: 2024013110 }], "2024-01-31T10:00"],
+  [[{ ts: 202401311030 }], "2024-01-31T10:30"],
+  [[{ ts: 2024013124 }, { ts: 2024013109 }, { ts: 2024013110 }], "2024-01-31T10:00"],
   [[{ ts: 20240131103000 }], "2024-01-31T10:30"],
   [[{ ts: 20240199 }, { ts: 20240131 }], "1970-08-23T06:15"],
   [[{ ts: 1706697000 }], "2024-01-31T10:30"],
@@ -35,4 +38,13 @@ test("timeOfRow() refuses a row that is not like the first ones", () => {
 test("timeColumns() doubts numbers that are hardly Unix time", () => {
   const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, { others: new Set() });
   assert.match(doubt, /^date has small numbers/);
+});
+
+test("timeOfRow() counts dates of digits, unless the column is declared as integers", () => {
+  const [row, counts] = [rowOf({ ts: 2024013110 }), new Array<string>()];
+  for (const isInteger of [() => false, () => true]) {
+    const columns = timeColumns([row], undefined, { others: new Set(), isInteger });
+    timeOfRow(row, columns, (_, conversion) => void counts.push(conversion));
+  }
+  assert.deepEqual(counts, ["digits", "noZone", "seconds"]);
 });

@@ -37,11 +37,18 @@ export interface TimeColumns {
   readonly doubt: string | undefined;
 }
 
-/** `given` is the column that the user named; `others` are known to be tags or fields. */
+interface KnownColumns extends DateForm {
+  /** Columns that are tags or fields. */
+  readonly others: ReadonlySet<string>;
+  /** Whether the user has declared a column as integers: as a time, it is then Unix time. */
+  readonly isInteger?: (name: string) => boolean;
+}
+
+/** `given` is the column that the user named. */
 export function timeColumns(
   sample: readonly BsonDocument[],
   given: string | undefined,
-  { others, zone }: DateForm & { readonly others: ReadonlySet<string> },
+  { others, zone, isInteger }: KnownColumns,
 ): TimeColumns {
   const names = [...new Set(sample.flatMap((document) => [...document.keys()]))];
   const all = (name: string, holds: (value: BsonValue) => boolean): boolean => {
@@ -50,8 +57,13 @@ export function timeColumns(
   };
   const clocks = names.filter((name) => all(name, (value) => clockOf(value) !== undefined));
   const time = given ?? timeColumn(names.filter((name) => !clocks.includes(name)), sample);
-  const hasDigits = all(time, (value) => digitsDate(value) !== undefined);
-  const hasDays = all(time, (value) => isDay(value, hasDigits, { zone }));
+  const times = sample.flatMap((document) => document.get(time) ?? []);
+  // Few Unix times look like dates, and one mistyped date must not turn the others into Unix time.
+  const dates = times.filter((value) => digitsDate(value) !== undefined);
+  const hasDigits = isInteger?.(time) !== true && dates.length > times.length / 2;
+  const hasDays = hasDigits
+    ? dates.every((value) => isDay(value, true, { zone }))
+    : all(time, (value) => isDay(value, false, { zone }));
   const clock = clocks.find((name) => hasDays && clockNames.test(name) && !others.has(name));
   const early = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
   return { time, clock, hasDigits, doubt: !hasDigits && all(time, isSmall) ? early : undefined };
@@ -83,6 +95,7 @@ export function timeOfRow(row: BsonDocument, columns: TimeColumns, count = uncou
   if (date === undefined && hasDigits) {
     throw refusal(`${time} is ${shown(value)}: expected a date such as 20240131`);
   }
+  if (hasDigits && digitsDate(value) !== undefined) count(time, "digits", shown(value));
   if (date !== undefined && clock !== undefined) date = withClock(date, { row, clock, form });
   for (const conversion of date?.conversions ?? []) count(time, conversion, shown(value));
   const result = date === undefined ? unixTime(time, value, count) : nanoseconds(date);

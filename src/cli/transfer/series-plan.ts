@@ -69,7 +69,8 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
   }
   if (sample.length === 0) return undefined;
   const others = new Set(fixed.keys());
-  const found = timeColumns(sample, target.time, { others, zone: target.zone });
+  const isInteger = (name: string) => target.types.get(name) === "integer";
+  const found = timeColumns(sample, target.time, { others, isInteger, zone: target.zone });
   const form = source.columns.get(found.time)?.form ?? { zone: target.zone };
   const types = new Map<string, FieldType>();
   for (const [name, type] of guessed) {

@@ -94,7 +94,7 @@ export class TransferTally {
     const count = this.written + this.skipped;
     const share = this.#share === undefined ? "" : `${Math.floor(this.#share * 100)}%, `;
     const perSecond = Math.round((count * 1000) / (this.#shownAt - this.#startedAt));
-    write(`\r\u001b[K${share}${perSecond}/s, ${count} ${this.#what}`);
+    write(`\r\u001b[K${share}${perSecond}/s, ${counted(count, this.#what)}`);
   }
 }
 

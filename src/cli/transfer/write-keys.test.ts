@@ -25,8 +25,8 @@ test("writeKeys() replaces hashes once, leaves out what has expired, tells refus
   const summary = await summaryOf((tally) => writeKeys(keys(), { to: link }, tally));
   const sent = ["DEL h", "HSET h 1 1", "HSET h h h", "PEXPIREAT h 4000000000000", "SET no 1"];
   assert.deepEqual(done, [...sent, "stored"]);
-  assert.match(summary, /^Not copied, because it has expired: 1 keys\n/);
-  assert.match(summary, /a set: 1 keys\n1 item written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
+  assert.match(summary, /^Not copied, because it has expired: 1 key\n/);
+  assert.match(summary, /a set: 1 key\n1 item written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
 });
 
 test("writeKeys() splits large hashes, and refuses the same keys in a dry run", async () => {

@@ -1,6 +1,7 @@
 /** Writes keys to a server that speaks the Redis protocol. Existing keys are overwritten. */
 import { keyU48Max } from "../../base/key.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
+import { counted } from "./counted.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { shownKey } from "./redis-keys.ts";
 import type { OtherKey, RedisKey } from "./redis-keys.ts";
@@ -75,8 +76,10 @@ export async function writeKeys(
   }
   await flush();
   await ahead.end();
-  if (expired > 0) tally.note(`Not copied, because it has expired: ${expired} keys`);
-  for (const [kind, count] of kinds) tally.note(`Not copied, because it is ${kind}: ${count} keys`);
+  if (expired > 0) tally.note(`Not copied, because it has expired: ${counted(expired, "keys")}`);
+  for (const [kind, count] of kinds) {
+    tally.note(`Not copied, because it is ${kind}: ${counted(count, "keys")}`);
+  }
 }
 
 /** Sends batches, one at a time. A hash may continue in the next batch. */
