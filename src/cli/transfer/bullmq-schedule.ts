@@ -10,6 +10,7 @@ import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { paceOf } from "../../models/events/schedules/every-line.ts";
 import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
+import { counted } from "./counted.ts";
 
 /** Runs of a pattern that are computed to find the last one. */
 const LIMIT_MAX = 10_000;
@@ -31,6 +32,8 @@ export interface Repeater {
   readonly next: number;
   /** Whether that job is imported as an event, so that the schedule starts after it. */
   readonly isNextTaken: boolean;
+  /** When that job is due, if its delay was changed. */
+  readonly movedTo?: number | undefined;
   readonly isBefore6: boolean;
   readonly timeZone: string | undefined;
   /** The schedule of the same name, from an earlier import. */
@@ -43,6 +46,14 @@ export function optionsOf(fields: Fields | undefined): JobOptions {
   } catch {
     return {};
   }
+}
+
+/** The time between the planned run of a `{ repeat: { every } }` job and its due time. */
+export function offsetOf(own: Fields, job: Fields | undefined): number {
+  const { repeat = {} } = optionsOf(job);
+  const get = (name: string) => own.get(name) ?? repeat[name];
+  const hasPattern = Boolean(get("pattern") ?? get("cron"));
+  return hasPattern || own.has("ic") ? 0 : Number(get("offset") ?? 0);
 }
 
 export function scheduleName(key: string): string {
@@ -79,8 +90,11 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   if (timeZone === undefined) {
     return "it has no tz, and its next run fits neither local time nor UTC: pass --time-zone";
   }
-  const offset = pattern === undefined && !own.has("ic") ? Number(get("offset") ?? 0) : 0;
-  const after = next + offset + (pattern === undefined ? every : 1);
+  const offset = offsetOf(own, job);
+  // BullMQ adds a run when the one before it starts, so a postponed job skips the runs before it.
+  const lateMs = Math.max(0, (repeater.movedTo ?? 0) - next - offset);
+  const gapMs = pattern === undefined ? (Math.floor(lateMs / every) + 1) * every : lateMs + 1;
+  const after = next + offset + gapMs;
   const isLater = get("startDate") !== undefined || pattern === undefined;
   const startAt = isNextTaken ? after : isLater ? next + offset : undefined;
   const open = { cron, timeZone, startAt };
@@ -94,10 +108,11 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   const endAt = isNextTaken || job === undefined ? end : Math.max(end, next + offset + 1);
   if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
   const isOff = pattern !== undefined && next % 1000 === 0 && !hasRunAt({ cron, timeZone }, next);
+  const limit = counted(Number(get("limit")), "runs");
   const note =
     (tz === undefined ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
     (isOff ? `, its next run in BullMQ (${new Date(next).toISOString()}) does not fit` : "") +
-    (left === Infinity ? "" : `, its limit of ${get("limit")} runs is an end time now`);
+    (left === Infinity ? "" : `, its limit of ${limit} is an end time now`);
   return { rule: { ...open, endAt: endAt > keyU48Max ? undefined : endAt }, note };
 }
 

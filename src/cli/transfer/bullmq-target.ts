@@ -20,7 +20,7 @@ export interface JobEvent {
   readonly id: string;
   readonly payload: string;
   readonly at?: number | undefined;
-  readonly meta?: { readonly name?: string };
+  readonly meta?: Readonly<Record<string, string>>;
 }
 
 type StoredSchedule = CronRule & { readonly name: string; readonly payload?: string };
@@ -127,7 +127,7 @@ export class BullmqTarget {
 
 /** A waiting job has no due time. An export gives unnamed events the name of their topic. */
 function isSameJob(stored: JobEvent, job: JobEvent, topic: string): boolean {
-  const hasSameName = (stored.meta?.name ?? topic) === (job.meta?.name ?? topic);
+  const hasSameName = (stored.meta?.["name"] ?? topic) === (job.meta?.["name"] ?? topic);
   return hasSameName && stored.payload === job.payload && stored.at === (job.at ?? stored.at);
 }
 

@@ -11,6 +11,10 @@ import { openRedis } from "./redis-links.ts";
 import { ServerLink } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
+interface Named {
+  readonly name: string;
+}
+
 const dayMs = 86_400_000;
 
 test("importBullmq() makes events of jobs, and schedules of job schedulers", async (t) => {
@@ -36,7 +40,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   const summary = await run({});
   assert.match(
     summary,
-    /^The waiting .*\n1 jobs .* priority above 9.*\n(?:Scheduler .*\n){3}5 events written\n/,
+    /^The waiting .*\n1 job .* priority above 9.*\n(?:Scheduler .*\n){3}5 events written\n/,
   );
   assert.match(summary, /Scheduler few of mails, its limit of 5 runs is an end time now/);
   for (const dryRun of [true, false]) {
@@ -68,7 +72,7 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   await Promise.all([flows.close(), held.close()]);
   assert.match(
     await run({ queue: "held" }),
-    /^The waiting .*\nTopic held is paused.*\n2 events written, 1 refused\nJob p of held: it waits/,
+    /\nTopic held is paused.*\n1 job .*parent.*\n2 events written, 1 refused\nJob p .*: it waits/,
   );
   assert.match(await ask("topics/held"), /"paused":true/);
   const given = { server, topic: "held" };
@@ -113,7 +117,7 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   const run = () => summaryOf((tally) => {
     return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
   });
-  assert.match(await run(), /1 jobs of v4 restart their count[^]*\n3 items written\n$/);
+  assert.match(await run(), /1 job of v4: the count of attempts restarts[^]*\n3 items written\n$/);
   const old = await ask("schedules?topic=v4");
   assert.match(old, /"cron":"0 0 9 \* \* \*","timeZone":"Asia\/Tokyo"/);
   for (const part of [`"startAt":${start}`, `"endAt":${start + 2 * dayMs + 1}`, '{\\"a\\":1}']) {
@@ -171,4 +175,37 @@ test("importBullmq() reports what it drops or replaces, and a job whose id is ta
     await queue.upsertJobScheduler("s", { pattern: "0 9 1 1 *", tz: "UTC" });
   });
   assert.match(second, /^Scheduler s of q, replaces the schedule "0 1 1 1 \*"\n0 .*, 2 refused/);
+});
+
+test("importBullmq() keeps a changed next run, and the results of children", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const url = `redis://127.0.0.1:${port}`;
+  const queue = new Queue("q", { connection: { host: "127.0.0.1", port } });
+  const repeat = { pattern: "0 0 1 1 *", tz: "UTC", startDate: Date.UTC(2090, 5) };
+  const add = (name: string) => queue.upsertJobScheduler(name, repeat, { data: { n: 1 } });
+  await (await add("moved")).changeDelay(Date.UTC(2093, 5) - Date.now());
+  await (await add("edited")).updateData({ n: 2 });
+  await (await add("urgent")).changePriority({ priority: 3 });
+  await add("plain");
+  for (const jobId of ["sum", "large"]) await queue.add("sum", {}, { jobId });
+  await queue.close();
+  const link = await openRedis(url);
+  t.after(() => link.close());
+  await link.ask(["HSET", "bull:q:sum:processed", "bull:c:1", '{"total":42}']);
+  await link.ask(["HSET", "bull:q:large:processed", "bull:c:2", "1".repeat(70_000)]);
+  const { http: server } = await wholeServer(t);
+  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
+  const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
+  assert.match(summary, /3 jobs of q: the next run .*\n1 job of q: the results of the children/);
+  assert.match(summary, /\n4 items written, 1 refused\nJob large of q: the results of its/);
+  const { meta } = JSON.parse(await ask("topics/q/events/sum"));
+  assert.deepEqual(JSON.parse(meta.childrenValues), { "bull:c:1": { total: 42 } });
+  assert.match(await ask(`topics/q/events/edited@${Date.UTC(2091, 0)}`), /\\"n\\":2/);
+  const { schedules } = JSON.parse(await ask("schedules?topic=q"));
+  const years = { moved: 2094, edited: 2092, urgent: 2092, plain: 2091 };
+  for (const [name, year] of Object.entries(years)) {
+    const { nextAt, payload, priority = 0 } = schedules.find((each: Named) => each.name === name);
+    assert.deepEqual([nextAt, payload, priority], [Date.UTC(year, 0), '{"n":1}', 0]);
+  }
 });

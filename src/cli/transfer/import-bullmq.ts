@@ -8,18 +8,23 @@
  *   meta             hash; has `paused` while the queue is
  *   repeat           sorted set of schedulers by their next run, Unix ms; repeat:ID is a hash
  *   ID               hash of a job: name, data, priority, …
+ *   ID:processed     hash with the results of the children of a flow; ID:failed has their errors
  */
+import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import {
   ID_CHARACTERS_MAX,
+  META_BYTES_MAX,
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
 } from "../../models/events/messages/event-error.ts";
 import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
+import { JobLosses, statesOf } from "./bullmq-job-state.ts";
 import { JobRetries } from "./bullmq-retries.ts";
-import { optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
+import { offsetOf, optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
 import type { Fields } from "./bullmq-schedule.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
+import type { JobEvent } from "./bullmq-target.ts";
 import { counted } from "./counted.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "./resp-link.ts";
@@ -32,6 +37,8 @@ export const SCORES_PER_MS = 4096;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** A run that is due sooner could pass before its schedule exists. */
 const SOON_MS = 5_000;
+/** BullMQ computes the due time of a run from a delay, so it can be slightly off. */
+const DUE_ERROR_MS_MAX = 100;
 
 export interface BullmqGiven extends TransferGiven {
   readonly queue?: string;
@@ -186,53 +193,96 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
   for (const state of ["completed", "failed"]) {
     const count = Number(await from.ask(["ZCARD", `${keys}${state}`]));
-    if (count > 0) tally.note(`${count} ${state} jobs of ${topic} are not copied`);
+    const jobs = counted(count, `${state} jobs`);
+    if (count > 0) tally.note(`${jobs} of ${topic} ${count === 1 ? "is" : "are"} not copied`);
   }
-  const nextRuns = new Map<string, NextRun>();
-  let [clamped, retried, deduplicated] = [0, 0, 0];
+  const [nextRuns, losses] = [new Map<string, NextRun>(), new JobLosses()];
   for await (const jobs of jobsOf(source, from)) {
-    const events: ReturnType<typeof eventOf>[] = [];
-    for (const job of jobs) {
-      const { id, at, fields } = job;
+    const events: JobEvent[] = [];
+    const states = await statesOf(from, jobs.map(({ id }) => `${keys}${id}`));
+    for (const [place, job] of jobs.entries()) {
+      const { at, fields } = job;
+      const { meta: results, hasLogs = false, fault: stateFault } = states[place] ?? {};
       const isRetry = Number(fields.get("atm") ?? fields.get("attemptsMade") ?? 0) > 0;
-      if (isRetry) retried++;
-      if (fields.has("deid")) deduplicated++;
-      if (priorityOf(fields) > PRIORITY_MAX) clamped++;
-      const key = fields.get("rjk");
-      const next = key && Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
-      if (key === undefined || !id.endsWith(`:${next}`)) {
-        events.push(eventOf(job));
-        continue;
+      const run = await nextRunOf({ ...job, isRetry }, keys, from);
+      if (run !== undefined) nextRuns.set(run.key, run);
+      const id = run?.eventId ?? job.id;
+      const content = contentOf(fields);
+      const meta = results === undefined ? {} : { meta: { ...content.meta, ...results } };
+      const event = { id, at, ...content, ...meta };
+      if (run?.isTaken !== false) {
+        const fault = stateFault ?? jobFault(topic, event, fields);
+        if (fault !== undefined) {
+          tally.refuse(`Job ${id} of ${topic}`, fault);
+          continue;
+        }
+        events.push(event);
       }
-      const isPlanned = at !== undefined && !isRetry;
-      const isTaken = !isPlanned || at < Date.now() + SOON_MS;
-      nextRuns.set(key, { fields, isTaken });
-      // With the id of the schedule's own run, a second import cannot double it.
-      const own = isPlanned ? `${scheduleName(key)}@${next}` : id;
-      if (isTaken) events.push(eventOf({ ...job, id: own }));
+      losses.add({
+        clamped: priorityOf(fields) > PRIORITY_MAX,
+        retried: isRetry,
+        deduplicated: fields.has("deid"),
+        changedRun: run?.isChanged === true,
+        parent: results !== undefined,
+        child: fields.has("parentKey"),
+        progress: hasLogs || (fields.get("progress") ?? "0") !== "0",
+      });
     }
-    await to.publish(topic, events.filter(({ id, payload }) => {
-      const fault = sizeFault(id, payload);
-      if (fault !== undefined) tally.refuse(`Job ${id} of ${topic}`, fault);
-      return fault === undefined;
-    }));
+    await to.publish(topic, events);
   }
-  const lowest = `had a priority above ${PRIORITY_MAX}, and share the lowest, -${PRIORITY_MAX}`;
-  if (clamped > 0) tally.note(`${clamped} jobs of ${topic} ${lowest}`);
-  if (retried > 0) tally.note(`${retried} jobs of ${topic} restart their count of attempts`);
-  if (deduplicated > 0) {
-    tally.note(`The deduplication ids of ${counted(deduplicated, "jobs")} of ${topic} are dropped`);
-  }
+  for (const note of losses.notes(topic)) tally.note(note);
   return nextRuns;
 }
 
 interface NextRun {
+  /** The key of its scheduler. */
+  readonly key: string;
   readonly fields: Fields;
+  readonly eventId: string;
+  /** Whether it becomes an event, which its schedule then does not publish. */
   readonly isTaken: boolean;
+  /** Whether its delay, data or priority differs from what its scheduler gave it. */
+  readonly isChanged: boolean;
+  readonly movedTo: number | undefined;
 }
 
-function eventOf({ id, at, fields }: Job) {
-  return { id, at, ...contentOf(fields) };
+/** Undefined: the job is not the next run of a scheduler. */
+async function nextRunOf(
+  { id, at, fields, isRetry }: Job & { readonly isRetry: boolean },
+  keys: string,
+  from: RespLink,
+): Promise<NextRun | undefined> {
+  const key = fields.get("rjk");
+  if (key === undefined) return undefined;
+  const next = Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
+  if (!id.endsWith(`:${next}`)) return undefined;
+  if (at === undefined || isRetry) {
+    return { key, fields, eventId: id, isTaken: true, isChanged: false, movedTo: undefined };
+  }
+  const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
+  // A run that was overdue when it was added is due at once.
+  const planned = Math.max(next + offsetOf(own, fields), Number(fields.get("timestamp") ?? 0));
+  const isMoved = Math.abs(at - planned) > DUE_ERROR_MS_MAX;
+  const isChanged = isMoved || !isDeepStrictEqual(contentOf(fields), templateOf(own, fields));
+  const isTaken = isChanged || at < Date.now() + SOON_MS;
+  // With the id of the schedule's own run, a second import cannot double it.
+  const eventId = `${scheduleName(key)}@${next}`;
+  return { key, fields, eventId, isTaken, isChanged, movedTo: isMoved ? at : undefined };
+}
+
+/** What later runs get. changePriority() affects one job, and leaves its options as they were. */
+function templateOf(own: Fields, job: Fields | undefined) {
+  const fields = new Map([...(job ?? []), ...own]);
+  const priority = optionsOf(own).priority ?? optionsOf(job).priority ?? 0;
+  return contentOf(fields.set("priority", String(priority)));
+}
+
+function jobFault(topic: string, event: JobEvent, fields: Fields): string | undefined {
+  if (fields.has("defa")) return `it is going to fail without running: ${fields.get("defa")}`;
+  const bytes = Buffer.byteLength(topic + event.id + Object.entries(event.meta ?? {}).join());
+  if (bytes <= META_BYTES_MAX) return sizeFault(event.id, event.payload);
+  const what = "its name and the results of its children";
+  return `${what} have ${bytes} bytes: expected at most ${META_BYTES_MAX}`;
 }
 
 /** Checked here, so that a dry run reports it. */
@@ -275,13 +325,13 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
   for (let at = 0; at < texts.length; at += 2) {
     const [key, next] = [texts[at] ?? "", Number(texts[at + 1])];
     const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
-    const { fields: job, isTaken: isNextTaken = false } = nextRuns.get(key) ?? {};
-    const [name, content] = [scheduleName(key), contentOf(new Map([...(job ?? []), ...own]))];
+    const { fields: job, isTaken: isNextTaken = false, movedTo } = nextRuns.get(key) ?? {};
+    const [name, content] = [scheduleName(key), templateOf(own, job)];
     // BullMQ 5 names a repeatable job by a hash.
     const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
     const place = `Scheduler ${key}${jobName} of ${topic}`;
     const imported = rules?.get(name);
-    const result = ruleOf({ own, job, next, isNextTaken, isBefore6, timeZone, imported });
+    const result = ruleOf({ own, job, next, isNextTaken, movedTo, isBefore6, timeZone, imported });
     if (result === undefined) tally.note(`${place} has no further runs, and is not copied`);
     else if (typeof result === "string") tally.refuse(place, result);
     else {
