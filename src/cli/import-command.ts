@@ -39,7 +39,8 @@ function influxCommand(): Command {
     .action(async (source: string, given: InfluxGiven) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
       tuneForBulk();
-      const about = { what: "points", format: "influx", source, given };
+      const scope = { data: "points", name: given.db } as const;
+      const about = { what: "points", format: "influx", source, given, scope };
       process.exitCode = await runImport(about, (tally) => {
         return importInflux(source, given, tally);
       });
@@ -58,7 +59,11 @@ function redisCommand(): Command {
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: RedisGiven) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
-      const about = { what: "keys", format: "redis", source, given };
+      // With --resp alone, the default HTTP address may be that of another server.
+      const isKnown = given.resp === undefined || (given.server ?? process.env["CRONOS_URL"]);
+      const own = { data: "keys", name: given.namespace ?? "global" } as const;
+      const scope = isKnown ? own : undefined;
+      const about = { what: "keys", format: "redis", source, given, scope };
       process.exitCode = await runImport(about, (tally) => {
         return importRedis(source, given, tally);
       });
@@ -77,7 +82,8 @@ function mongodbCommand(): Command {
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: MongoGiven) => {
       const { importMongodb } = await import("./transfer/import-mongodb.ts");
-      const about = { what: "documents", format: "mongodb", source, given };
+      const scope = { data: "documents", name: given.namespace ?? given.db } as const;
+      const about = { what: "documents", format: "mongodb", source, given, scope };
       process.exitCode = await runImport(about, (tally) => {
         return importMongodb(source, given, tally);
       });
@@ -98,7 +104,8 @@ function bullmqCommand(): Command {
     .action(async (url: string, given: BullmqGiven) => {
       const { importBullmq } = await import("./transfer/import-bullmq.ts");
       const { runTransfer } = await import("./transfer/run-transfer.ts");
-      process.exitCode = await runTransfer({ what: "events", given }, (tally) => {
+      const scope = { data: "events", name: "global" } as const;
+      process.exitCode = await runTransfer({ what: "events", given, scope }, (tally) => {
         return importBullmq(url, given, tally);
       });
     });

@@ -2,20 +2,28 @@
  * Copies a collection to a server that speaks MongoDB's protocol: options, documents, indexes.
  * Indexes come last: building one is quicker than keeping it up to date.
  */
-import { MongoServerError } from "mongodb";
-import type { Db, Document } from "mongodb";
+import type { Db } from "mongodb";
+import { readDocument, readField } from "../../bson/read.ts";
+import { ObjectId } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { withNewId } from "../../models/documents/bucket-writer.ts";
 import { END_MARK } from "./checkpoint.ts";
+import { counted } from "./counted.ts";
+import { documentDigest } from "./document-digest.ts";
 import { DOCUMENTS_MAX } from "./document-sink.ts";
 import { documentPlace } from "./insert-batch.ts";
-import type { MongoCollection } from "./mongo-collections.ts";
-import { asOrdinary, withOwnId } from "./mongo-timeseries.ts";
+import type { MarkedDocument, MongoCollection } from "./mongo-collections.ts";
+import { createCollection, createIndex, differingOptions } from "./mongo-definitions.ts";
+import { listCollections } from "./mongo-definitions.ts";
+import { asOrdinary, isTimeseries, measurementsOf, withOwnId } from "./mongo-timeseries.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const BATCH_BYTES = 2 * 1024 * 1024;
-/** NamespaceExists. */
-const existsCode = 48;
+const validationOptions = ["validator", "validationLevel", "validationAction"];
+/** A target that differs in one of these cannot store documents, or would remove some. */
+const retentionOptions = ["viewOn", "capped", "size", "max", "expireAfterSeconds"];
 
 export interface CollectionTarget {
   /** Gets the options and indexes. */
@@ -27,6 +35,9 @@ export interface CollectionTarget {
    * resolves with those whose _id is taken.
    */
   readonly sender: (documents: readonly Buffer[]) => () => Promise<readonly Buffer[]>;
+  readonly isDryRun?: boolean;
+  /** In a dry run, where `db` has no documents: why the documents prevent an index. */
+  readonly indexFault?: (name: string) => Promise<string | undefined>;
 }
 
 export async function copyCollection(
@@ -36,37 +47,95 @@ export async function copyCollection(
 ): Promise<void> {
   const { db } = target;
   const { database, name, type } = collection;
-  const { options, indexes } = asOrdinary(collection);
   const place = `${database}.${name}`;
-  if (type === "packed") {
-    const reason = "a dump has time series in a form of their own: import from the running server";
-    return tally.refuse(place, reason);
+  const outcome = await defineCollection(collection, db, tally);
+  if (type === "view") return outcome === "same" ? tally.note(`${place} is a view`) : undefined;
+  if (outcome === "unfit") {
+    for await (const _ of collection.documents()) tally.refuseMany(1);
+    return;
   }
-  const attempt = async (what: string, command: Document): Promise<boolean> => {
-    try {
-      await db.command(command);
-    } catch (error) {
-      if (!(error instanceof MongoServerError)) throw error;
-      // It was made by an earlier run.
-      if (error.code === existsCode) return true;
-      tally.refuse(what, error.message);
-      return false;
-    }
-    return true;
-  };
-  const { uuid: _, ...kept } = options;
-  if (isTimeseries(collection)) tally.note(`${place} is an ordinary collection now`);
-  const isThere = (await db.listCollections({ name }).toArray()).length === 1;
-  const isMade = isThere || (await attempt(`Collection ${place}`, { create: name, ...kept }));
-  if (type === "view") return isMade ? tally.note(`${place} is a view`) : undefined;
+  const before = tally.written + tally.skipped;
   await copyDocuments(collection, target, tally);
-  for (const index of indexes.map(withoutCollection)) {
-    if (String(index["name"]) === "_id_") continue;
-    // Without a collation it would get that of the collection. MongoDB does not list "simple".
-    const simple = options["collation"] === undefined ? {} : { collation: { locale: "simple" } };
-    const command = { createIndexes: name, indexes: [{ ...simple, ...index }] };
-    await attempt(`Index ${String(index["name"])} of ${place}`, command);
+  if (collection.options.get("capped") === true && target.isDryRun !== true) {
+    // After an update or a collMod, the source can have more than its limits allow.
+    const sent = tally.written + tally.skipped - before;
+    const lost = sent - (await db.collection(name).estimatedDocumentCount());
+    if (lost > 0) {
+      tally.refuse(`${counted(lost, "documents")} of ${place}`, "removed to keep within its cap");
+      tally.refuseMany(lost - 1);
+      tally.wrote(-Math.min(lost, tally.written));
+    }
   }
+  for (const index of asOrdinary(collection).indexes) {
+    const own = String(index.get("name"));
+    if (own === "_id_") continue;
+    const fault = (await createIndex(db, name, index)) ?? (await target.indexFault?.(own));
+    if (fault !== undefined) tally.refuse(`Index ${own} of ${place}`, fault);
+  }
+}
+
+/** Creates the collection, or compares the existing one, which is never changed. */
+async function defineCollection(
+  collection: MongoCollection,
+  db: Db,
+  tally: TransferTally,
+): Promise<"same" | "different" | "unfit"> {
+  const { database, name, type, lacksDefinition = false } = collection;
+  const place = `${database}.${name}`;
+  const what = `${type === "view" ? "View" : "Collection"} ${place}`;
+  const [existing] = await listCollections(db, { name });
+  const isKept = existing?.type === "timeseries";
+  const { options } = isKept ? collection : asOrdinary(collection);
+  if (isTimeseries(collection) && !isKept) tally.note(`${place} is an ordinary collection now`);
+  if (lacksDefinition) tally.note(`${place} has no metadata file, and so no options or indexes`);
+  if (existing === undefined) {
+    const fault = await createCollection(db, name, options);
+    if (fault !== undefined) tally.refuse(what, fault);
+    return fault === undefined ? "same" : "different";
+  }
+  const names = differingOptions(options, existing.options).filter((each) => {
+    if (lacksDefinition) return each === "viewOn";
+    // A validator that only the target has reports each document that it refuses.
+    return options.has("validator") || !validationOptions.includes(each);
+  });
+  if (!options.has("validator") && existing.options.has("validator")) {
+    tally.note(`${place} keeps its validator, which the source does not have`);
+  }
+  if (names.length === 0) return "same";
+  const isUnfit = type !== "view" && losesDocuments(existing.options, names);
+  const effect = isUnfit ? "it is not changed, and gets no documents" : "they are not changed";
+  const reason = `it exists with different options (${names.join(", ")}); ${effect}`;
+  tally.refuse(what, `${reason}. Drop it, or give it the options of the source`);
+  return isUnfit ? "unfit" : "different";
+}
+
+function losesDocuments(options: BsonDocument, differing: readonly string[]): boolean {
+  const isLimited = retentionOptions.some((name) => options.has(name));
+  return isLimited && differing.some((name) => retentionOptions.includes(name));
+}
+
+/** A dump may have documents without an _id. They get one that the next run gives them again. */
+async function* withIds(
+  { database, name, documents }: MongoCollection,
+  after: string | undefined,
+  tally: TransferTally,
+): AsyncGenerator<MarkedDocument, void> {
+  let count = 0;
+  for await (const each of documents(after)) {
+    const { document, mark } = each;
+    if (readField(document, "_id") !== undefined) {
+      yield each;
+      continue;
+    }
+    count++;
+    // The mark in a dump is the position.
+    const position = Number(mark?.() ?? count).toString(16).padStart(8, "0").slice(-8);
+    const id = new ObjectId(position + documentDigest(readDocument(document)));
+    yield { document: withNewId(document, id), mark };
+  }
+  if (count === 0) return;
+  const how = "an ObjectId is derived from the position and the content";
+  tally.note(`${database}.${name}: ${counted(count, "documents")} without an _id: ${how}`);
 }
 
 async function copyDocuments(
@@ -74,7 +143,7 @@ async function copyDocuments(
   target: CollectionTarget,
   tally: TransferTally,
 ): Promise<void> {
-  const { database, name, documents } = collection;
+  const { database, name } = collection;
   const { checkpoint } = tally;
   const part = `${database}.${name}`;
   const after = checkpoint.markOf(part);
@@ -90,7 +159,10 @@ async function copyDocuments(
       if (mark !== undefined) checkpoint.reach(part, mark);
     });
   };
-  for await (const { document, mark } of documents(after)) {
+  const documents = isTimeseries(collection)
+    ? measurementsOf(collection, tally)
+    : withIds(collection, after, tally);
+  for await (const { document, mark } of documents) {
     // One of 16 MB goes alone.
     const isFull = batch.length >= DOCUMENTS_MAX || bytes + document.length > BATCH_BYTES;
     if (isFull && batch.length > 0) await flush();
@@ -110,28 +182,17 @@ async function settleTaken(
   tally: TransferTally,
 ): Promise<void> {
   if (taken.length === 0) return;
-  const { database, name } = collection;
+  const { name } = collection;
   const found = await compareWithStored((target.stored ?? target.db).collection(name), taken);
   // A taken _id that is not found equals another one in the collation of the collection.
   const others = found === undefined ? [] : [...found.different, ...found.missing];
   tally.skipped += taken.length - others.length;
   if (others.length > 0 && isTimeseries(collection)) {
-    const place = `${database}.${name}`;
-    tally.note(`Measurements of ${place} that share an _id get {id, digest} as their _id`);
-    const there = await target.sender(others.map(withOwnId))();
+    const there = await target.sender(others.map((each) => withOwnId(each)))();
     tally.skipped += there.length;
     return;
   }
   for (const each of others) {
     tally.refuse(documentPlace(collection, each), "another document has its _id");
   }
-}
-
-function isTimeseries({ options }: MongoCollection): boolean {
-  return options["timeseries"] !== undefined;
-}
-
-/** Old versions wrote the collection into its indexes. */
-function withoutCollection({ ns: _, ...index }: Document): Document {
-  return index;
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { DocumentSink } from "./document-sink.ts";
 import type { DocumentTarget } from "./document-sink.ts";
@@ -54,9 +55,15 @@ test("DocumentSink tells what is refused: no id, a taken id, a unique index", as
   assert.match(summary, /Line 3: it has no mail, which is to be the _id\nLine 2: E11000.* u_1 /);
   assert.equal(await ask("buckets/b/documents"), '200 {"documents":[{"_id":"a","u":1}]}');
   await ask("buckets/b", { method: "PUT", body: { validator: { u: { $gt: 0 } } } });
-  const dry = new DocumentSink(link, { bucket: "b", isDryRun: true }, tally);
-  await dry.add(parseExtendedDocument('{"u":1}'), "Line 1");
-  await dry.end();
-  assert.match(tally.summary(), /^Not checked by a dry run.*: the unique index u_1, the validator/);
+  const summaries: string[] = [];
+  for (const isDryRun of [true, false]) {
+    summaries.push(await summaryOf(async (own) => {
+      const next = new DocumentSink(link, { bucket: "b", isDryRun }, own);
+      for (const u of [1, 0, 2, 2]) await next.add(new Map([["u", u]]), `Row ${u}`);
+      await next.end();
+    }));
+  }
+  assert.match(String(summaries[0]), /^1 item written, 3 refused\nRow 1: E11000.*\nRow 0: .*valid/);
+  assert.equal(summaries[0], summaries[1]);
   await close();
 });

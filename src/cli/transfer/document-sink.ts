@@ -13,11 +13,15 @@ import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-js
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { bucketPath, bucketRules } from "./bucket-rules.ts";
 import { CountedPart } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
+import type { DocumentRules } from "./document-rules.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { sortable, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+import { noteUnchecked } from "./unchecked-limits.ts";
 
 /** The server reports the reasons of so many documents. */
 export const DOCUMENTS_MAX = 1000;
@@ -46,6 +50,7 @@ export class DocumentSink {
   #row = 0;
   readonly #planned = new SortedLines();
   #plannedCount = 0;
+  #rules: Promise<DocumentRules | undefined> | undefined;
 
   constructor(link: ServerLink, target: DocumentTarget, tally: TransferTally) {
     this.#link = link;
@@ -76,29 +81,7 @@ export class DocumentSink {
     await this.#ahead.end();
     if (!this.#target.isDryRun) return;
     this.#predict();
-    const rules = this.#plannedCount === 0 ? [] : await this.#uncheckedRules();
-    if (rules.length === 0) return;
-    this.#tally.note(`Not checked by a dry run, and may refuse documents: ${rules.join(", ")}`);
-  }
-
-  /** The rules of the bucket that only the server can apply. */
-  async #uncheckedRules(): Promise<string[]> {
-    const { bucket, namespace } = this.#target;
-    const [path, query] = [bucketPath(bucket), { namespace }];
-    const answer = await this.#link.ask(path, { query });
-    const text = await answer.text();
-    if (answer.status === 403) return ["existing _ids, unique indexes and validators (no access)"];
-    if (answer.status === 404) return [];
-    if (!answer.ok) throw this.#link.refusal(answer.status, text);
-    const { validator, validationLevel, validationAction, collation } = JSON.parse(text) as Bucket;
-    const { indexes } = JSON.parse(await this.#link.text(`${path}/indexes`, { query })) as Indexes;
-    const isValidated = validationLevel !== "off" && validationAction !== "warn";
-    const unique = indexes.filter((index) => index.unique && index.name !== "_id_");
-    return [
-      ...unique.map(({ name }) => `the unique index ${name}`),
-      ...(validator !== undefined && isValidated ? ["the validator of the bucket"] : []),
-      ...(collation === undefined ? [] : ["_ids that are equal in the collation of the bucket"]),
-    ];
+    noteUnchecked(this.#tally, (await this.#rules)?.unchecked() ?? []);
   }
 
   async #flush(): Promise<void> {
@@ -137,7 +120,17 @@ export class DocumentSink {
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     });
+    const rules = await (this.#rules ??= bucketRules(this.#link, this.#target, this.#tally));
     for (const [at, document] of documents.entries()) {
+      if (rules?.isEmpty === false) {
+        const bytes = encodeDocument(document);
+        const isNew = stored?.has(idKey(document)) !== true;
+        const fault = rules.invalidity(bytes) ?? (isNew ? await rules.conflict(bytes) : undefined);
+        if (fault !== undefined) {
+          this.#tally.refuse(must(places[at]), fault);
+          continue;
+        }
+      }
       const [id, order] = [idKey(document), sortable(this.#plannedCount++)];
       const digests = [documentDigest(document), stored?.get(id) ?? ""];
       this.#planned.add([id, order, ...digests, places[at]].join("\t"));
@@ -237,23 +230,8 @@ function idKey(document: BsonDocument): string {
   return printExtendedValue(document.get("_id") ?? null).replace(/^(-?\d+)\.0$/, "$1");
 }
 
-function bucketPath(bucket: string): string {
-  return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
-}
-
 function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, PART_DIGITS);
-}
-
-interface Bucket {
-  readonly validator?: unknown;
-  readonly validationLevel?: string;
-  readonly validationAction?: string;
-  readonly collation?: unknown;
-}
-
-interface Indexes {
-  readonly indexes: readonly { readonly name: string; readonly unique: boolean }[];
 }
 
 interface InsertAnswer {

@@ -3,12 +3,13 @@
  * objects that it makes of them put fields with numbers as names first; maps keep the order.
  */
 import { BSON } from "mongodb";
+import type { Document } from "mongodb";
 import { readDocument } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 
 /** With the types of its fields. */
-export const exact = { promoteValues: false, promoteLongs: false, bsonRegExp: true } as const;
+const exact = { promoteValues: false, promoteLongs: false, bsonRegExp: true } as const;
 
 export function driverDocument(bytes: Buffer): Map<string, unknown> {
   return inOrder(BSON.deserialize(bytes, exact), readDocument(bytes));
@@ -22,4 +23,9 @@ function like(value: unknown, own: BsonValue): unknown {
   if (Array.isArray(value) && isArray(own)) return own.map((each, at) => like(value[at], each));
   if (!isDocument(own)) return value;
   return inOrder(value instanceof BSON.DBRef ? value.toJSON() : Object(value), own);
+}
+
+/** With the option `raw`, a cursor returns the bytes that the server sent. */
+export function asBytes(cursor: AsyncIterable<Document>): AsyncIterable<Buffer> {
+  return cursor as AsyncIterable<Buffer>;
 }

@@ -10,14 +10,15 @@ import { createWriteStream } from "node:fs";
 import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { BSON } from "mongodb";
 import type { Db, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { printExtendedJson } from "../../bson/extended-json.ts";
 import { copyCollection } from "./copy-collection.ts";
 import { documentPlace, insertBatch } from "./insert-batch.ts";
 import { serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
+import { documentFrom } from "./document-fields.ts";
 import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -38,9 +39,10 @@ export async function exportMongodb(
   const from = await openOwnMongo(given);
   let to: MongoClient | undefined;
   try {
-    if (!isMongoUrl(target)) return await writeFolder(target, collectionsOf(from, given), tally);
+    const collections = collectionsOf(from, given, tally);
+    if (!isMongoUrl(target)) return await writeFolder(target, collections, tally);
     to = await openMongodb(target);
-    for await (const collection of collectionsOf(from, given)) {
+    for await (const collection of collections) {
       const db = to.db(collection.database);
       await copyCollection(collection, { db, sender: senderTo(db, collection, tally) }, tally);
     }
@@ -49,9 +51,14 @@ export async function exportMongodb(
   }
 }
 
-async function* collectionsOf(from: MongoClient, { namespace, db }: MongoGiven): Collections {
+async function* collectionsOf(
+  from: MongoClient,
+  { namespace, db }: MongoGiven,
+  tally: TransferTally,
+): Collections {
+  const selection = { wanted: namespace, tally, isMongodb: false };
   let count = 0;
-  for await (const collection of serverCollections(from, namespace)) {
+  for await (const collection of serverCollections(from, selection)) {
     count++;
     yield { ...collection, database: db ?? collection.database };
   }
@@ -96,8 +103,8 @@ async function writeCollection(
   const own = join(folder, encodeURIComponent(database));
   await mkdir(own, { recursive: true });
   const path = join(own, fileName(name));
-  const about = { options, indexes, collectionName: name, type };
-  const text = BSON.EJSON.stringify(about, { relaxed: false });
+  const about = documentFrom({ options, indexes, collectionName: name, type });
+  const text = printExtendedJson(about, { isCanonical: true });
   await writeFile(`${path}.metadata.json`, text, { flush: true });
   if (type === "view") return tally.note(`${database}.${name} is a view`);
   async function* counted(): AsyncGenerator<Buffer, void> {

@@ -1,17 +1,24 @@
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { BSON, Long } from "mongodb";
 import { MongoDatabase } from "../../../test/support/mongo-database.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { must } from "../../base/assert.ts";
+import { printExtendedValue } from "../../bson/extended-json.ts";
+import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
+import { listCollections, listIndexes } from "./mongo-definitions.ts";
 import type { MongoGiven } from "./mongo-links.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const database = await MongoDatabase.start();
 const client = await database.connect();
+const source = `mongodb://${database.address}/?directConnection=true`;
 const documents = [
   {
     _id: 1,
@@ -24,10 +31,10 @@ const documents = [
   { _id: 2, n: 7, at: new Date(0) },
 ];
 
-async function run(source: string, given: MongoGiven): Promise<string> {
+async function run(from: string, given: MongoGiven): Promise<string> {
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const own = { server: database.server.url("/"), mongo: database.address };
-  await importMongodb(source, { ...own, ...given }, tally);
+  await importMongodb(from, { ...own, ...given }, tally);
   return tally.summary();
 }
 
@@ -45,7 +52,6 @@ test("importMongodb() copies collections of a server with options and indexes", 
   await db.createCollection("o", { validator: { n: { $type: "number" } } });
   await db.collection("o").createIndex({ n: 1 }, { unique: true, name: "u" });
   await db.collection<{ _id: number }>("o").insertMany(documents);
-  const source = `mongodb://${database.address}/?directConnection=true`;
   const given = { db: "shop", namespace: "copy" };
   assert.equal(await run(source, { ...given, dryRun: true }), "2 documents written\n");
   assert.equal(await run(source, given), "2 documents written\n");
@@ -76,7 +82,8 @@ test("importMongodb() reads what mongodump wrote, and refuses files that are cut
     join(folder, "dumped/v.metadata.json"),
     '{"type":"view","options":{"viewOn":"o","pipeline":[]}}',
   );
-  assert.equal(await run(folder, {}), "dumped.v is a view\n4 documents written\n");
+  const notes = "dumped.a/b has no metadata file, and so no options or indexes\ndumped.v is a view";
+  assert.equal(await run(folder, {}), `${notes}\n4 documents written\n`);
   assert.equal(await client.db("dumped").collection("v").countDocuments(), 2);
   assert.deepEqual(await contentOf("dumped"), await contentOf("shop"));
   assert.equal(await client.db("dumped").collection("a/b").countDocuments(), 2);
@@ -93,7 +100,6 @@ test("importMongodb() keeps old documents, names with $ and an index's own colla
   await db.command({ collMod: "o", validator: { a: { $exists: true } } });
   const odd = [{ _id: 1, o: { $date: "x" } }, { _id: 2, o: { $numberInt: "5" } }];
   await db.command({ insert: "odd", documents: odd });
-  const source = `mongodb://${database.address}/?directConnection=true`;
   const given = { db: "old", namespace: "new" };
   assert.equal(await run(source, given), "4 documents written\n");
   assert.match(await run(source, given), /^0 documents written, 4 skipped \(already there\)\n$/);
@@ -113,7 +119,7 @@ test("importMongodb() keeps measurements that share an _id, and lets them expire
   writeFileSync(join(folder, "series/m.bson"), Buffer.concat(measurements));
   const options = { timeseries: { timeField: "t" }, expireAfterSeconds: 60 };
   writeFileSync(join(folder, "series/m.metadata.json"), JSON.stringify({ options }));
-  assert.match(await run(folder, {}), /that share an _id get .*\n3 documents written\n$/);
+  assert.match(await run(folder, {}), /2 measurements with a repeated .*\n3 documents written\n$/);
   assert.match(await run(folder, {}), /\n0 documents written, 3 skipped \(already there\)\n$/);
   const copy = client.db("series").collection("m");
   assert.deepEqual((await copy.distinct("v")).toSorted(), [1, 2, 3]);
@@ -137,8 +143,109 @@ test("importMongodb() counts the writes of an oplog, and predicts refusals", asy
   await client.db("live").command({ insert: "o", documents: [{ _id: 1 }, { _id: 2, a: 2 }] });
   const predicted = await run(folder, { dryRun: true });
   assert.match(predicted, /^1 document written, 1 skipped \(already there\), 4 refused\n/);
-  assert.match(predicted, /\[3\] of .*\n.* has its _id\nIndex old .*\n1 writes to live.o: /);
+  assert.match(predicted, /\[3\] of .*\n.* has its _id\nIndex old .*\n1 write to live.o: /);
   assert.equal(await client.db("live").collection("o").countDocuments(), 2);
   assert.equal(await run(folder, {}), predicted);
   assert.equal(await client.db("live").collection("o").countDocuments(), 3);
+});
+
+/** A dump with these files: documents, or the content of a metadata file. */
+function dumpOf(t: TestContext, files: Readonly<Record<string, object>>): string {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    const all = Array.isArray(content) ? content.map((each) => BSON.serialize(each)) : undefined;
+    writeFileSync(join(folder, path), all ? Buffer.concat(all) : JSON.stringify(content));
+  }
+  return folder;
+}
+
+/** The summary, which the dry run must predict. */
+async function predictedRun(from: string, given: MongoGiven = {}): Promise<string> {
+  const predicted = await run(from, { ...given, dryRun: true });
+  assert.equal(await run(from, given), predicted);
+  return predicted;
+}
+
+test("importMongodb() keeps the bytes of definitions, also through a dump", async (t) => {
+  const db = client.db("exact");
+  const [key, zip] = [new Map([["b", 1], ["2024", -1]]), new BSON.BSONRegExp("^ 1 $", "x")];
+  await db.createCollection("o", { validator: { zip, s: { $regex: "a", $options: "i" } } });
+  await db.collection("o").createIndex(key, { partialFilterExpression: { n: Long.ONE } });
+  const pipeline = [{ $sort: key }, { $set: { l: Long.ONE, d: new BSON.Double(1), zip } }];
+  await db.createCollection("v", { viewOn: "o", pipeline });
+  const definitionsOf = async (name: string): Promise<string> => {
+    const all = await listCollections(client.db(name));
+    const indexes = await listIndexes(client.db(name), must(all[0]));
+    return printExtendedValue([all.map(({ options }) => options), indexes], { isCanonical: true });
+  };
+  const folder = dumpOf(t, {});
+  const own = { server: database.server.url("/"), mongo: database.address, namespace: "exact" };
+  await summaryOf((tally) => exportMongodb(folder, own, tally));
+  for (const [namespace, from] of Object.entries({ live2: source, dump2: folder })) {
+    await run(from, { db: "exact", namespace });
+    assert.equal(await definitionsOf(namespace), await definitionsOf("exact"));
+    assert.doesNotMatch(await run(from, { db: "exact", namespace }), /refused/);
+  }
+});
+
+test("importMongodb() stores identical documents and those without an _id once", async (t) => {
+  const [same, bare] = [{ _id: 1, v: 1 }, { v: 2 }];
+  const folder = dumpOf(t, {
+    "twins/m.bson": [same, bare, same, bare, { _id: [1] }, same],
+    "twins/m.metadata.json": { options: { timeseries: { timeField: "t" } } },
+    "twins/o.bson": [bare, bare],
+  });
+  const counts = /2 measurements without.*\n.*3 measurements with[^]*2 documents without.*\n8 doc/;
+  assert.match(await predictedRun(folder), counts);
+  assert.match(await predictedRun(folder), /\n0 documents written, 8 skipped/);
+  assert.equal(await client.db("twins").collection("m").countDocuments(), 6);
+});
+
+test("importMongodb() reports and predicts conflicts with existing collections", async (t) => {
+  const db = client.db("there");
+  await db.createCollection("cap", { capped: true, size: 4096, max: 1 });
+  await db.createCollection("o", { validator: { u: { $gt: 0 } } });
+  await db.createCollection("v", { viewOn: "o", pipeline: [] });
+  await db.collection("o").createIndexes([{ key: { a: 1 } }, { key: { u: 1 }, unique: true }]);
+  await db.command({ insert: "o", documents: [{ _id: 0, u: 1, b: 1 }] });
+  const indexes = ["a", "b"].map((own) => ({ key: { [own]: 1 }, name: `${own}_1`, unique: true }));
+  const folder = dumpOf(t, {
+    "there/cap.bson": [{ _id: 1 }, { _id: 2 }],
+    "there/cap.metadata.json": {},
+    "there/o.bson": [{ _id: 1, u: 0 }, { _id: 2, u: 1 }, { _id: 3, u: 2, b: 1 }],
+    "there/o.metadata.json": { options: { collation: { locale: "de" } }, indexes },
+    "there/v.metadata.json": { options: { viewOn: "o", pipeline: [{ $limit: 1 }] } },
+  });
+  const expected = [
+    "1 document written, 9 refused",
+    "Collection there.cap: .*capped, size, max.* gets no documents",
+    "Collection there.o: .*\\(collation\\)",
+    "Document 1 .* validation",
+    "Document 2 .*E11000",
+    "Index a_1 .* existing index",
+    "Index b_1 .*E11000",
+    "View there.v: .*\\(pipeline\\)",
+  ];
+  for (const dryRun of [true, false]) {
+    assert.match(await run(folder, { dryRun }), new RegExp(expected.join(".*\n")));
+  }
+});
+
+test("importMongodb() copies or counts all that is not MongoDB's own", async (t) => {
+  const copied = ["admin/mine", "config/mine", "local/mine", "app/system.js"];
+  const own = ["admin/system.version", "config/chunks", "local/startup_log", "app/system.views"];
+  const files = [...copied, ...own, "admin/system.users"].flatMap((path): [string, object][] => {
+    return [[`${path}.bson`, [{ _id: 1 }]], [`${path}.metadata.json`, {}]];
+  });
+  const folder = dumpOf(t, { ...Object.fromEntries(files), "app/lost.metadata.json": {} });
+  const summary = /^4 documents written, 2 refused\n1 user in admin.*\n.*app.lost: .*lost.bson\n$/;
+  assert.match(await predictedRun(folder), summary);
+});
+
+test("importMongodb() counts documents that a capped collection removes", async (t) => {
+  const options = { capped: true, size: 4096, max: 1, validator: { _id: { $gt: 0 } } };
+  const files = { "over/o.bson": [{ _id: 1 }, { _id: 2 }], "over/o.metadata.json": { options } };
+  assert.match(await run(dumpOf(t, files), {}), /1 document written, 1 refused\n1 document of/);
 });

@@ -7,20 +7,21 @@ import type { Db, MongoClient } from "mongodb";
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { readField } from "../../bson/read.ts";
 import { DOCUMENT_BYTES_MAX, withId } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
+import { counted } from "./counted.ts";
 import { sendDocuments } from "./document-sink.ts";
 import { documentPlace, insertBatch } from "./insert-batch.ts";
 import { folderCollections, serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
+import { hasAccounts } from "./mongo-internals.ts";
 import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
+import { predictingTarget } from "./mongo-prediction.ts";
 import type { MongoRehearsal } from "./mongo-rehearsal.ts";
 import { refuseOplog } from "./oplog-file.ts";
 import { ServerLink } from "./server-link.ts";
-import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** As JSON, a document takes up to 16 times its size, and the server accepts lines of 32 MB. */
@@ -44,27 +45,48 @@ export async function importMongodb(
     to = await (isDryRun ? openIfRunning(given, tally) : openOwnMongo(given));
     if (isDryRun) rehearsal = await (await import("./mongo-rehearsal.ts")).openRehearsal();
     const link = new ServerLink(given);
-    const collections =
-      from === undefined ? folderCollections(source, database) : serverCollections(from, database);
+    const selection = { wanted: database, tally, isMongodb: true };
+    const collections = from
+      ? serverCollections(from, selection)
+      : folderCollections(source, selection);
     let count = 0;
     for await (const collection of collections) {
       count++;
+      if (hasAccounts(collection.name)) {
+        await refuseAccounts(collection, tally);
+        continue;
+      }
       const namespace = given.namespace ?? collection.database;
       const renamed = { ...collection, database: namespace };
-      if (collection.options["capped"] === true) {
+      if (collection.options.get("capped") === true) {
         tally.note(`${namespace}.${collection.name} is capped: its order is that of _id now`);
       }
       const [db, stored] = [must(rehearsal?.client ?? to).db(namespace), to?.db(namespace)];
-      const sender = isDryRun
-        ? predictorOf({ stored, tally }, renamed)
-        : senderTo({ db, link, tally }, renamed);
-      await copyCollection(renamed, { db, stored, sender }, tally);
+      const target: CollectionTarget = isDryRun
+        ? await predictingTarget({ db, stored, tally }, renamed)
+        : { db, sender: senderTo({ db, link, tally }, renamed) };
+      const sender: CollectionTarget["sender"] = (batch) => {
+        return target.sender(batch.filter((each) => isStorable(each, renamed, tally)));
+      };
+      await copyCollection(renamed, { ...target, sender }, tally);
     }
-    if (count === 0) throw new CronosError("NOT_FOUND", `No collections in ${database ?? "it"}`);
+    if (count + tally.refused === 0) {
+      throw new CronosError("NOT_FOUND", `No collections in ${database ?? "it"}`);
+    }
     if (from === undefined) await refuseOplog(source, database, tally);
   } finally {
     await Promise.all([from?.close(), to?.close(), rehearsal?.close()]);
   }
+}
+
+async function refuseAccounts(collection: MongoCollection, tally: TransferTally): Promise<void> {
+  const { database, name, documents } = collection;
+  let count = 0;
+  for await (const _ of documents()) count++;
+  if (count === 0) return;
+  const place = `${counted(count, name.slice(name.lastIndexOf(".") + 1))} in ${database}.${name}`;
+  tally.refuse(place, "users and roles are not copied: create them in CronosDB");
+  tally.refuseMany(count - 1);
 }
 
 async function openIfRunning(
@@ -103,28 +125,12 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
       return taken.map((at) => must(documents[at]));
     };
   };
-  return (batch) => {
-    const documents = batch.filter((each) => isStorable(each, collection, tally));
+  return (documents) => {
     const isSpecial = (each: Buffer) => each.length > PLAIN_BYTES_MAX || mayHaveDollarName(each);
-    if (options["validator"] === undefined && !documents.some(isSpecial)) return asJson(documents);
+    if (!options.has("validator") && !documents.some(isSpecial)) return asJson(documents);
     const { others, send } = insertBatch(collection, documents);
     const sendOthers = asJson(others);
     return async () => [...(await send(db, tally)), ...(await sendOthers())];
-  };
-}
-
-/** The sender of a dry run. Without `stored`, no _id counts as taken. */
-function predictorOf(
-  { stored, tally }: { readonly stored: Db | undefined; readonly tally: TransferTally },
-  collection: MongoCollection,
-): CollectionTarget["sender"] {
-  return (batch) => async () => {
-    const documents = batch.filter((each) => isStorable(each, collection, tally));
-    const withIds = documents.filter((each) => readField(each, "_id") !== undefined);
-    const found = stored && (await compareWithStored(stored.collection(collection.name), withIds));
-    const taken = found === undefined ? [] : [...found.same, ...found.different];
-    tally.wrote(documents.length - taken.length);
-    return taken;
   };
 }
 

@@ -12,7 +12,8 @@ test("insertBatch() copies valid documents without the right to bypass a validat
     const taken = { index: 0, errmsg: "E11000 duplicate key error index: _id_ dup key" };
     return { n: 1, writeErrors: [taken, { index: 2, errmsg: "Document failed validation" }] };
   };
-  const about: Partial<MongoCollection> = { database: "d", name: "c", options: { validator: {} } };
+  const options = new Map([["validator", new Map()]]);
+  const about: Partial<MongoCollection> = { database: "d", name: "c", options };
   const batch = [1, 2, "x"].map((_id) => Buffer.from(BSON.serialize({ _id })));
   const { send } = insertBatch(about as MongoCollection, batch);
   const db: Pick<Db, "command"> = { command };

@@ -52,7 +52,7 @@ async function insert(
   documents: readonly unknown[],
 ): Promise<InsertAnswer> {
   const command = { insert: name, documents, ordered: false };
-  if (options["validator"] !== undefined) {
+  if (options.has("validator")) {
     try {
       return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertAnswer;
     } catch (error) {

@@ -1,27 +1,38 @@
 /** Collections of a running MongoDB, or of a folder that mongodump wrote. Documents stay BSON. */
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
-import { BSON } from "mongodb";
-import type { Collection, CollectionInfo, Document, MongoClient } from "mongodb";
+import { MongoServerError } from "mongodb";
+import type { Collection, Db, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { checkDocument, readField } from "../../bson/read.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { driverDocument, exact } from "./driver-document.ts";
+import { documentIn } from "./document-fields.ts";
+import { asBytes, driverDocument } from "./driver-document.ts";
+import { listCollections, listIndexes } from "./mongo-definitions.ts";
+import type { Definition, ListedCollection } from "./mongo-definitions.ts";
+import { isLeftOut, isOwnDatabase } from "./mongo-internals.ts";
 import { sourceBytes } from "./source-bytes.ts";
+import type { TransferTally } from "./transfer-tally.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
-const ownDatabases: ReadonlySet<string> = new Set(["admin", "config", "local"]);
 
-export interface MongoCollection {
+export interface MongoCollection extends Definition {
   readonly database: string;
   readonly name: string;
-  /** "collection", "view" or "timeseries"; "packed": a time series collection of a dump. */
-  readonly type: string;
-  readonly options: Document;
-  readonly indexes: readonly Document[];
+  /** A dump has its documents, but no options and indexes. */
+  readonly lacksDefinition?: boolean;
   /** All of them, or those behind the one with this mark. */
   readonly documents: (after?: string) => AsyncIterable<MarkedDocument>;
+}
+
+export interface Selection {
+  /** The only database of interest. */
+  readonly wanted: string | undefined;
+  /** Receives what cannot be read. */
+  readonly tally: TransferTally;
 }
 
 export interface MarkedDocument {
@@ -30,28 +41,43 @@ export interface MarkedDocument {
   readonly mark?: (() => string) | undefined;
 }
 
+/** `isMongodb`: the server has collections of its own, which are left out. */
 export async function* serverCollections(
   client: MongoClient,
-  wanted: string | undefined,
+  { wanted, tally, isMongodb }: Selection & { readonly isMongodb: boolean },
 ): AsyncGenerator<MongoCollection, void, undefined> {
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
   for (const { name: database } of databases) {
-    if (!isWanted(database, wanted)) continue;
+    if (wanted !== undefined && database !== wanted) continue;
     const db = client.db(database);
-    const found = await db.listCollections({}, { nameOnly: false }).toArray();
-    for (const { name, type = "collection", options = {} } of found as CollectionInfo[]) {
-      if (name.startsWith("system.")) continue;
-      const collection = db.collection(name);
-      const isView = type === "view";
-      const indexes = isView ? [] : await collection.listIndexes(exact).toArray();
-      // Capped ones must keep their order, and time series have no index of _id.
-      const isById = type === "collection" && options["capped"] !== true;
-      const documents = (after?: string) => {
-        return isById ? foundById(collection, after) : foundInOrder(collection);
-      };
-      yield { database, name, type, options, indexes, documents };
+    // The roles that read all databases exclude those of MongoDB itself.
+    const mayBeClosed = (error: unknown): error is MongoServerError => {
+      return error instanceof MongoServerError && isOwnDatabase(database) && wanted === undefined;
+    };
+    const listed = await listCollections(db).catch((error: unknown) => {
+      if (!mayBeClosed(error)) throw error;
+      tally.note(`The database ${database} cannot be listed, and is not copied`);
+      return [];
+    });
+    for (const about of listed) {
+      if (isMongodb && isLeftOut(database, about.name, wanted)) continue;
+      const collection = await serverCollection(db, about).catch((error: unknown) => {
+        if (!(error instanceof MongoServerError)) throw error;
+        tally.refuse(`Collection ${database}.${about.name}`, error.message);
+      });
+      if (collection !== undefined) yield collection;
     }
   }
+}
+
+async function serverCollection(db: Db, about: ListedCollection): Promise<MongoCollection> {
+  const collection = db.collection(about.name);
+  // Capped ones must keep their order, and time series have no index of _id.
+  const isById = about.type === "collection" && about.options.get("capped") !== true;
+  const documents = (after?: string) => {
+    return isById ? foundById(collection, after) : foundInOrder(collection);
+  };
+  return { ...about, database: db.databaseName, indexes: await listIndexes(db, about), documents };
 }
 
 /** The mark is the _id, as a document in base64. */
@@ -73,11 +99,6 @@ async function* foundInOrder(collection: Collection): AsyncGenerator<MarkedDocum
   for await (const document of asBytes(collection.find({}, { raw: true }))) yield { document };
 }
 
-/** With `raw` documents are the bytes that came. */
-function asBytes(cursor: AsyncIterable<Document>): AsyncIterable<Buffer> {
-  return cursor as AsyncIterable<Buffer>;
-}
-
 /** The mark is the count. */
 async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDocument, void> {
   let count = 0;
@@ -90,7 +111,7 @@ async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDoc
 /** Of a whole dump, or of one database in it. */
 export async function* folderCollections(
   folder: string,
-  wanted: string | undefined,
+  { wanted, tally }: Selection,
 ): AsyncGenerator<MongoCollection, void, undefined> {
   const entries = await entriesOf(folder);
   const oplog = await oplogOf(folder);
@@ -104,19 +125,55 @@ export async function* folderCollections(
   if (folders.length + own.length === 0) throw noDump(folder);
   for (const each of [...own, ...folders]) {
     const database = each === "" ? basename(resolve(folder)) : each;
-    if (!isWanted(database, wanted)) continue;
-    const files = (await entriesOf(join(folder, each))).map(({ name }) => name);
-    for (const file of files) {
-      if (join(folder, each, file) === oplog) continue;
-      if (isAlone(file, files)) yield await undocumented(join(folder, each, file), database);
-      const [, encoded, end = ""] = collectionFile.exec(file) ?? [];
-      if (encoded === undefined || encoded.startsWith("system.")) continue;
-      const path = join(folder, each, encoded);
-      const about = await aboutCollection(`${path}.metadata.json${end}`);
-      const documents = (after?: string) => foundInFile(join(folder, each, file), after);
-      yield { database, name: nameOf(encoded), ...about, documents };
+    if (wanted !== undefined && database !== wanted) continue;
+    for (const [encoded, files] of await filesIn(join(folder, each), oplog)) {
+      if (isLeftOut(database, nameOf(encoded), wanted)) continue;
+      const collection = await dumpedCollection({ database, name: nameOf(encoded) }, files);
+      const place = `Collection ${database}.${collection.name}`;
+      if (collection.type === "timeseries") {
+        const reason = "a dump has time series in a form of their own";
+        tally.refuse(place, `${reason}: import from the running server`);
+        continue;
+      }
+      if (files.bson === undefined && collection.type !== "view") {
+        tally.refuse(place, `the dump lacks its documents: expected the file ${encoded}.bson`);
+      }
+      yield collection;
     }
   }
+}
+
+interface DumpFiles {
+  readonly bson?: string;
+  readonly metadata?: string;
+}
+
+/** The paths of the files of each collection, by its encoded name. */
+async function filesIn(folder: string, oplog: string | undefined): Promise<Map<string, DumpFiles>> {
+  const found = new Map<string, DumpFiles>();
+  for (const { name } of await entriesOf(folder)) {
+    const [, encoded, kind] = collectionFile.exec(name) ?? [];
+    const path = join(folder, name);
+    if (encoded === undefined || path === oplog) continue;
+    const files = found.get(encoded);
+    const own = kind === "bson" ? "bson" : "metadata";
+    if (files?.[own] !== undefined) {
+      const text = `The dump has both ${files[own]} and ${name}: expected one of them`;
+      throw new CronosError("INVALID_ARGUMENT", text);
+    }
+    found.set(encoded, { ...files, [own]: path });
+  }
+  return found;
+}
+
+async function dumpedCollection(
+  place: Pick<MongoCollection, "database" | "name">,
+  { bson, metadata }: DumpFiles,
+): Promise<MongoCollection> {
+  const documents = (after?: string) => (bson === undefined ? none() : foundInFile(bson, after));
+  if (metadata !== undefined) return { ...place, ...(await definitionIn(metadata)), documents };
+  const definition = { type: "collection", options: new Map(), indexes: [] };
+  return { ...place, ...definition, lacksDefinition: true, documents };
 }
 
 /** The path of the oplog of `mongodump --oplog`. A collection of that name has metadata. */
@@ -127,7 +184,7 @@ export async function oplogOf(folder: string): Promise<string | undefined> {
   return file === undefined ? undefined : join(folder, file);
 }
 
-const collectionFile = /^(.+)\.bson(\.gz)?$/;
+const collectionFile = /^(.+)\.(bson|metadata\.json)(?:\.gz)?$/;
 
 /** mongodump writes names as in the query of a URL; old versions wrote them as they are. */
 function nameOf(encoded: string): string {
@@ -136,10 +193,6 @@ function nameOf(encoded: string): string {
   } catch {
     return encoded;
   }
-}
-
-export function isWanted(database: string, wanted: string | undefined): boolean {
-  return wanted === undefined ? !ownDatabases.has(database) : database === wanted;
 }
 
 async function entriesOf(folder: string) {
@@ -157,35 +210,19 @@ function noDump(folder: string): CronosError {
   return new CronosError("NOT_FOUND", `No dump in ${folder}: ${expected}`);
 }
 
-/** Whether it describes a collection without a file of documents. */
-function isAlone(file: string, files: readonly string[]): boolean {
-  const [, encoded, end = ""] = /^(.+)\.metadata\.json(\.gz)?$/.exec(file) ?? [];
-  return encoded !== undefined && !files.includes(`${encoded}.bson${end}`);
-}
-
-async function undocumented(file: string, database: string): Promise<MongoCollection> {
-  const about = await aboutCollection(file);
-  const name = nameOf(basename(file).replace(/\.metadata\.json(?:\.gz)?$/, ""));
-  const type = about.type === "timeseries" ? "packed" : about.type;
-  return { database, name, ...about, type, documents: none };
-}
-
 async function* none(): AsyncGenerator<MarkedDocument, void, undefined> {}
 
-async function aboutCollection(
-  file: string,
-): Promise<Pick<MongoCollection, "type" | "options" | "indexes"> & { readonly name?: string }> {
+async function definitionIn(file: string): Promise<Definition & { readonly name?: string }> {
   const parts: Buffer[] = [];
-  try {
-    for await (const part of sourceBytes(file)) parts.push(part);
-  } catch (error) {
-    // mongodump without it wrote documents only.
-    if (systemCode(error) === "NOT_FOUND") return { type: "collection", options: {}, indexes: [] };
-    throw error;
-  }
+  for await (const part of sourceBytes(file)) parts.push(part);
   const text = Buffer.concat(parts).toString("utf8");
-  const about = BSON.EJSON.parse(text, { relaxed: false }) as Document;
-  const { type = "collection", options = {}, indexes = [], collectionName: name } = about;
+  // In validators and pipelines, $regex is an operator.
+  const about = parseExtendedDocument(text, { what: basename(file), isQuery: true });
+  const options = documentIn(about, "options");
+  const [listed, name] = [about.get("indexes"), about.get("collectionName")];
+  // Old versions wrote no type.
+  const type = options.has("viewOn") ? "view" : String(about.get("type") || "collection");
+  const indexes = isArray(listed) ? listed.filter(isDocument) : [];
   // The name of the file is cut if that of the collection is long.
   return { type, options, indexes, ...(typeof name === "string" ? { name } : {}) };
 }

@@ -1,29 +1,114 @@
-/** A time series collection of MongoDB as an ordinary one, which has each _id only once. */
-import type { Document } from "mongodb";
-import { readDocument } from "../../bson/read.ts";
+/**
+ * A time series collection of MongoDB as an ordinary one. Measurements may lack an _id, share one,
+ * or be identical. Each gets an _id that depends only on its content and on the number of identical
+ * ones before it, so a later run gives it the same _id in whatever order it reads them.
+ */
+import { createHash } from "node:crypto";
+import { isCronosError } from "../../base/errors.ts";
+import { readDocument, readField } from "../../bson/read.ts";
+import { BsonDate, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import { idKeyOf, withId, withNewId } from "../../models/documents/bucket-writer.ts";
+import { counted } from "./counted.ts";
 import { documentDigest } from "./document-digest.ts";
-import type { MongoCollection } from "./mongo-collections.ts";
+import type { MarkedDocument, MongoCollection } from "./mongo-collections.ts";
+import { documentFrom, documentIn, withoutFields } from "./document-fields.ts";
+import type { Definition } from "./mongo-definitions.ts";
+import { SortedLines } from "./sorted-lines.ts";
+import type { TransferTally } from "./transfer-tally.ts";
 
-/** Its options and indexes. If measurements expire, an index of their time removes them. */
-export function asOrdinary({
-  options,
-  indexes,
-}: MongoCollection): Pick<MongoCollection, "options" | "indexes"> {
-  const { timeseries, expireAfterSeconds, ...kept } = options;
-  if (timeseries === undefined) return { options, indexes };
-  if (expireAfterSeconds === undefined) return { options: kept, indexes };
-  const field = String((timeseries as Document)["timeField"]);
-  const own = indexes.find(({ key }) => Object.keys(key as Document).join() === field);
-  const expiry = { ...(own ?? { key: { [field]: 1 }, name: `${field}_1` }), expireAfterSeconds };
-  return { options: kept, indexes: [...indexes.filter((index) => index !== own), expiry] };
+export function isTimeseries({ options }: Definition): boolean {
+  return options.has("timeseries");
 }
 
-/** A measurement whose _id another one has, with an _id that the next run gives it again. */
-export function withOwnId(measurement: Buffer): Buffer {
+function timeFieldOf({ options }: Definition): string {
+  return String(documentIn(options, "timeseries").get("timeField"));
+}
+
+/** Its options and indexes. If measurements expire, an index of their time removes them. */
+export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
+  if (!isTimeseries(definition)) return definition;
+  const { indexes } = definition;
+  const options = withoutFields(definition.options, "timeseries", "expireAfterSeconds");
+  const expireAfterSeconds = definition.options.get("expireAfterSeconds");
+  if (expireAfterSeconds === undefined) return { options, indexes };
+  const field = timeFieldOf(definition);
+  const own = indexes.find((index) => {
+    const isWhole = !index.has("partialFilterExpression");
+    return isWhole && [...documentIn(index, "key").keys()].join() === field;
+  });
+  const isTaken = indexes.some((index) => index.get("name") === `${field}_1`);
+  const name = isTaken ? `${field}_expiry` : `${field}_1`;
+  const index = own ?? documentFrom({ key: new Map([[field, 1]]), name });
+  const expiry = new Map([...index, ["expireAfterSeconds", expireAfterSeconds]]);
+  return { options, indexes: [...indexes.filter((each) => each !== own), expiry] };
+}
+
+/**
+ * The measurements, sorted in a temporary file so that identical ones are adjacent. Different ones
+ * still share their _id: only the target knows which of them has it.
+ */
+export async function* measurementsOf(
+  collection: MongoCollection,
+  tally: TransferTally,
+): AsyncGenerator<MarkedDocument, void> {
+  const [lines, timeField] = [new SortedLines(), timeFieldOf(collection)];
+  let [shared, missing] = [0, 0];
+  try {
+    for await (const { document } of collection.documents()) {
+      const fields = readDocument(document);
+      const id = fields.has("_id") ? Buffer.from(idKeyOf(document), "latin1") : undefined;
+      const key = id?.toString("hex") ?? secondsOf(fields.get(timeField));
+      lines.add([key, documentDigest(fields), document.toString("base64")].join("\t"));
+    }
+    let last = { key: "", digest: "", copy: 0 };
+    for (const line of lines.sorted()) {
+      const [key = "", digest = "", text = ""] = line.split("\t");
+      const copy = key === last.key && digest === last.digest ? last.copy + 1 : 0;
+      const document = Buffer.from(text, "base64");
+      if (readField(document, "_id") === undefined) {
+        missing++;
+        const hash = createHash("sha256").update(`${digest} ${copy}`).digest("hex");
+        yield { document: withNewId(document, new ObjectId(key + hash.slice(0, 16))) };
+      } else {
+        const isKept = copy === 0 && hasValidId(document);
+        if (!isKept || key === last.key) shared++;
+        yield { document: isKept ? document : withOwnId(document, copy) };
+      }
+      last = { key, digest, copy };
+    }
+  } finally {
+    lines.close();
+  }
+  const place = `${collection.database}.${collection.name}`;
+  const note = (count: number, text: string): void => {
+    if (count > 0) tally.note(`${place}: ${counted(count, "measurements")} ${text}`);
+  };
+  note(missing, "without an _id: an ObjectId is derived from the content");
+  note(shared, "with a repeated or invalid _id: it becomes {id, digest}");
+}
+
+/** The first part of an ObjectId. */
+function secondsOf(time: BsonValue | undefined): string {
+  const seconds = time instanceof BsonDate ? Math.floor(time.ms / 1000) : 0;
+  return (seconds >>> 0).toString(16).padStart(8, "0");
+}
+
+function hasValidId(measurement: Buffer): boolean {
+  try {
+    withId(measurement, () => null);
+    return true;
+  } catch (error) {
+    if (!isCronosError(error)) throw error;
+    return false;
+  }
+}
+
+/** A measurement that cannot keep its _id. `copy` counts the identical ones before it. */
+export function withOwnId(measurement: Buffer, copy = 0): Buffer {
   const document = readDocument(measurement);
-  const digest = documentDigest(document);
-  const id = new Map(Object.entries({ id: document.get("_id") ?? null, digest }));
-  return encodeDocument(new Map<string, BsonValue>([...document, ["_id", id]]));
+  const [id, digest] = [document.get("_id") ?? null, documentDigest(document)];
+  const own = documentFrom({ id, digest, ...(copy === 0 ? {} : { copy }) });
+  return encodeDocument(new Map<string, BsonValue>([...document, ["_id", own]]));
 }

@@ -5,12 +5,14 @@
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { documentsIn, isWanted, oplogOf } from "./mongo-collections.ts";
+import { counted } from "./counted.ts";
+import { documentsIn, oplogOf } from "./mongo-collections.ts";
+import { isLeftOut } from "./mongo-internals.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const REASON =
-  "they were made while the dump ran, and oplog.bson is not applied. Restore the dump " +
+  "oplog.bson, with the writes made during the dump, is not applied. Restore the dump " +
   "with mongorestore --oplogReplay, and import from that server";
 
 /** `wanted` is the only database of interest. */
@@ -24,12 +26,14 @@ export async function refuseOplog(
   const counts = new Map<string, number>();
   for await (const entry of documentsIn(sourceBytes(path), "oplog.bson")) {
     for (const place of writtenPlaces((name) => readField(entry, name))) {
-      const [database = ""] = place.split(".");
-      if (isWanted(database, wanted)) counts.set(place, (counts.get(place) ?? 0) + 1);
+      const [database = "", ...parts] = place.split(".");
+      // Writes to a time series collection name its buckets.
+      const name = parts.join(".").replace(/^system\.buckets\./, "");
+      if (!isLeftOut(database, name, wanted)) counts.set(place, (counts.get(place) ?? 0) + 1);
     }
   }
   for (const [place, count] of counts) {
-    tally.refuse(`${count} writes to ${place}`, REASON);
+    tally.refuse(`${counted(count, "writes")} to ${place}`, REASON);
     tally.refuseMany(count - 1);
   }
   if (counts.size === 0) tally.note("oplog.bson has no writes to the imported databases");

@@ -6,6 +6,8 @@ import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
 import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import { terminalProgress, TransferTally } from "./transfer-tally.ts";
+import { noteUncheckedLimits } from "./unchecked-limits.ts";
+import type { QuotaScope } from "./unchecked-limits.ts";
 
 /** The status that a shell reports for a process that a signal ended. */
 const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
@@ -18,6 +20,8 @@ interface Transfer {
   /** What is written: "documents", "points". */
   readonly what: string;
   readonly given: TransferGiven;
+  /** A dry run names the quotas that apply there. */
+  readonly scope?: QuotaScope | undefined;
 }
 
 type Tell = (text: string) => void;
@@ -27,11 +31,16 @@ function toStandardError(text: string): void {
 }
 
 export function runTransfer(
-  { what, given }: Transfer,
+  { what, given, scope }: Transfer,
   run: Run,
   tell: Tell = toStandardError,
 ): Promise<number> {
-  return told(new TransferTally(what, terminalProgress()), run, { tell, isDryRun: given.dryRun });
+  const isDryRun = given.dryRun === true;
+  const whole: Run = async (tally) => {
+    await run(tally);
+    if (isDryRun && scope !== undefined) await noteUncheckedLimits(given, scope, tally);
+  };
+  return told(new TransferTally(what, terminalProgress()), whole, { tell, isDryRun });
 }
 
 /** The same for an import that can be resumed. */

@@ -5,7 +5,7 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
 import { documentDigest } from "./document-digest.ts";
-import { driverDocument } from "./driver-document.ts";
+import { asBytes, driverDocument } from "./driver-document.ts";
 
 const UNAUTHORIZED = 13;
 
@@ -33,9 +33,7 @@ export async function compareWithStored(
   const [same, different]: [Buffer[], Buffer[]] = [[], []];
   const filter: Document = { _id: { $in: ids } };
   try {
-    // With `raw` documents are the bytes that came.
-    const found: AsyncIterable<Document> = collection.find(filter, { raw: true });
-    for await (const stored of found as AsyncIterable<Buffer>) {
+    for await (const stored of asBytes(collection.find(filter, { raw: true }))) {
       for (const own of byId.get(idKeyOf(stored)) ?? []) {
         (isSame(own, stored) ? same : different).push(own);
       }

@@ -35,9 +35,10 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
   return command.action(async (file: string, given: RowsGiven) => {
     const { importRows } = await import("./import-rows.ts");
     const what = given.series === undefined ? "documents" : "points";
-    process.exitCode = await runImport({ what, format, source: file, given }, (tally) => {
-      return importRows(format, { file, given }, tally);
-    });
+    const name = given.series?.split(".")[0] ?? given.namespace ?? "global";
+    const about = { what, format, source: file, given, scope: { data: what, name } } as const;
+    const task = { file, given };
+    process.exitCode = await runImport(about, (tally) => importRows(format, task, tally));
   });
 }
 

@@ -1,0 +1,53 @@
+/** Reads the validator and the unique indexes of a bucket over HTTP, for a dry run. */
+import { parseExtendedDocument } from "../../bson/extended-json.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import type { DocumentRules } from "./document-rules.ts";
+import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+import { noteUnchecked } from "./unchecked-limits.ts";
+
+export function bucketPath(bucket: string): string {
+  return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
+}
+
+/** Undefined: the bucket does not exist, or the user may not read it. */
+export async function bucketRules(
+  link: ServerLink,
+  { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
+  tally: TransferTally,
+): Promise<DocumentRules | undefined> {
+  const [path, query] = [bucketPath(bucket), { namespace }];
+  const answer = await link.ask(path, { query });
+  const text = await answer.text();
+  if (answer.status === 403) {
+    noteUnchecked(tally, ["existing _ids, unique indexes and validators (no access)"]);
+  }
+  if (answer.status === 403 || answer.status === 404) return undefined;
+  if (!answer.ok) throw link.refusal(answer.status, text);
+  const parse = (json: string) => parseExtendedDocument(json, { isQuery: true });
+  const listed = parse(await link.text(`${path}/indexes`, { query })).get("indexes");
+  const indexes = (isArray(listed) ? listed.filter(isDocument) : [])
+    .filter((index) => index.get("state") !== "failed")
+    .map(withMongoNames);
+  async function* stored(): AsyncGenerator<Buffer, void> {
+    const request = {
+      query: { namespace, json: "canonical", format: "ndjson" },
+      headers: { "content-type": "application/json" },
+      body: "{}",
+    };
+    for await (const line of link.lines(`${path}/find`, request)) {
+      if (line !== "") yield encodeDocument(parseExtendedDocument(line));
+    }
+  }
+  // It loads the query language, which a real run does not need.
+  const { DocumentRules } = await import("./document-rules.ts");
+  const place = `${namespace ?? "global"}.${bucket}`;
+  return new DocumentRules({ place, options: parse(text), indexes, stored });
+}
+
+function withMongoNames(index: BsonDocument): BsonDocument {
+  const filter = index.get("partialFilter");
+  return filter === undefined ? index : new Map([...index, ["partialFilterExpression", filter]]);
+}

@@ -1,0 +1,18 @@
+/** Builds and takes apart BsonDocuments. */
+import { isDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+
+/** For literals whose field names are not numbers. */
+export function documentFrom(fields: Readonly<Record<string, BsonValue>>): BsonDocument {
+  return new Map(Object.entries(fields));
+}
+
+export function withoutFields(document: BsonDocument, ...names: readonly string[]): BsonDocument {
+  return new Map([...document].filter(([name]) => !names.includes(name)));
+}
+
+/** The subdocument in a field; empty if there is none. */
+export function documentIn(document: BsonDocument, name: string): BsonDocument {
+  const value = document.get(name);
+  return isDocument(value) ? value : new Map();
+}

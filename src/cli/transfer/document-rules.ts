@@ -1,0 +1,179 @@
+/**
+ * Predicts for a dry run which documents the validator and the unique indexes of a bucket refuse.
+ * The keys of unique indexes are kept in memory up to a limit; beyond it, those indexes are
+ * reported as not checked.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { IndexRules } from "../../models/documents/bucket-rules.ts";
+import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import { fieldsOf } from "../../models/documents/bucket.ts";
+import { duplicateKey } from "../../models/documents/duplicate-key.ts";
+import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import type { Filter } from "../../mql/filter/filter.ts";
+import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
+import { documentFrom, documentIn } from "./document-fields.ts";
+
+const KEYS_MAX = 500_000;
+
+/** Options and indexes have the fields that MongoDB lists. */
+export interface RulesGiven {
+  /** "namespace.bucket". */
+  readonly place: string;
+  readonly options: BsonDocument;
+  readonly indexes: readonly BsonDocument[];
+  /** Indexes that are built after the documents are written. */
+  readonly laterIndexes?: readonly BsonDocument[];
+  /** The documents that the bucket has. Throws PERMISSION_DENIED. */
+  readonly stored: () => AsyncIterable<Buffer> | Iterable<Buffer>;
+  readonly keysMax?: number;
+}
+
+interface UniqueIndex {
+  readonly rules: IndexRules;
+  readonly keys: Set<Key>;
+  readonly isLater: boolean;
+}
+
+export class DocumentRules {
+  readonly #given: RulesGiven;
+  readonly #validator: Filter | undefined;
+  readonly #unique: readonly UniqueIndex[];
+  readonly #ids = new Set<Key>();
+  readonly #indexFaults = new Map<string, string>();
+  #keyCount = 0;
+  #isLoaded = false;
+  /** Why the unique indexes are no longer checked. */
+  #gap: string | undefined;
+
+  constructor(given: RulesGiven) {
+    const { options, indexes, laterIndexes = [] } = given;
+    this.#given = given;
+    const validator = documentIn(options, "validator");
+    const isOff = options.get("validationLevel") === "off" || validator.size === 0;
+    const isEnforced = !isOff && options.get("validationAction") !== "warn";
+    this.#validator = isEnforced ? compileFilter(validator, { now: 0 }) : undefined;
+    const collation = options.get("collation");
+    const id = { key: documentFrom({ _id: 1 }), name: "_id_", unique: true };
+    const collatedId = collation === undefined ? [] : [documentFrom({ ...id, collation })];
+    const others = indexes.filter((index) => index.get("name") !== "_id_");
+    this.#unique = [
+      ...[...collatedId, ...others].flatMap((index) => uniqueIndex(index, false)),
+      ...laterIndexes.flatMap((index) => uniqueIndex(index, true)),
+    ];
+  }
+
+  /** Whether any document can be refused. */
+  get isEmpty(): boolean {
+    return this.#validator === undefined && this.#unique.length === 0;
+  }
+
+  /** Why the validator refuses a document. The server checks this before the _id. */
+  invalidity(document: Buffer): string | undefined {
+    if (this.#validator?.matches(document) !== false) return undefined;
+    const { text } = explainMismatch(documentIn(this.#given.options, "validator"), document);
+    return `Document failed validation: ${text}`;
+  }
+
+  /** Why a unique index refuses a document with an _id. Otherwise it counts as written. */
+  async conflict(document: Buffer): Promise<string | undefined> {
+    await this.#load();
+    return this.#add(document, false);
+  }
+
+  /** Why one of the later indexes cannot be built. */
+  async indexFault(name: string): Promise<string | undefined> {
+    if (this.#unique.some(({ isLater }) => isLater)) await this.#load();
+    return this.#indexFaults.get(name);
+  }
+
+  /** The rules that were not applied to all documents. */
+  unchecked(): string[] {
+    if (this.#gap === undefined) return [];
+    const names = this.#unique.map(({ rules }) => rules.index.name);
+    return names.map((name) => `the unique index ${name} of ${this.#given.place} (${this.#gap})`);
+  }
+
+  async #load(): Promise<void> {
+    if (this.#isLoaded || this.#unique.length === 0) return;
+    this.#isLoaded = true;
+    try {
+      for await (const document of this.#given.stored()) {
+        this.#add(document, true);
+        if (this.#gap !== undefined) return;
+      }
+    } catch (error) {
+      if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
+      this.#gap = "no access";
+    }
+  }
+
+  #add(document: Buffer, isStored: boolean): string | undefined {
+    if (this.#gap !== undefined || this.#unique.length === 0) return undefined;
+    // The caller handles a repeated _id.
+    if (this.#ids.has(idKeyOf(document))) return undefined;
+    const found = this.#unique.map((index) => ({ index, ...this.#keysIn(index, document) }));
+    const refusal = found.find(({ index, fault }) => fault !== undefined && !index.isLater);
+    if (refusal !== undefined && !isStored) return refusal.fault;
+    this.#ids.add(idKeyOf(document));
+    for (const { index, keys, fault } of found) {
+      const { name } = index.rules.index;
+      if (index.isLater && fault !== undefined && !this.#indexFaults.has(name)) {
+        this.#indexFaults.set(name, fault);
+      }
+      for (const key of keys) index.keys.add(key);
+      this.#keyCount += keys.length;
+    }
+    const { keysMax = KEYS_MAX } = this.#given;
+    if (this.#keyCount + this.#ids.size > keysMax) this.#gap = "too many documents";
+    return undefined;
+  }
+
+  #keysIn(index: UniqueIndex, document: Buffer): { keys: readonly Key[]; fault?: string } {
+    const { name, key: pattern } = index.rules.index;
+    try {
+      const { keys } = index.rules.keysOf(document);
+      const taken = keys.find((key) => index.keys.has(key));
+      if (taken === undefined) return { keys };
+      if (name === "_id_") return { keys, fault: "another document has its _id" };
+      const entry = { index: name, pattern, values: index.rules.finder.valuesOf(document, taken) };
+      return { keys, fault: duplicateKey(this.#given.place, entry).message };
+    } catch (error) {
+      if (!isCronosError(error)) throw error;
+      return { keys: [], fault: error.message };
+    }
+  }
+}
+
+/** Empty if the index is not unique, or the server refuses its definition. */
+function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
+  const preparesUnique = !isLater && spec.get("prepareUnique") === true;
+  if (!spec.get("unique") && !preparesUnique) return [];
+  const key = documentIn(spec, "key");
+  const optional = (name: string) => (spec.has(name) ? documentIn(spec, name) : undefined);
+  try {
+    const rules = new IndexRules({
+      id: 0,
+      name: String(spec.get("name")),
+      key,
+      fields: fieldsOf(key),
+      isUnique: true,
+      preparesUnique,
+      isSparse: Boolean(spec.get("sparse")),
+      partialFilter: optional("partialFilterExpression"),
+      expireAfterSeconds: undefined,
+      collation: optional("collation"),
+      isHidden: false,
+      types: undefined,
+      others: undefined,
+      state: "ready",
+      error: undefined,
+      hasLongKeys: false,
+    });
+    return [{ rules, keys: new Set(), isLater }];
+  } catch (error) {
+    if (!isCronosError(error)) throw error;
+    return [];
+  }
+}

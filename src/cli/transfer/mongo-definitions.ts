@@ -1,0 +1,125 @@
+/**
+ * Options and indexes of collections. They are read as bytes, kept as BsonDocuments and sent as
+ * maps: the driver's plain objects lose the order of numeric field names, the types of numbers and
+ * some flags of regular expressions.
+ */
+import { BSON, MongoServerError } from "mongodb";
+import type { Db, Document } from "mongodb";
+import { areEqual } from "../../bson/compare.ts";
+import { readDocument } from "../../bson/read.ts";
+import { isDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { directionOf } from "../../models/documents/bucket.ts";
+import { fullCollation } from "../../mql/full-collation.ts";
+import { documentFrom, documentIn, withoutFields } from "./document-fields.ts";
+import { asBytes, driverDocument } from "./driver-document.ts";
+
+/** MongoDB before 6.2 rounds the size of a capped collection up to a multiple of this. */
+const CAPPED_SIZE_STEP = 256;
+/** What MongoDB lists for a capped collection without a limit of documents. */
+const CAPPED_COUNT_MAX = 2 ** 31 - 1;
+
+/** Options that only concern the files of the server. */
+const storageOptions =
+  "uuid storageEngine indexOptionDefaults flags autoIndexId recordIdsReplicated";
+
+const defaultOptions = documentFrom({
+  capped: false,
+  validator: new Map(),
+  validationLevel: "strict",
+  validationAction: "error",
+  pipeline: [],
+  changeStreamPreAndPostImages: documentFrom({ enabled: false }),
+});
+
+export interface Definition {
+  /** "collection", "view" or "timeseries". */
+  readonly type: string;
+  readonly options: BsonDocument;
+  readonly indexes: readonly BsonDocument[];
+}
+
+export type ListedCollection = Omit<Definition, "indexes"> & { readonly name: string };
+
+export async function listCollections(db: Db, filter: Document = {}): Promise<ListedCollection[]> {
+  const found: ListedCollection[] = [];
+  for await (const bytes of asBytes(db.listCollections(filter, { nameOnly: false, raw: true }))) {
+    const about = readDocument(bytes);
+    const [name, type] = [String(about.get("name")), String(about.get("type") ?? "collection")];
+    found.push({ name, type, options: documentIn(about, "options") });
+  }
+  return found;
+}
+
+export async function listIndexes(db: Db, about: ListedCollection): Promise<BsonDocument[]> {
+  if (about.type === "view") return [];
+  const found: BsonDocument[] = [];
+  for await (const bytes of asBytes(db.collection(about.name).listIndexes({ raw: true }))) {
+    found.push(readDocument(bytes));
+  }
+  return found;
+}
+
+/** Resolves with the reason if the collection is not created. */
+export function createCollection(
+  db: Db,
+  name: string,
+  options: BsonDocument,
+): Promise<string | undefined> {
+  return refusalOf(db, new Map([["create", name], ...withoutFields(options, "uuid")]));
+}
+
+/** Resolves with the reason if the index is not created. */
+export function createIndex(
+  db: Db,
+  name: string,
+  index: BsonDocument,
+): Promise<string | undefined> {
+  // Without a collation it would get that of the collection. MongoDB does not list "simple".
+  const collation = index.get("collation") ?? documentFrom({ locale: "simple" });
+  // Old versions wrote the collection into its indexes.
+  const whole = new Map([...withoutFields(index, "ns"), ["collation", collation]]);
+  return refusalOf(db, documentFrom({ createIndexes: name, indexes: [whole] }));
+}
+
+async function refusalOf(db: Db, command: BsonDocument): Promise<string | undefined> {
+  const bytes = encodeDocument(command);
+  const sent = driverDocument(bytes);
+  if (!bytes.equals(BSON.serialize(sent))) return "it has a value that the driver would change";
+  try {
+    await db.command(Object.fromEntries(sent));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MongoServerError)) throw error;
+    return error.message;
+  }
+}
+
+/** The names of the options in which two collections behave differently. */
+export function differingOptions(a: BsonDocument, b: BsonDocument): string[] {
+  const names = withoutFields(new Map([...a, ...b]), ...storageOptions.split(" ")).keys();
+  return [...names].filter((name) => {
+    const [own, other] = [effectiveOption(a, name), effectiveOption(b, name)];
+    // The type of a constant changes the result of an expression.
+    if (name !== "pipeline" && name !== "validator") return !areEqual(own, other);
+    const bytesOf = (value: BsonValue = null) => encodeDocument(documentFrom({ value }));
+    return !bytesOf(own).equals(bytesOf(other));
+  });
+}
+
+/** An option in one form, however the server or the dump wrote it. */
+function effectiveOption(options: BsonDocument, name: string): BsonValue | undefined {
+  const value = options.get(name) ?? defaultOptions.get(name);
+  const number = directionOf(value ?? null) ?? 0;
+  if (name === "size") return Math.ceil(number / CAPPED_SIZE_STEP);
+  if (name === "max") return number <= 0 || number >= CAPPED_COUNT_MAX ? undefined : number;
+  if (name === "clusteredIndex") return value !== undefined;
+  if (!isDocument(value)) return value;
+  if (name === "timeseries") {
+    return [value.get("timeField") ?? null, value.get("metaField") ?? null];
+  }
+  if (name !== "collation") return value;
+  const collation = fullCollation(value);
+  return collation && withoutFields(collation, "version");
+}

@@ -1,0 +1,46 @@
+/**
+ * The collections that MongoDB keeps for itself. All others are user data, also system.js and
+ * those that applications have created in the databases admin, config and local.
+ */
+
+/** The definitions of views and the buckets of time series are copied with their collections. */
+const everywhere = /^system\.(?:views|profile|indexes|namespaces|(?:buckets|resharding)\..*)$/;
+const accounts = /^(?:\$admin\.)?system\.(?:users|roles)$/;
+
+const configNames =
+  "actionlog analyzeShardKey\\w* cache\\..* changelog chunks clusterParameters collections " +
+  "csrs\\..* databases external_validation_keys image_collection lockpings locks migrations " +
+  "migrationCoordinators mongos placementHistory queryAnalyzers rangeDeletions\\w* " +
+  "sampledQueries\\w* settings shards shard\\..* tags tenantMigration\\w* shardMergeRecipients " +
+  "shardSplitDonors transactions transaction_coordinators vectorClock version " +
+  "\\w*[rR]esharding.* localRenameParticipants collection_critical_sections " +
+  "user_writes_critical_sections fast_count_\\w*";
+
+const inOwnDatabase: ReadonlyMap<string, RegExp> = new Map([
+  ["admin", namesPattern("tempusers temproles")],
+  ["config", namesPattern(configNames)],
+  ["local", namesPattern("startup_log oplog\\..* replset\\..* me sources slaves clustermanager")],
+]);
+
+function namesPattern(names: string): RegExp {
+  return new RegExp(`^(?:\\$cmd|system\\.(?!js$).*|${names.replaceAll(" ", "|")})$`);
+}
+
+export function isOwnDatabase(database: string): boolean {
+  return inOwnDatabase.has(database);
+}
+
+/** Whether a collection has users or roles. */
+export function hasAccounts(name: string): boolean {
+  return accounts.test(name);
+}
+
+/** Whether an import leaves a collection out without a report. `wanted` is the value of --db. */
+export function isLeftOut(database: string, name: string, wanted: string | undefined): boolean {
+  if (wanted !== undefined && database !== wanted) return true;
+  if (hasAccounts(name)) return false;
+  if (everywhere.test(name) || name === "$admin.system.version") return true;
+  const isInternal = inOwnDatabase.get(database)?.test(name) === true;
+  // Whoever names such a database gets its bookkeeping too.
+  return isInternal && (wanted === undefined || name.startsWith("system."));
+}

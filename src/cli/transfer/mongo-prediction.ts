@@ -1,0 +1,103 @@
+/**
+ * The target of a dry run for one collection. The rehearsal database first gets the options and
+ * indexes that the server has, so that the source's definitions meet the same conflicts.
+ */
+import { MongoServerError } from "mongodb";
+import type { Db } from "mongodb";
+import { CronosError } from "../../base/errors.ts";
+import type { CollectionTarget } from "./copy-collection.ts";
+import { withoutFields } from "./document-fields.ts";
+import { DocumentRules } from "./document-rules.ts";
+import { asBytes } from "./driver-document.ts";
+import { documentPlace } from "./insert-batch.ts";
+import type { MongoCollection } from "./mongo-collections.ts";
+import { createCollection, createIndex, listCollections } from "./mongo-definitions.ts";
+import { listIndexes } from "./mongo-definitions.ts";
+import type { Definition } from "./mongo-definitions.ts";
+import { asOrdinary } from "./mongo-timeseries.ts";
+import { compareWithStored } from "./stored-documents.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+import { noteUnchecked } from "./unchecked-limits.ts";
+
+const UNAUTHORIZED = 13;
+
+interface Parts {
+  /** The rehearsal database. */
+  readonly db: Db;
+  /** Undefined: the server does not run. */
+  readonly stored: Db | undefined;
+  readonly tally: TransferTally;
+}
+
+export async function predictingTarget(
+  parts: Parts,
+  collection: MongoCollection,
+): Promise<CollectionTarget> {
+  const { db, stored, tally } = parts;
+  const { database, name } = collection;
+  const existing = await mirror(parts, collection);
+  const { options = new Map(), indexes = [] } = existing ?? {};
+  const names = new Set(indexes.map((index) => index.get("name")));
+  const rules = new DocumentRules({
+    place: `${database}.${name}`,
+    // The real run bypasses validation if the source has a validator.
+    options: collection.options.has("validator") ? withoutFields(options, "validator") : options,
+    indexes,
+    laterIndexes: asOrdinary(collection).indexes.filter((index) => !names.has(index.get("name"))),
+    stored: () => (stored === undefined || existing === undefined ? [] : storedIn(stored, name)),
+  });
+  const passes = (document: Buffer, fault: string | undefined): boolean => {
+    if (fault !== undefined) tally.refuse(documentPlace(collection, document), fault);
+    return fault === undefined;
+  };
+  const sender: CollectionTarget["sender"] = (batch) => async () => {
+    const valid = batch.filter((each) => passes(each, rules.invalidity(each)));
+    const found = stored && (await compareWithStored(stored.collection(name), valid));
+    const taken = new Set(found === undefined ? [] : [...found.same, ...found.different]);
+    for (const each of valid) {
+      if (taken.has(each)) continue;
+      if (rules.isEmpty || passes(each, await rules.conflict(each))) tally.wrote(1);
+    }
+    noteUnchecked(tally, rules.unchecked());
+    return [...taken];
+  };
+  const indexFault = async (index: string): Promise<string | undefined> => {
+    const fault = await rules.indexFault(index);
+    noteUnchecked(tally, rules.unchecked());
+    return fault;
+  };
+  return { db, stored, sender, indexFault, isDryRun: true };
+}
+
+/** Copies the server's definition of the collection into the rehearsal database. */
+async function mirror(
+  { db, stored, tally }: Parts,
+  { database, name }: MongoCollection,
+): Promise<Definition | undefined> {
+  if (stored === undefined) return undefined;
+  try {
+    const [about] = await listCollections(stored, { name });
+    if (about === undefined) return undefined;
+    await createCollection(db, name, about.options);
+    const indexes = await listIndexes(stored, about);
+    for (const index of indexes) await createIndex(db, name, index);
+    return { ...about, indexes };
+  } catch (error) {
+    if (!isUnauthorized(error)) throw error;
+    noteUnchecked(tally, [`the options and indexes of ${database}.${name} (no access)`]);
+    return undefined;
+  }
+}
+
+async function* storedIn(db: Db, name: string): AsyncGenerator<Buffer, void> {
+  try {
+    yield* asBytes(db.collection(name).find({}, { raw: true }));
+  } catch (cause) {
+    if (!isUnauthorized(cause)) throw cause;
+    throw new CronosError("PERMISSION_DENIED", `Cannot read ${name}`, { cause });
+  }
+}
+
+function isUnauthorized(error: unknown): boolean {
+  return error instanceof MongoServerError && error.code === UNAUTHORIZED;
+}

@@ -1,0 +1,75 @@
+/** Names in the summary of a dry run the limits of the server that it does not apply. */
+import { isCronosError } from "../../base/errors.ts";
+import { ServerLink } from "./server-link.ts";
+import type { ServerPlace } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+/** Where an import writes. Without a name, it may be any namespace or database. */
+export interface QuotaScope {
+  readonly data: keyof typeof quotas;
+  readonly name?: string | undefined;
+}
+
+/** Rates only slow an import down. */
+const quotas = {
+  documents: { kind: "namespaces", limits: ["storageBytes"] },
+  keys: { kind: "namespaces", limits: ["storageBytes"] },
+  events: { kind: "namespaces", limits: ["storageBytes", "pendingEvents"] },
+  points: { kind: "databases", limits: ["storageBytes", "series"] },
+};
+
+interface Limit {
+  readonly kind: string;
+  readonly name: string;
+  readonly limit: string;
+  readonly max: number;
+  readonly used: number;
+}
+
+interface About {
+  readonly settings?: Readonly<Record<string, unknown>>;
+}
+
+export function noteUnchecked(tally: TransferTally, rules: readonly string[]): void {
+  if (rules.length === 0) return;
+  tally.note(`Not checked by a dry run, and may refuse data: ${rules.join(", ")}`);
+}
+
+export async function noteUncheckedLimits(
+  place: ServerPlace,
+  scope: QuotaScope,
+  tally: TransferTally,
+): Promise<void> {
+  const link = new ServerLink(place);
+  const found = await answerOf<{ readonly limits?: readonly Limit[] }>(link, "/api/v1/limits");
+  const applying = (found?.limits ?? []).filter((limit) => applies(limit, scope));
+  const named = applying.map(({ kind, name, limit, max, used }) => {
+    return `the quota ${limit} of ${kind.slice(0, -1)} ${name} (${used} of ${max} used)`;
+  });
+  noteUnchecked(tally, [...named, ...(scope.data === "points" ? await seriesLimits(link) : [])]);
+}
+
+/** The server lists only the settings that were set, and 0 is no limit. */
+async function seriesLimits(link: ServerLink): Promise<string[]> {
+  const { settings = {} } = (await answerOf<About>(link, "/api/v1/server")) ?? {};
+  return ["max-series-per-database", "max-values-per-tag"]
+    .filter((name) => Number(settings[name]) > 0)
+    .map((name) => `--${name} ${String(settings[name])}`);
+}
+
+function applies({ kind, name, limit }: Limit, scope: QuotaScope): boolean {
+  if (kind !== quotas[scope.data].kind || !quotas[scope.data].limits.includes(limit)) return false;
+  if (scope.name === undefined || scope.name === name) return true;
+  // The quotas of a namespace include those below it.
+  return kind === "namespaces" && scope.name.startsWith(`${name}.`);
+}
+
+/** Undefined: there is no server, or it does not show this to the user. */
+async function answerOf<Answer>(link: ServerLink, path: string): Promise<Answer | undefined> {
+  try {
+    return JSON.parse(await link.text(path)) as Answer;
+  } catch (error) {
+    if (isCronosError(error) || error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
