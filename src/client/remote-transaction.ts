@@ -9,7 +9,7 @@ import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
 import { checkedBy } from "../engine/operations/check-calls.ts";
-import { remoteEventScopeRows } from "../engine/operations/arguments/event-arguments.ts";
+import { remoteEventScopeRows } from "../engine/operations/event-operations.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";

@@ -12,6 +12,7 @@ import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
+import type { ScopedEvents } from "./events/events-service.ts";
 import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
 import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
 import { SeriesAccess } from "./operations/series-access.ts";
@@ -357,13 +358,13 @@ export class Engine implements Database, StatsSource {
     this.#model.consumers.creditsMax = settings.maxCredits;
   }
 
-  get events(): EventsService {
+  get events(): ScopedEvents {
     this.#transactor.checkOutside();
     return this.shards?.topics.events ?? this.#events;
   }
 
   /** The same events, as bytes. */
-  get encoded(): EventsService {
+  get encoded(): ScopedEvents {
     return this.events;
   }
 
@@ -437,7 +438,7 @@ export class Engine implements Database, StatsSource {
   }
 
   /** The events of a namespace, also as bytes. */
-  eventsOf(name: string): EventsService {
+  eventsOf(name: string): ScopedEvents {
     if (name === globalNamespace.name) return this.events;
     return this.events.inNamespace(() => this.#namespaces.find(this.#keysShard.tip, name).id);
   }

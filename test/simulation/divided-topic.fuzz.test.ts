@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { GroupInfo, Page } from "../../src/engine/events/events-api.ts";
-import type { EventsService } from "../../src/engine/events/events-service.ts";
+import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { TopicShards } from "../support/spread-topics.ts";
@@ -17,7 +17,7 @@ const PARTITIONS = 5;
 /** These depend on how long calls take. */
 const times = /^(?:createdAt|deadAt|lastRebalanceAt|memberOffsets)$/;
 
-type Call = (events: EventsService, topic: string, front: EventsService) => Promise<unknown>;
+type Call = (events: ScopedEvents, topic: string, front: ScopedEvents) => Promise<unknown>;
 
 /** Their order changes when a topic is opened again. */
 function byName(groups: readonly GroupInfo[]): GroupInfo[] {
@@ -33,7 +33,7 @@ async function allPages<Item>(read: (after: { after?: string }) => Promise<Page<
 }
 
 /** Takes all that the group has, and rejects a third of it. */
-async function work(events: EventsService, topic: string, group: string): Promise<string[]> {
+async function work(events: ScopedEvents, topic: string, group: string): Promise<string[]> {
   const ids: string[] = [];
   for (;;) {
     const taken = await events.takeEncoded({ topic, group, count: 7, waitMs: 0 }).taken;

@@ -7,7 +7,7 @@ import type {
   EncodedSubscribeOptions,
   EncodedSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
-import type { EventsService } from "../../src/engine/events/events-service.ts";
+import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
 import { homesOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
@@ -48,7 +48,7 @@ export class TopicShards {
     return new TopicShards(await SimulatedShards.start(t, { count: 3, ...plan }));
   }
 
-  get events(): EventsService {
+  get events(): ScopedEvents {
     return this.all.engine(0).events;
   }
 
@@ -103,7 +103,7 @@ export class TopicShards {
   }
 
   /** As the clients of that process have them. */
-  eventsAt(shard: number): EventsService {
+  eventsAt(shard: number): ScopedEvents {
     return this.all.engine(shard).events;
   }
 

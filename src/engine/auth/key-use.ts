@@ -26,8 +26,7 @@ export interface UsingCommand {
 const tellingWrites: ReadonlySet<string> = new Set(
   (
     "incr incrby incrbyfloat decr decrby hincrby hincrbyfloat " +
-    "setbit bitfield getdel getex getset move " +
-    "bucket.update bucket.delete bucket.findandmodify"
+    "setbit bitfield getdel getex getset move"
   ).split(" "),
 );
 

@@ -88,8 +88,6 @@ const CREDITS_MAX = 100_000;
 const BATCH_SIZE_MAX = 1000;
 const SUBSCRIPTION_ID_CHARACTERS_MAX = 255;
 
-/** The error of the event in work when its consumer's connection is gone. */
-
 export interface EventsServiceOptions {
   readonly shard: Shard;
   readonly model: EventsModel;
@@ -138,13 +136,21 @@ export interface ServiceScope {
   readonly parts: EventsParts;
   readonly namespaceId: () => number;
   readonly isVisible?: IsVisible | undefined;
-  /** Makes a service of the same kind. */
-  readonly create: (scope: ServiceScope) => EventsService;
 }
 
-export class EventsService
-  implements EventsApi, EncodedEventsApi, EventTakes, GuardedEventsApi
-{
+/** The events of a namespace: those of this shard, or those of all shards (sharding/topics). */
+export interface ScopedEvents
+  extends EventsApi, Omit<EncodedEventsApi, keyof GuardedEventsApi>, EventTakes, GuardedEventsApi {
+  readonly scope: ServiceScope;
+  /** The events of another namespace, whose id is requested with each call and may throw. */
+  inNamespace(namespaceId: () => number): ScopedEvents;
+  withTopics(isVisible: IsVisible): ScopedEvents;
+  /** Figures of all namespaces, but only of this shard. */
+  counts(): EventCounts;
+}
+
+/** The events of this shard. */
+export class EventsService implements ScopedEvents {
   readonly scope: ServiceScope;
   readonly #model: EventsModel;
   readonly #clock: Clock;
@@ -153,7 +159,7 @@ export class EventsService
   /** Undefined: all topics. */
   readonly #isVisible: IsVisible | undefined;
 
-  protected constructor(scope: ServiceScope) {
+  private constructor(scope: ServiceScope) {
     const { parts, namespaceId, isVisible } = scope;
     const { model, clock } = parts.options;
     this.scope = scope;
@@ -169,20 +175,15 @@ export class EventsService
 
   /** The events of the namespace "global". */
   static start(options: EventsServiceOptions): EventsService {
-    const create = (scope: ServiceScope): EventsService => new EventsService(scope);
-    return create({ parts: new EventsParts(options), namespaceId: () => globalTopics, create });
+    return new EventsService({ parts: new EventsParts(options), namespaceId: () => globalTopics });
   }
 
-  /**
-   * The events of another namespace, whose id is requested with each call and may throw. Closed
-   * together with this one.
-   */
   inNamespace(namespaceId: () => number): EventsService {
-    return this.scope.create({ ...this.scope, namespaceId, isVisible: undefined });
+    return new EventsService({ parts: this.#parts, namespaceId });
   }
 
   withTopics(isVisible: IsVisible): EventsService {
-    return this.scope.create({ ...this.scope, isVisible });
+    return new EventsService({ ...this.scope, isVisible });
   }
 
   async publish(event: AnyEventInput, options: PublishOptions = {}): Promise<PublishReceipt> {
@@ -462,7 +463,6 @@ export class EventsService
     return countsOf(this.#model, topics, this.#parts.topics.schedulerStatus(undefined, topics));
   }
 
-  /** The event figures of EngineStats. */
   counts(): EventCounts {
     const { pending, ready } = this.#parts.topics.schedulerStatus(undefined);
     let subscriptions = 0;

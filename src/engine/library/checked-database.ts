@@ -9,7 +9,7 @@ import { checkedBy, gives, takes } from "../operations/check-calls.ts";
 import { closeTimeoutMs } from "./close-options.ts";
 import { checkedKeys, checkedNamespaces, checkedZMap } from "../operations/key-operations.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
-import { checkedEvents, eventRows } from "../operations/arguments/event-arguments.ts";
+import { checkedEvents, libraryEventOperations } from "../operations/event-operations.ts";
 import { checkedSeries } from "../operations/series-operations.ts";
 import { func, namespaceName, optional, refusalOf, text } from "../common/shape.ts";
 import { checkedScope } from "./checked-scope.ts";
@@ -21,7 +21,7 @@ const bucket = gives(takes({ name: bucketName }), checkedBucket);
 
 const checkedNamespace = checkedBy<Namespace>("namespace()", {
   name: "data",
-  events: eventRows,
+  events: libraryEventOperations,
   keys: keyOperations,
   zmap: mapOperations,
   bucket,

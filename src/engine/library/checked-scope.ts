@@ -6,7 +6,7 @@ import type { ZMapScope } from "../keys/zmap-api.ts";
 import { bucketName, checkedBucketScope } from "../operations/document-operations.ts";
 import { checkedBy, gives, takes } from "../operations/check-calls.ts";
 import { keyOperations, mapScopeOperations } from "../operations/key-operations.ts";
-import { eventScopeRows } from "../operations/arguments/event-arguments.ts";
+import { eventScopeRows } from "../operations/event-operations.ts";
 import { checkedSeriesScope } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
 

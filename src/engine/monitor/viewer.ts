@@ -8,9 +8,9 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
-import { ruleOf } from "../operations/event-operations.ts";
+import { eventOperations } from "../operations/event-operations.ts";
 import { requireAccess } from "../auth/request-auth.ts";
-import { requestFor, requireEvents } from "../operations/guarded-events.ts";
+import { firstDenial, gate } from "../operations/gate.ts";
 import { binary } from "../auth/binary.ts";
 import { showsPayloads } from "../operations/payload-rights.ts";
 import type { Account } from "../auth/users.ts";
@@ -74,23 +74,22 @@ export class Viewer {
   /** Throws PERMISSION_DENIED unless the operation is allowed, on the topic if one is named. */
   require(name: keyof EventsApi, topic?: string): void {
     const { account, namespace } = this.#parts;
-    if (account === undefined) return;
-    const args = argumentsOf(name, topic);
-    requireEvents({ account, namespace }, { name, args, topicOfDelivery: undefined });
+    gate({ account, namespace }, eventOperations[name], argumentsOf(name, topic));
   }
 
   /** Whether the operation is allowed on the topic. */
   may(name: keyof EventsApi, topic: string): boolean {
     const { account, namespace } = this.#parts;
     if (account === undefined) return true;
-    const request = requestFor(name, argumentsOf(name, topic), namespace);
-    return account.access.denial(request) === undefined;
+    const needs = eventOperations[name].needs(argumentsOf(name, topic), { namespace });
+    return firstDenial(account, needs) === undefined;
   }
 
   /** Whether a list of the operation may have the topic. */
   sees(name: keyof EventsApi, topic: string): boolean {
     const { account } = this.#parts;
-    return account === undefined || account.access.mayShow(binary(topic), ruleOf(name, []));
+    const { rule } = eventOperations[name];
+    return account === undefined || account.access.mayShow(binary(topic), rule);
   }
 
   /** Whether the payloads of the topic are shown in searches. */

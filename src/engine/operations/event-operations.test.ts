@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Access, newUser } from "../auth/access.ts";
-import { eventOperations, ruleOf } from "./event-operations.ts";
+import { eventOperation, namedOperations } from "./event-operations.ts";
 import { applyRule } from "../auth/rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -11,7 +11,7 @@ function allowed(rules: string, operations: string): string {
   const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUser);
   const access = new Access({ ...state, keys: [{ pattern: "*", read: true, write: true }] });
   const found = operations.split(" ").filter((name) => {
-    const { command, categories, rules: more } = ruleOf(name, []);
+    const { command, categories, rules: more } = eventOperation(name).rule;
     const request = { command, categories, ...(more === undefined ? {} : { rules: more }) };
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
     return access.denial({ ...request, ...nothing, namespaces: [] }) === undefined;
@@ -49,20 +49,23 @@ test("eventOperations: schedules and groups are ordinary work, ending topics is 
 
 test("eventOperations: every name that a refusal prints can be given", () => {
   for (const name of `${ordinary} ${dangerous} ${looking} previewSchedule`.split(" ")) {
-    const { command } = ruleOf(name, []);
-    assert.ok(eventOperations.has(command), command);
+    const { command } = eventOperation(name).rule;
+    assert.ok(namedOperations.has(command), command);
     assert.equal(allowed(`+${command}`, name), name);
   }
-  assert.equal(ruleOf("toString", []).categories.includes("admin"), true);
+  assert.equal(eventOperation("toString").rule.categories.includes("admin"), true);
 });
 
-test("ruleOf: who may acknowledge may give the other answers, unless one is denied", () => {
+test("eventOperations: +event.ack allows the other answers, unless one is denied", () => {
   const rows: readonly (readonly [rules: string, answers: string])[] = [
     ["+event.ack", "ack nack postpone extend"],
     ["+event.nack", "nack"],
     ["+@all -event.nack", "ack postpone extend"],
     ["+@all -event.ack", "nack postpone extend"],
   ];
+  const ruleOf = (name: string, args: readonly unknown[]) => {
+    return eventOperation(name).needs(args, { namespace: "global" })[0] ?? assert.fail(name);
+  };
   const calls = {
     ack: ruleOf("settleEncoded", ["id", { ok: true }]),
     nack: ruleOf("settleEncoded", ["id", { ok: false }]),
@@ -73,7 +76,7 @@ test("ruleOf: who may acknowledge may give the other answers, unless one is deni
     const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUser);
     const access = new Access(state);
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
-    const found = Object.entries(calls).filter(([, { topics: _, ...request }]) => {
+    const found = Object.entries(calls).filter(([, request]) => {
       return access.denial({ ...request, ...nothing, namespaces: [] }) === undefined;
     });
     assert.equal(found.map(([name]) => name).join(" "), answers, rules);

@@ -1,182 +1,325 @@
-/**
- * The operations on events as rules see them: a topic counts as a key, an operation as the RESP
- * command that does the same. What RESP has no command for has a name of its own, which rules may
- * use like a command's ("+schedule"), and these categories:
- *
- *   looking                              @read @event @observe
- *   schedules, groups, dead letters      @write @event
- *   topics, purging, retention           @write @event @admin @dangerous
- *
- * An operation without a rule is denied.
- */
-import { isBytes } from "../../base/any-realm.ts";
-import { EventList } from "../../models/events/messages/event-list.ts";
+/** The operations on events, topics, groups and schedules. */
+import type { RequestedCommand } from "../auth/access-request.ts";
+import { anything, func, int32, integer, number, onOff, optional, text } from "../common/shape.ts";
 import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-events.ts";
+import type { EventTakes } from "../events/event-take.ts";
 import type { EventsApi } from "../events/events-api.ts";
-import type { AccessRequest } from "../auth/access-request.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import { nackOptions } from "../events/nack-options.ts";
+import { counted, eventsEntry, fieldsText } from "./audit-texts.ts";
+import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import type { Rows } from "./check-calls.ts";
+import * as shapes from "./event-arguments.ts";
+import { answering, audited, encoded, listed, named, none } from "./event-row.ts";
+import { row, scanned, selected } from "./event-row.ts";
+import type { EventFacts, EventOperation } from "./event-row.ts";
+import { fieldOf, ruleOf } from "./operation.ts";
+import type { Arguments } from "./operation.ts";
 
-type Operation = Exclude<keyof (EventsApi & EncodedEventsApi), keyof GuardedEventsApi>;
-type Arguments = readonly unknown[];
-type TopicsOf = (args: Arguments) => readonly string[];
-
-type RuledBy = Pick<AccessRequest, "command" | "categories" | "rules" | "amountsTo">;
-
-export interface OperationRule extends RuledBy {
-  readonly topics: TopicsOf;
-  /** Without a topic it changes all of them. */
-  readonly isForAll?: boolean;
-  /**
-   * Others that it does the work of: a user who is denied one of them by name is denied this one.
-   */
-  readonly does?: (args: Arguments) => readonly Operation[];
-}
-
-const none: TopicsOf = () => [];
-/** The argument is a topic; without one the operation goes over the whole namespace. */
-const named = (at: number): TopicsOf => {
-  return (args) => (typeof args[at] === "string" ? [args[at]] : []);
-};
-/** The first argument has a topic. */
-const selected: TopicsOf = ([request]) => {
-  const topic = fieldOf(request, "topic");
-  return typeof topic === "string" ? [topic] : [];
-};
-const listed: TopicsOf = ([events]) => {
-  return Array.isArray(events) ? events.flatMap((each: unknown) => selected([each])) : [];
-};
-
-function fieldOf(request: unknown, name: string): unknown {
-  return typeof request === "object" && request !== null ? Reflect.get(request, name) : undefined;
-}
-
-const list = new EventList();
-const encoded = (isBatch: boolean): TopicsOf => {
-  return ([bytes]) => {
-    if (!isBytes(bytes)) return [];
-    if (isBatch) list.scanBatch(bytes);
-    else list.scanOne(bytes);
-    const topics = new Set<string>();
-    for (let i = 0; i < list.count; i++) {
-      // An invalid event is reported when it is published, which then fails.
-      if (list.error[i] !== 0) continue;
-      topics.add(list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]));
-    }
-    return [...topics];
-  };
-};
-
-type Kind = "read" | "write" | "pubsub";
-
-function rule(command: string, kind: Kind, topics: TopicsOf): OperationRule {
-  if (kind === "read") return look(`event.${command}`, topics);
-  const kinds = kind === "pubsub" ? [] : [kind];
-  return { command: `event.${command}`, categories: [...kinds, "event", "slow"], topics };
-}
-
-function look(command: string, topics: TopicsOf): OperationRule {
-  return { command, categories: ["read", "event", "slow", "observe"], topics };
-}
-
-/** Ordinary work on what a topic has. It was in @admin before, whose users keep the right to it. */
-function tend(command: string, topics: TopicsOf): OperationRule {
-  const rules = ["+@admin", "+@dangerous"];
-  return { command, categories: ["write", "event", "slow"], rules, topics };
-}
-
-function manage(command: string, topics: TopicsOf): OperationRule {
-  return { command, categories: ["write", "event", "admin", "dangerous", "slow"], topics };
-}
-
-/** In the place of events that it cancels. */
-const publishing = (topics: TopicsOf): OperationRule => ({
-  ...rule("publish", "write", topics),
-  does: ([, options]) => (fieldOf(options, "replace") === true ? ["cancel"] : []),
-});
+const look = (command: string) => ruleOf(`${command} read event slow observe`);
+const change = (command: string) => ruleOf(`${command} write event slow`);
+const manage = (command: string) => ruleOf(`${command} write event admin dangerous slow`);
+/** Routine work on schedules, groups and dead letters. Users of @admin may do it, too. */
+const tend = (command: string) => ({ ...change(command), rules: ["+@admin", "+@dangerous"] });
+/** A user who may acknowledge may give all other answers, unless one is denied by its name. */
+const answer = (command: string) => ({ ...change(command), rules: ["+event.ack"] });
 
 /** Users who may read and change events may consume them, too. */
 export const consumption = { amountsTo: [["read", "event"], ["write", "event"]] } as const;
 
-const consuming: OperationRule = {
-  ...rule("subscribe", "pubsub", selected),
-  ...consumption,
-  does: ([options]) => {
-    const isShared = (fieldOf(options, "group") ?? "") !== "";
-    return isShared && fieldOf(options, "replay") === true ? ["seekGroup"] : [];
-  },
+const publish = change("event.publish");
+const cancel = change("event.cancel");
+const reschedule = change("event.reschedule");
+const replay = look("event.replay");
+const seek = tend("seekgroup");
+const subscribe = { ...ruleOf("event.subscribe event slow"), ...consumption };
+
+const publishOptions = optional(shapes.publishOptions);
+const published = takes({ event: anything, options: publishOptions });
+const ofSelector = takes({ selector: shapes.selector });
+const moved = takes({ selector: shapes.selector, at: integer });
+const ofSomeTopic = takes({ topic: optional(text) });
+const ofEvent = takes({ topic: text, id: text });
+const ofSchedule = { topic: text, name: text };
+const ofGroup = { group: text, topic: text };
+const ofDeadLetters = takes({ selector: shapes.deadLetterSelector });
+const ofReplay = atOnce(takes({ options: shapes.replayOptions }));
+
+const custom = { at: "custom" } as const;
+const meta = { at: "meta" } as const;
+const atTopic = { at: "topic", merge: "custom" } as const;
+
+const publishing: EventFacts = {
+  ...custom,
+  takes: published,
+  includes: ([, options]) => (fieldOf(options, "replace") === true ? [cancel] : []),
 };
 
-const publishingRuns = { does: (): readonly Operation[] => ["publish"] };
+function seeking([options]: Arguments): readonly RequestedCommand[] {
+  const isShared = (fieldOf(options, "group") ?? "") !== "";
+  return isShared && fieldOf(options, "replay") === true ? [seek] : [];
+}
 
-const operations: Readonly<Record<Operation, OperationRule>> = {
-  publish: publishing(selected),
-  publishBatch: publishing(listed),
-  publishEncoded: publishing(encoded(false)),
-  publishBatchEncoded: {
-    ...rule("publish", "write", encoded(true)),
-    // The list has just been filled for the topics.
-    does: () => (list.replace ? ["cancel"] : []),
-  },
-  cancel: rule("cancel", "write", selected),
-  cancelEvents: rule("cancel", "write", selected),
-  reschedule: rule("reschedule", "write", selected),
-  rescheduleEvents: rule("reschedule", "write", selected),
-  listPending: rule("pending", "read", selected),
-  get: rule("get", "read", named(0)),
-  eventState: rule("state", "read", named(0)),
-  replay: rule("replay", "read", selected),
-  replayEncoded: rule("replay", "read", selected),
-  subscribe: consuming,
-  subscribeEncoded: consuming,
-  work: consuming,
-  settleEncoded: rule("ack", "write", none),
-  extendEncoded: answer("extend"),
-  schedule: { ...tend("schedule", selected), ...publishingRuns },
-  listSchedules: look("listschedules", named(0)),
-  pauseSchedule: tend("pauseschedule", named(0)),
-  runSchedule: { ...tend("runschedule", named(0)), ...publishingRuns },
-  deleteSchedule: tend("deleteschedule", named(0)),
-  previewSchedule: look("previewschedule", none),
-  listDeadLetters: look("listdeadletters", selected),
-  redriveDeadLetters: tend("redrivedeadletters", selected),
-  purgeDeadLetters: manage("purgedeadletters", selected),
-  configureTopic: manage("configuretopic", named(0)),
-  listTopics: look("listtopics", none),
-  pauseTopic: manage("pausetopic", named(0)),
-  deleteTopic: manage("deletetopic", named(0)),
-  createGroup: tend("creategroup", named(1)),
-  getGroup: look("getgroup", none),
-  listGroups: look("listgroups", named(0)),
-  deleteGroup: tend("deletegroup", named(1)),
-  pauseGroup: tend("pausegroup", named(1)),
-  limitGroup: tend("limitgroup", named(1)),
-  seekGroup: tend("seekgroup", named(1)),
-  listPartitions: look("listpartitions", named(0)),
-  schedulerStatus: look("schedulerstatus", none),
-  runRetention: { ...manage("runretention", selected), isForAll: true },
+const verb = (isPaused: boolean): string => (isPaused ? "paused" : "resumed");
+
+const events = {
+  publish: row(publish, selected, publishing),
+  publishBatch: row(publish, listed, {
+    ...publishing,
+    takes: takes({ events: shapes.eventList, options: publishOptions }),
+  }),
+  subscribe: row(subscribe, selected, {
+    ...meta,
+    takes: atOnce(takes({ options: shapes.subscribeOptions })),
+    includes: seeking,
+  }),
+  work: row(subscribe, selected, {
+    ...meta,
+    takes: atOnce(takes({ options: shapes.workOptions, handler: func })),
+    includes: seeking,
+  }),
+  replay: row(replay, selected, { ...custom, takes: ofReplay }),
+  cancel: row(cancel, selected, { ...custom, takes: ofSelector }),
+  cancelEvents: row(cancel, selected, {
+    ...atTopic,
+    takes: ofSelector,
+    audit: audited<"cancelEvents">(([selector], { changed }, actor) => {
+      return eventsEntry({ selector, count: changed }, actor);
+    }),
+  }),
+  reschedule: row(reschedule, selected, { ...custom, takes: moved }),
+  rescheduleEvents: row(reschedule, selected, {
+    ...atTopic,
+    takes: moved,
+    audit: audited<"rescheduleEvents">(([selector, at], { changed }, actor) => {
+      return eventsEntry({ selector, count: changed, at }, actor);
+    }),
+  }),
+  get: row(look("event.get"), named(0), { ...atTopic, takes: ofEvent }),
+  eventState: row(look("event.state"), named(0), { ...atTopic, takes: ofEvent }),
+  listPending: row(look("event.pending"), selected, {
+    ...atTopic,
+    takes: takes({ query: shapes.pendingQuery }),
+  }),
 };
 
-/** A user who may acknowledge may give all other answers, unless one is denied by its name. */
-function answer(command: "nack" | "postpone" | "extend"): OperationRule {
-  return { ...rule(command, "write", none), rules: ["+event.ack"] };
+const deadLetters = {
+  listDeadLetters: row(look("listdeadletters"), selected, {
+    ...atTopic,
+    takes: takes({ query: shapes.deadLetterQuery }),
+  }),
+  redriveDeadLetters: row(tend("redrivedeadletters"), selected, {
+    takes: ofDeadLetters,
+    at: "topic",
+    merge: "sum",
+    audit: audited<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
+      const detail = counted(count, "dead letter");
+      return count > 0 && { operation: "delivered dead letters again", topic, group, ids, detail };
+    }),
+  }),
+  purgeDeadLetters: row(manage("purgedeadletters"), selected, {
+    takes: ofDeadLetters,
+    at: "topic",
+    merge: "sum",
+    audit: audited<"purgeDeadLetters">(([{ topic, group, ids }], count) => {
+      const detail = counted(count, "dead letter");
+      return count > 0 && { operation: "purged dead letters", topic, group, ids, detail };
+    }),
+  }),
+};
+
+const schedules = {
+  schedule: row(tend("schedule"), selected, {
+    ...custom,
+    takes: takes({ schedule: shapes.schedule }),
+    includes: () => [publish],
+    audit: audited<"schedule">(([{ topic, name, cron }]) => {
+      return { operation: "set the schedule", topic, detail: `${name}: ${cron}` };
+    }),
+  }),
+  listSchedules: row(look("listschedules"), named(0), { ...meta, takes: ofSomeTopic }),
+  pauseSchedule: row(tend("pauseschedule"), named(0), {
+    ...meta,
+    takes: takes({ ...ofSchedule, paused: onOff }),
+    audit: audited<"pauseSchedule">(([topic, name, isPaused]) => {
+      return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
+    }),
+  }),
+  runSchedule: row(tend("runschedule"), named(0), {
+    ...meta,
+    takes: takes(ofSchedule),
+    includes: () => [publish],
+    audit: audited<"runSchedule">(([topic, name], { id }) => {
+      return { operation: "ran the schedule", topic, ids: [id], detail: name };
+    }),
+  }),
+  deleteSchedule: row(tend("deleteschedule"), named(0), {
+    ...meta,
+    takes: takes(ofSchedule),
+    audit: audited<"deleteSchedule">(([topic, name], isDone) => {
+      return isDone && { operation: "deleted the schedule", topic, detail: name };
+    }),
+  }),
+  previewSchedule: row(look("previewschedule"), none, {
+    ...meta,
+    takes: takes({ schedule: shapes.previewed, options: optional(shapes.previewOptions) }),
+  }),
+};
+
+const topics = {
+  configureTopic: row(manage("configuretopic"), named(0), {
+    takes: takes({ topic: text, settings: shapes.topicSettings }),
+    at: "topic",
+    merge: "topic",
+    audit: audited<"configureTopic">(([topic, settings]) => {
+      return { operation: "configured the topic", topic, detail: fieldsText(settings) };
+    }),
+  }),
+  pauseTopic: row(manage("pausetopic"), named(0), {
+    takes: takes({ topic: text, paused: onOff }),
+    at: "topic",
+    merge: "topic",
+    audit: audited<"pauseTopic">(([topic, isPaused]) => {
+      return { operation: `${verb(isPaused)} the topic`, topic };
+    }),
+  }),
+  deleteTopic: row(manage("deletetopic"), named(0), {
+    ...custom,
+    takes: takes({ topic: text }),
+    audit: audited<"deleteTopic">(([topic], isDone) => {
+      return isDone && { operation: "deleted the topic", topic };
+    }),
+  }),
+  listTopics: row(look("listtopics"), none, { ...custom, takes: takes() }),
+  listPartitions: row(look("listpartitions"), named(0), { ...custom, takes: ofSomeTopic }),
+  schedulerStatus: row(look("schedulerstatus"), none, {
+    ...custom,
+    takes: takes({ partition: optional(int32) }),
+  }),
+  runRetention: row(manage("runretention"), selected, {
+    ...custom,
+    takes: takes({ options: optional(shapes.retentionOptions) }),
+    isForAll: true,
+    audit: audited<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
+      const detail = counted(eventsRemoved, "event");
+      return eventsRemoved > 0 && { operation: "removed old events", topic, detail };
+    }),
+  }),
+};
+
+const groups = {
+  createGroup: row(tend("creategroup"), named(1), { ...atTopic, takes: takes(ofGroup) }),
+  getGroup: row(look("getgroup"), none, { ...custom, takes: takes({ group: text }) }),
+  listGroups: row(look("listgroups"), named(0), { ...custom, takes: ofSomeTopic }),
+  deleteGroup: row(tend("deletegroup"), named(1), {
+    ...atTopic,
+    takes: takes(ofGroup),
+    audit: audited<"deleteGroup">(([group, topic], isDone) => {
+      return isDone && { operation: "deleted the group", topic, group };
+    }),
+  }),
+  pauseGroup: row(tend("pausegroup"), named(1), {
+    takes: takes({ ...ofGroup, paused: onOff }),
+    at: "topic",
+    merge: "group",
+    audit: audited<"pauseGroup">(([group, topic, isPaused]) => {
+      return { operation: `${verb(isPaused)} the group`, topic, group };
+    }),
+  }),
+  limitGroup: row(tend("limitgroup"), named(1), {
+    takes: takes({ ...ofGroup, limits: shapes.groupLimits }),
+    at: "custom",
+    merge: "group",
+    audit: audited<"limitGroup">(([group, topic, limits]) => {
+      return { operation: "limited the group", topic, group, detail: fieldsText(limits) };
+    }),
+  }),
+  seekGroup: row(seek, named(1), {
+    ...atTopic,
+    takes: takes({ ...ofGroup, to: shapes.seekTarget }),
+    audit: audited<"seekGroup">(([group, topic, to]) => {
+      return { operation: "moved the position of the group", topic, group, detail: fieldsText(to) };
+    }),
+  }),
+};
+
+/** The functions of the library. */
+export const libraryEventOperations = {
+  ...events,
+  ...deadLetters,
+  ...schedules,
+  ...topics,
+  ...groups,
+} satisfies Record<keyof EventsApi, EventOperation>;
+
+/** Protocols check these arguments while they decode them. */
+const raw: EventFacts = { ...custom, takes: takes() };
+const take = { ...ruleOf("event.take event blocking slow"), ...consumption };
+
+/** The answers to a delivery. */
+export const answers = {
+  ack: answering(change("event.ack")),
+  nack: answering(answer("event.nack")),
+  postpone: answering(answer("event.postpone")),
+  extend: answering(answer("event.extend")),
+};
+
+function answerOf(outcome: unknown): EventOperation {
+  if (fieldOf(outcome, "ok") !== false) return answers.ack;
+  return fieldOf(outcome, "isPostponed") === true ? answers.postpone : answers.nack;
 }
 
-/** The rule of an operation that is called so. */
-export function ruleOf(name: string, args: Arguments): OperationRule {
-  if (name === "settleEncoded" && fieldOf(args[1], "ok") === false) {
-    return answer(fieldOf(args[1], "isPostponed") === true ? "postpone" : "nack");
-  }
-  return Object.hasOwn(operations, name) ? operations[name as Operation] : manage(name, none);
+/** With those that protocols call with encoded events. */
+export const eventOperations = {
+  ...libraryEventOperations,
+  publishEncoded: row(publish, encoded(false), publishing),
+  publishBatchEncoded: row(publish, encoded(true), {
+    ...raw,
+    includes: () => (scanned.replace ? [cancel] : []),
+  }),
+  subscribeEncoded: row(subscribe, selected, { ...raw, includes: seeking }),
+  takeEncoded: row(take, selected, { ...raw, takes: atOnce(takes()) }),
+  replayEncoded: row(replay, selected, { ...raw, takes: ofReplay }),
+  settleEncoded: { ...answers.ack, needs: (args, place) => answerOf(args[1]).needs(args, place) },
+  extendEncoded: answers.extend,
+} satisfies Record<EventOperationName, EventOperation>;
+
+export type EventOperationName = Exclude<
+  keyof (EventsApi & EncodedEventsApi & EventTakes),
+  keyof GuardedEventsApi
+>;
+
+/** Only administrators may call a member that has no row. */
+export function eventOperation(name: string): EventOperation {
+  if (Object.hasOwn(eventOperations, name)) return eventOperations[name as EventOperationName];
+  return row(manage(name), none, raw);
 }
 
-/** The operation that rules know by this name, if it is no command of RESP. */
-export function operationNamed(command: string): string | undefined {
-  if (command.includes(".")) return undefined;
-  return Object.entries(operations).find(([, each]) => each.command === command)?.[0];
-}
-
-/** The operations that are no commands of RESP, by the names that rules have for them. */
-export const eventOperations: ReadonlyMap<string, readonly string[]> = new Map(
-  Object.values(operations)
-    .filter(({ command }) => !command.includes("."))
-    .map(({ command, categories }) => [command, categories]),
+/** The operations that are not commands of RESP, by their names in permission rules. */
+export const namedOperations: ReadonlyMap<string, EventOperation> = new Map(
+  Object.values(eventOperations)
+    .filter(({ rule }) => !rule.command.includes("."))
+    .map((operation) => [operation.rule.command, operation]),
 );
+
+export const checkedEvents = checkedBy<EventsApi>("events", libraryEventOperations);
+
+/** Over the network, the counts of a change are not known before the transaction has ended. */
+export const remoteEventScopeRows: Rows<Omit<EventsScope, "cancelEvents" | "rescheduleEvents">> = {
+  publish: published,
+  cancel: ofSelector,
+  reschedule: moved,
+  ack: takes({ delivery: shapes.delivery }),
+  nack: takes({
+    delivery: shapes.delivery,
+    error: optional(anything),
+    options: optional(nackOptions),
+  }),
+  postpone: takes({ delivery: shapes.delivery, delayMs: number }),
+};
+
+export const eventScopeRows: Rows<EventsScope> = {
+  ...remoteEventScopeRows,
+  cancelEvents: ofSelector,
+  rescheduleEvents: moved,
+};

@@ -3,26 +3,23 @@
  * event-operations.ts. Lists and figures that go over all topics are about those that the account
  * may read; what would change all topics needs all of them.
  */
-import type { DeliveryTopic, EncodedEventsApi } from "../events/encoded-events.ts";
+import type { EncodedEventsApi } from "../events/encoded-events.ts";
 import type { EventsApi } from "../events/events-api.ts";
-import type { AccessRequest, Denial, RequestedCommand } from "../auth/access-request.ts";
-import { authorize } from "../auth/authorize.ts";
+import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { binary } from "../auth/binary.ts";
-import { ruleOf } from "./event-operations.ts";
-import { refuseAccess, requireAccess } from "../auth/request-auth.ts";
+import { eventOperation, eventOperations } from "./event-operations.ts";
+import { refuseAccess } from "../auth/request-auth.ts";
+import { gate } from "./gate.ts";
+import type { Caller } from "./gate.ts";
+import type { Arguments, Operation } from "./operation.ts";
 import { shownAnswer, showsPayloads } from "./payload-rights.ts";
 import type { Account } from "../auth/users.ts";
 
-/** Operations that do not answer with a promise. */
-const immediate: ReadonlySet<string> = new Set(["subscribe", "work", "replay", "replayEncoded"]);
-/** Operations about one delivery. */
-const answering: ReadonlySet<string> = new Set(["settleEncoded", "extendEncoded"]);
 /** What the figures of a namespace are to rules. */
 const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };
 
-export interface EventsUser {
+export interface EventsUser extends Caller {
   readonly account: Account;
-  readonly namespace: string;
 }
 
 /** The events of a namespace for an account, whose rules count as they are at each call. */
@@ -35,14 +32,14 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
     let view = views.get(name);
     if (view === undefined) {
-      const command = name === "countsOfTopics" ? statsCommand : ruleOf(name, []);
+      const command = name === "countsOfTopics" ? statsCommand : eventOperation(name).rule;
       const isShown = (topic: string) => user.account.access.mayShow(binary(topic), command);
       view = events.withTopics?.(isShown) ?? events;
       views.set(name, view);
     }
     return view;
   };
-  const topicOfDelivery = events.topicOfDelivery?.bind(events);
+  const caller = { ...user, topicOfDelivery: events.topicOfDelivery?.bind(events) };
   return new Proxy(events, {
     get(_target, name) {
       const shown = viewFor(String(name));
@@ -52,9 +49,9 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
       if (name === "countsOfTopics") return value.bind(shown);
       return (...args: readonly unknown[]): unknown => {
         try {
-          requireEvents(user, { name: String(name), args, topicOfDelivery });
+          requireEvents(caller, String(name), args);
         } catch (error) {
-          if (immediate.has(String(name))) throw error;
+          if (eventOperation(String(name)).isAtOnce) throw error;
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
@@ -64,97 +61,33 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   });
 }
 
-export interface EventsCall {
-  /** Of EventsApi or EncodedEventsApi. */
-  readonly name: string;
-  readonly args: readonly unknown[];
-  readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
-}
-
-/** Throws PERMISSION_DENIED unless the account may do it. */
-export function requireEvents(user: EventsUser, call: EventsCall): void {
+/** Throws PERMISSION_DENIED unless the user may call this member of the events interface. */
+export function requireEvents(user: EventsUser, name: string, args: Arguments): void {
   const { account } = user;
-  if (account.access.isUnrestricted) return;
-  const { name, args } = call;
-  const [id] = args;
-  const isAnswer = answering.has(name) && typeof id === "string";
-  const delivery = isAnswer ? call.topicOfDelivery?.(id) : undefined;
-  const request = requestFor(name, args, user.namespace);
-  requireAccess(account, delivery === undefined ? request : answerRequest(request, [delivery]));
-  // Its events are passed on as they are stored.
-  const topic = name === "replayEncoded" ? ruleOf(name, args).topics(args)[0] : undefined;
+  const operation = eventOperation(name);
+  gate(user, operation, args);
+  // Its events are passed on as they are stored, so payloads cannot be hidden.
+  const [topic] = name === "replayEncoded" ? operation.topics(args) : [];
   if (topic === undefined || showsPayloads(account.access, name, topic)) return;
   const hint = "it needs +@payloads";
-  refuseAccess(account, { reason: "command", object: request.command, hint }, "command");
+  refuseAccess(account, { reason: "command", object: operation.rule.command, hint }, "command");
 }
 
-/**
- * Why a user may not run an operation without a RESP command on these topics (binary). `name` is
- * that of EventsApi.
- */
-export function namedOperationDenial(
-  { account, namespace }: EventsUser,
-  name: string,
-  topics: readonly string[],
-): Denial | undefined {
-  const request = requestFor(name, [], namespace);
-  const changesAllTopics = request.changesAllTopics === true && topics.length === 0;
-  return authorize(account, { ...request, keys: topics, changesAllTopics });
-}
-
-/**
- * A request that settles these deliveries. The right to read the topic is enough, since consumers
- * need it, and so is the right to write, since that allows cancelling the event.
- */
-export function answerRequest(
-  request: AccessRequest,
-  deliveries: readonly DeliveryTopic[],
-): AccessRequest {
-  return {
-    ...request,
-    uses: deliveries.map(({ topic }) => ({ key: binary(topic), reads: false, writes: false })),
-    namespaces: [...request.namespaces, ...deliveries.map(({ namespace }) => binary(namespace))],
-  };
-}
-
-/** What a consumer must be allowed for as long as it is one. */
-export function consumerRequests(topic: string, namespace: string): readonly AccessRequest[] {
-  const settle = answerRequest(settleRequest(namespace), [{ topic, namespace }]);
-  return [requestFor("subscribeEncoded", [{ topic }], namespace), settle];
-}
-
-/** What an account needs to settle events. */
-export function settleRequest(namespace: string): AccessRequest {
-  return requestFor("settleEncoded", [], namespace);
-}
-
-/** What an account needs to replay a topic. */
-export function replayRequests(topic: string, namespace: string): readonly AccessRequest[] {
-  return [requestFor("replay", [{ topic }], namespace)];
-}
-
-/** What an operation of EventsApi needs. */
-export function requestFor(
-  name: string,
-  args: readonly unknown[],
+/** What an operation needs on these topics (binary), whichever of its arguments names them. */
+export function topicRequests(
+  operation: Operation,
   namespace: string,
-): AccessRequest {
-  const { command, categories, rules, amountsTo, topics, does, isForAll } = ruleOf(name, args);
-  const keys = topics(args).map(binary);
-  const writes = categories.includes("write");
-  return {
-    command,
-    categories,
-    ...(rules === undefined ? {} : { rules }),
-    ...(amountsTo === undefined ? {} : { amountsTo }),
-    includes: (does?.(args) ?? []).map((each) => ruleOf(each, [])),
-    changesAllTopics: isForAll === true && keys.length === 0,
-    keys,
-    keysAreTopics: true,
-    reads: !writes,
-    writes,
-    channels: [],
-    arePatterns: false,
-    namespaces: [binary(namespace)],
-  };
+  keys: readonly string[],
+): readonly AccessRequest[] {
+  return operation.needs([], { namespace }).map((request) => {
+    const changesAllTopics = request.changesAllTopics === true && keys.length === 0;
+    return { ...request, keys, changesAllTopics };
+  });
+}
+
+/** What a consumer must be allowed for as long as it is subscribed. */
+export function consumerRequests(topic: string, namespace: string): readonly AccessRequest[] {
+  const place = { namespace, topicOfDelivery: () => ({ topic, namespace }) };
+  const { subscribeEncoded, settleEncoded } = eventOperations;
+  return [...subscribeEncoded.needs([{ topic }], place), ...settleEncoded.needs([""], place)];
 }

@@ -4,17 +4,9 @@
  */
 import type { RequestedCommand } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
-import { ruleOf } from "./event-operations.ts";
+import { eventOperation } from "./event-operations.ts";
 
 export const lookingCategories = ["observe", "payloads"] as const;
-
-/** Commands of RESP that only look. */
-const looking = /^(?:event\.(?:pending|get|state|replay)|bucket\.(?:list|locate|index\|list))$/i;
-
-/** The category @observe, if the command is in it. */
-export function observing(command: string): readonly string[] {
-  return looking.test(command) ? ["observe"] : [];
-}
 
 /** In the place of a payload that is not shown. Encoders know it by its identity. */
 export const hiddenPayload = new Uint8Array(0);
@@ -29,7 +21,7 @@ export function showsPayloads(access: Access, operation: string, topic: string):
   if (access.isUnrestricted) return true;
   let asked = commands.get(operation);
   if (asked === undefined) {
-    const { command, categories } = ruleOf(operation, []);
+    const { command, categories } = eventOperation(operation).rule;
     const rules = ["+@payloads", "-@payloads"];
     asked = { command, categories: categories.filter((each) => each !== "observe"), rules };
     commands.set(operation, asked);

@@ -1,7 +1,7 @@
 /** What the engine uses of the other shards of its database. sharding/ implements it. */
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventCounts } from "../events/event-counts.ts";
-import type { EventsService } from "../events/events-service.ts";
+import type { ScopedEvents } from "../events/events-service.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
@@ -21,7 +21,7 @@ export interface OtherShards {
 
 export interface TopicsOnShards {
   /** Each call runs on the shards that own its topic. */
-  readonly events: EventsService;
+  readonly events: ScopedEvents;
   counts(): Promise<EventCounts>;
   /** Moves the topic to the meta shard. Undefined: it is there already. */
   claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined;

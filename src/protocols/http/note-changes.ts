@@ -1,7 +1,8 @@
 /** Notes who has changed what, for the changes that operators make over HTTP. */
 import type { FastifyRequest } from "fastify";
 import type { AuditEntry, Actor } from "../../engine/auth/change-log.ts";
-import { fieldsText, notedEvents } from "../../engine/operations/noted-events.ts";
+import { notedEvents } from "../../engine/operations/noted-events.ts";
+import { fieldsText } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";

@@ -5,7 +5,8 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { accountOf, userNameIn } from "../../engine/auth/request-auth.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
-import { consumerRequests, replayRequests } from "../../engine/operations/guarded-events.ts";
+import { eventOperations } from "../../engine/operations/event-operations.ts";
+import { consumerRequests } from "../../engine/operations/guarded-events.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
@@ -145,7 +146,8 @@ class OpenRequest implements Client {
     }
     if (topic === undefined) return [];
     if (this.#path.endsWith("/subscribe")) return consumerRequests(topic, this.#namespace);
-    return /\/(?:replay|watch)$/.test(this.#path) ? replayRequests(topic, this.#namespace) : [];
+    if (!/\/(?:replay|watch)$/.test(this.#path)) return [];
+    return eventOperations.replay.needs([{ topic }], { namespace: this.#namespace });
   }
 
   get #isAboutEvents(): boolean {

@@ -210,13 +210,12 @@ export function isEventStream({ responses }: Pick<Route, "responses">): boolean 
 
 export const sessionPath = "/session";
 
-/** Queries may come in the body of a POST; what those and commands change, the rules find out. */
-const asking =
-  /^\/session$|^\/api\/v1\/(?:command|buckets\/.*\/(?:find|count|distinct|aggregate))$/;
+export const commandPath = "/api/v1/command";
 
-/** Whether the route is there to change something. */
-export function isChanging({ method, path }: Pick<Route, "method" | "path">): boolean {
-  return method !== "GET" && !asking.test(path);
+/** Whether the route changes something, whatever its arguments are. */
+export function isChanging({ method, path, operation }: Route): boolean {
+  if (operation !== undefined) return operation.writes([]);
+  return method !== "GET" && path !== sessionPath && path !== commandPath;
 }
 
 export const queriesPath = "/api/v1/queries";
@@ -243,7 +242,8 @@ export function route<P = object, Q = object, B = undefined>(
   },
 ): Route {
   // The server calls handle() only with what passed the schemas that P, Q and B come from.
-  return { params: noFields, query: noFields, ...definition } as Route;
+  const isUnlimited = definition.operation?.isUnlimited === true;
+  return { params: noFields, query: noFields, isUnlimited, ...definition } as Route;
 }
 
 /** A JSON answer of this shape. */

@@ -4,7 +4,6 @@
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { AccessRequest, Denial } from "../../engine/auth/access-request.ts";
-import { authorize } from "../../engine/auth/authorize.ts";
 import { consumption } from "../../engine/operations/event-operations.ts";
 import { exclusiveRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyUses } from "../../engine/auth/key-use.ts";
@@ -19,7 +18,7 @@ import { clientLine } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { keysOf } from "./command-keys.ts";
 import { isWord } from "./commands/arguments.ts";
-import { eventRequest } from "./event-request.ts";
+import { needsOfCommands } from "./event-request.ts";
 import { categoriesByName } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { withSecondWord } from "./subcommands.ts";
@@ -102,9 +101,12 @@ export interface Wish {
 
 /** What keeps a user from running a command; undefined: nothing. */
 export function denialOf(account: Account, wish: Wish): Denial | undefined {
-  const denial = authorize(account, eventRequest(requestFor(wish), wish.args, wish.events));
-  const isExclusive = wish.spec.name === "BEGIN" && wish.args.length > 0;
-  return denial ?? (isExclusive ? authorize(account, exclusiveRequest) : undefined);
+  const { spec, args, session, events } = wish;
+  const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
+  const place = { namespace: session.namespaceName, topicOfDelivery };
+  const needs = needsOfCommands.get(spec.name.toLowerCase())?.(args, place) ?? [requestFor(wish)];
+  const isExclusive = spec.name === "BEGIN" && args.length > 0;
+  return firstDenial(account, isExclusive ? [...needs, exclusiveRequest] : needs);
 }
 
 /** Whether rules may name its first argument: as in Redis, and for Redis' commands alone. */
@@ -118,7 +120,7 @@ function requestFor(wish: Wish): AccessRequest {
   const name = spec.name.toLowerCase();
   const asked = withSecondWord(spec, args);
   const writes = asked.flags.includes("write");
-  const keys = isPubSub ? [] : keysFor(asked, args).map(keyFromBytes);
+  const keys = isPubSub || spec.group === "event" ? [] : keysOf(asked, args).map(keyFromBytes);
   const command = asked.name.toLowerCase();
   return {
     command,
@@ -132,31 +134,8 @@ function requestFor(wish: Wish): AccessRequest {
     channels: isPubSub ? channelsOf(name, args) : [],
     arePatterns: name === "psubscribe",
     ...namespacesOf(asked, wish),
-    ...(consuming.has(command) ? consumption : {}),
+    ...(command === "event.unsubscribe" ? consumption : {}),
   };
-}
-
-/** Commands of the group that name no topic. */
-const withoutTopic: ReadonlySet<string> = new Set([
-  "event.unsubscribe",
-  "event.ack",
-  "event.nack",
-  "event.postpone",
-  "event.extend",
-  "series.stream",
-  "series.unstream",
-]);
-
-const consuming: ReadonlySet<string> = new Set([
-  "event.subscribe",
-  "event.unsubscribe",
-  "event.take",
-]);
-
-/** To rules a topic is a key. */
-function keysFor(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
-  if (spec.group !== "event") return keysOf(spec, args);
-  return withoutTopic.has(spec.name.toLowerCase()) ? [] : args.slice(0, 1);
 }
 
 /** What the options say about the use of the key. */

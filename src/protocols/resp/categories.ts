@@ -2,7 +2,8 @@
  * The access categories of a command (@read, @write, @fast …): those that Redis gives it; those of
  * our own commands follow from their flags and their group.
  */
-import { lookingCategories, observing } from "../../engine/operations/payload-rights.ts";
+import { lookingCategories } from "../../engine/operations/payload-rights.ts";
+import { rulesByCommand } from "../../engine/operations/table.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";
@@ -20,7 +21,8 @@ const harmless = new Set(["TICK"]);
 
 /** Without the @, in a fixed order. The name of a second word is `command|word`. */
 export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
-  const known = categoriesByName.get(spec.name.toLowerCase());
+  const name = spec.name.toLowerCase();
+  const known = categoriesByName.get(name) ?? rulesByCommand.get(name)?.categories;
   if (known !== undefined) return known;
   const has = (flag: CommandSpec["flags"][number]): boolean => spec.flags.includes(flag);
   const categories: string[] = [];
@@ -32,7 +34,7 @@ export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly strin
     categories.push("admin", "dangerous");
   }
   if (has("blocking")) categories.push("blocking");
-  categories.push(has("fast") ? "fast" : "slow", ...observing(spec.name));
+  categories.push(has("fast") ? "fast" : "slow");
   return categories;
 }
 

@@ -1,32 +1,43 @@
-/**
- * What event commands need beside their arguments: the topic of a delivery, and the right to side
- * effects such as replacing an event.
- */
+/** Which operations the commands on events and documents are, as far as permissions go. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
-import { ruleOf } from "../../engine/operations/event-operations.ts";
-import { answerRequest } from "../../engine/operations/guarded-events.ts";
-import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
+import { documentOperations } from "../../engine/operations/document-operations.ts";
+import { answers, eventOperations as events } from "../../engine/operations/event-operations.ts";
+import type { Place } from "../../engine/operations/operation.ts";
 
-export function eventRequest(
-  request: AccessRequest,
-  args: readonly Buffer[],
-  events: Pick<EncodedEventsApi, "topicOfDelivery">,
-): AccessRequest {
-  switch (request.command) {
-    case "event.ack":
-    case "event.nack":
-    case "event.postpone":
-    case "event.extend": {
-      const ids = request.command === "event.ack" ? args : args.slice(0, 1);
-      const known = ids.flatMap((id) => events.topicOfDelivery?.(id.toString("latin1")) ?? []);
-      return answerRequest(request, known);
-    }
-    case "event.publish":
-      return isReplacing(args) ? { ...request, includes: [ruleOf("cancel", [])] } : request;
-    default:
-      return request;
-  }
-}
+type Needs = (args: readonly Buffer[], place: Place) => readonly AccessRequest[];
+
+const selector = ([topic]: readonly Buffer[]) => ({ topic: String(topic) });
+
+const onEvents: Readonly<Record<string, Needs>> = {
+  "event.publish": (args, place) => {
+    return events.publish.needs([selector(args), { replace: isReplacing(args) }], place);
+  },
+  "event.cancel": (args, place) => events.cancel.needs([selector(args)], place),
+  "event.reschedule": (args, place) => events.reschedule.needs([selector(args)], place),
+  "event.pending": (args, place) => events.listPending.needs([selector(args)], place),
+  "event.replay": (args, place) => events.replay.needs([selector(args)], place),
+  "event.subscribe": (args, place) => events.subscribe.needs([selector(args)], place),
+  "event.take": (args, place) => events.takeEncoded.needs([selector(args)], place),
+  "event.get": ([topic], place) => events.get.needs([String(topic)], place),
+  "event.state": ([topic], place) => events.eventState.needs([String(topic)], place),
+  "event.ack": (ids, place) => ids.flatMap((id) => answers.ack.needs([String(id)], place)),
+  "event.nack": ([id], place) => answers.nack.needs([String(id)], place),
+  "event.postpone": ([id], place) => answers.postpone.needs([String(id)], place),
+  "event.extend": ([id], place) => answers.extend.needs([String(id)], place),
+};
+
+const { updateMany, deleteMany, findOneAndUpdate } = documentOperations;
+/** Unlike other writes of their first argument, they also read it. */
+const onDocuments = [updateMany, deleteMany, findOneAndUpdate].map(({ rule, needs }) => {
+  const of: Needs = ([bucket], place) => needs([], { ...place, bucket: String(bucket) });
+  return [rule.command, of] as const;
+});
+
+/** By the command's name in lower case. */
+export const needsOfCommands: ReadonlyMap<string, Needs> = new Map([
+  ...Object.entries(onEvents),
+  ...onDocuments,
+]);
 
 /** Topic, id, AT or IN, ms, payload: then REPLACE, or PRIORITY n REPLACE. */
 function isReplacing(args: readonly Buffer[]): boolean {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CopiedNode } from "../../../test/support/copied-node.ts";
 import { Inbox, TopicShards } from "../../../test/support/spread-topics.ts";
-import type { EventsService } from "../../engine/events/events-service.ts";
+import type { ScopedEvents } from "../../engine/events/events-service.ts";
 
-async function all(events: EventsService, onEvent = async () => {}): Promise<unknown[]> {
+async function all(events: ScopedEvents, onEvent = async () => {}): Promise<unknown[]> {
   const replayed = [];
   for await (const { id } of events.replay({ topic: "divided" })) {
     if (replayed.push(id) === 1) await onEvent();

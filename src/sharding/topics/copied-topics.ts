@@ -1,17 +1,18 @@
 /** Old reads of topics, from the copies that this node has of their shards: see node-copies.ts. */
 import type { Service } from "../../cluster/links.ts";
+import { eventOperation } from "../../engine/operations/event-operations.ts";
+import type { Arguments } from "../../engine/operations/operation.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
 import { followsError } from "../../shard/following-shard.ts";
-import type { EventsService } from "../../engine/events/events-service.ts";
+import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
+import { routedEvents } from "./events-on-shards.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
-import { RoutedEvents } from "./routed-events.ts";
 import { isElsewhere, SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
-import type { CallName } from "./topic-calls.ts";
 import { TopicCounts } from "./topic-counts.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, partitionsOn, placeOf } from "./topic-place.ts";
@@ -25,22 +26,12 @@ export type TopicShare = readonly [topicId: number, partitions: readonly number[
 /** By shard. */
 type Shares = ReadonlyMap<number, readonly TopicShare[]>;
 
-const readingCalls: ReadonlySet<unknown> = new Set<CallName>([
-  "get",
-  "eventState",
-  "listPending",
-  "listDeadLetters",
-  "listTopics",
-  "getGroup",
-  "listGroups",
-  "listPartitions",
-  "schedulerStatus",
-  "countsOfTopics",
-]);
-
 /** Of the calls between processes. A copy that leads would do the others, too. */
 export function isReadOfTopics(name: string, args: readonly unknown[]): boolean {
-  if (name === "topics.call") return readingCalls.has(args[1]);
+  if (name === "topics.call") {
+    const [, call, given = []] = args as readonly [unknown, string, Arguments?];
+    return call === "countsOfTopics" || !eventOperation(call).writes(given);
+  }
   if (name === "topic reads.read") return args[0] !== "step";
   return /^(?:topics\.counts|topic streams\.(?:replay|end))$/.test(name);
 }
@@ -68,7 +59,7 @@ export class CopiedTopics {
   }
 
   /** Where the meta shard follows: lets its database read those of all shards. */
-  readAll(): { readonly events: EventsService; readonly counts: TopicCounts["read"] } {
+  readAll(): { readonly events: ScopedEvents; readonly counts: TopicCounts["read"] } {
     const parts = this.#parts;
     const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
@@ -81,7 +72,7 @@ export class CopiedTopics {
     parts.monitors.spreadOver(new SpreadReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
     this.#findPlaces(routes);
-    const events = new RoutedEvents(routing, parts.events.scope);
+    const events = routedEvents(routing, parts.events);
     return { events, counts: new TopicCounts(shared).read };
   }
 

@@ -7,7 +7,7 @@ import { activeTrace } from "../../ports/trace-context.ts";
 import type { DeliveryTopic, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
-import { EventsService } from "../../engine/events/events-service.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
 import type { ServiceScope } from "../../engine/events/events-service.ts";
 import type { Parcel, Receipt } from "./parcel.ts";
 import type { PublishRouter } from "./publish-router.ts";
@@ -25,50 +25,48 @@ export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
   readonly checkCurrent: () => void;
 }
 
-/** Beside these it can subscribe, through the meta shard. Other calls are about its own shard. */
-export class DirectEvents extends EventsService {
+/** It can also subscribe, through the meta shard. */
+export class DirectEvents {
+  /** The events of this shard, in the same namespace. */
+  readonly local: EventsService;
   readonly #parts: DirectParts;
 
-  constructor(
-    parts: DirectParts,
-    scope: ServiceScope,
-    create = (other: ServiceScope): EventsService => new DirectEvents(parts, other),
-  ) {
-    super({ ...scope, create });
+  constructor(parts: DirectParts, local: EventsService) {
     this.#parts = parts;
+    this.local = local;
   }
 
-  override async publish(...[event, options]: ArgumentsOf<"publish">) {
+  async publish(...[event, options]: ArgumentsOf<"publish">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<PublishReceipt>({ call: "publish", args: [event, traced] });
   }
 
-  override async publishEncoded(...[event, options]: ArgumentsOf<"publishEncoded">) {
+  async publishEncoded(...[event, options]: ArgumentsOf<"publishEncoded">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<PublishReceipt>({ call: "publishEncoded", args: [event, traced] });
   }
 
-  override async publishBatch(...[events, options]: ArgumentsOf<"publishBatch">) {
+  async publishBatch(...[events, options]: ArgumentsOf<"publishBatch">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<BatchReceipt>({ call: "publishBatch", args: [events, traced] });
   }
 
-  override async publishBatchEncoded(...[batch, options]: ArgumentsOf<"publishBatchEncoded">) {
+  async publishBatchEncoded(...[batch, options]: ArgumentsOf<"publishBatchEncoded">) {
     return this.#publish<BatchReceipt>({
       call: "publishBatchEncoded",
       args: [batch, { ...options, trace: activeTrace() }],
     });
   }
 
-  override settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
+  settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
     return this.#ofDelivery("settleEncoded", args);
   }
 
-  override extendEncoded(...args: ArgumentsOf<"extendEncoded">) {
+  extendEncoded(...args: ArgumentsOf<"extendEncoded">) {
     return this.#ofDelivery("extendEncoded", args);
   }
 
-  override async subscribeEncoded(
+  async subscribeEncoded(
     options: EncodedSubscribeOptions,
     subscriber: EncodedSubscriber,
   ): Promise<EncodedSubscription> {
@@ -79,12 +77,20 @@ export class DirectEvents extends EventsService {
     return RoutedSubscription.open(this.streamParts, wanted);
   }
 
-  override topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
-    if (this.#parts.links.own === META) return super.topicOfDelivery(deliveryId);
+  topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
+    if (this.#parts.links.own === META) return this.local.topicOfDelivery(deliveryId);
     const topic = this.#parts.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return undefined;
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };
+  }
+
+  countsOfTopics(): ReturnType<EventsService["countsOfTopics"]> {
+    return this.local.countsOfTopics();
+  }
+
+  protected get scope(): ServiceScope {
+    return this.local.scope;
   }
 
   protected get streamParts(): StreamParts {
@@ -97,7 +103,7 @@ export class DirectEvents extends EventsService {
     args: ArgumentsOf<Name>,
   ): Promise<ResultOf<Name>> {
     const { links, calls } = this.#parts;
-    if (shard === links.own) return Reflect.apply(EventsService.prototype[name], this, args);
+    if (shard === links.own) return Reflect.apply(this.local[name], this.local, args);
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 

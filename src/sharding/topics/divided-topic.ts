@@ -1,6 +1,8 @@
 /** The calls of the events interface about a topic that is divided among shards. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
+import { eventOperation } from "../../engine/operations/event-operations.ts";
+import { invoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import { hashId1 } from "../../models/events/messages/event-list.ts";
@@ -35,6 +37,8 @@ const changes = [
   "unknown",
 ] as const;
 
+const merges = { sum: (a: number, b: number) => a + b, topic: joinTopics, group: joinGroups };
+
 export interface DividedParts {
   readonly groups: DividedGroups;
   readonly topicParts: Service<PartCalls>;
@@ -52,6 +56,15 @@ export class DividedTopic {
 
   constructor(topic: Topic, parts: DividedParts) {
     [this.#topic, this.#parts] = [topic, parts];
+  }
+
+  /** Runs an operation on the shards of the topic, and merges the results as its row says. */
+  async run(name: CallName, args: ArgumentsOf<CallName>): Promise<unknown> {
+    const { merge } = eventOperation(name);
+    if (merge === "group") await this.#ensureMeant(args[0] as string);
+    if (merge === undefined || merge === "custom") return invoker(name)(this, args);
+    const results: readonly unknown[] = await this.#all(name, args);
+    return results.reduce(merges[merge] as (one: unknown, other: unknown) => unknown);
   }
 
   cancelEvents(...[selector]: ArgumentsOf<"cancelEvents">) {
@@ -93,22 +106,6 @@ export class DividedTopic {
     });
   }
 
-  async redriveDeadLetters(...args: ArgumentsOf<"redriveDeadLetters">) {
-    return (await this.#all("redriveDeadLetters", args)).reduce((sum, count) => sum + count);
-  }
-
-  async purgeDeadLetters(...args: ArgumentsOf<"purgeDeadLetters">) {
-    return (await this.#all("purgeDeadLetters", args)).reduce((sum, count) => sum + count);
-  }
-
-  async configureTopic(...args: ArgumentsOf<"configureTopic">) {
-    return (await this.#all("configureTopic", args)).reduce(joinTopics);
-  }
-
-  async pauseTopic(...args: ArgumentsOf<"pauseTopic">) {
-    return (await this.#all("pauseTopic", args)).reduce(joinTopics);
-  }
-
   async createGroup(...args: ArgumentsOf<"createGroup">) {
     refuseToJoin(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);
@@ -118,17 +115,6 @@ export class DividedTopic {
   async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
     const removeAll = () => this.#all("deleteGroup", args);
     return (await this.#parts.groups.remove(this.#topic, args[0], removeAll)).includes(true);
-  }
-
-  async pauseGroup(...args: ArgumentsOf<"pauseGroup">) {
-    await this.#ensureMeant(args[0]);
-    return (await this.#all("pauseGroup", args)).reduce(joinGroups);
-  }
-
-  /** Without limits: with some, the topic is on one shard by now. */
-  async limitGroup(...args: ArgumentsOf<"limitGroup">) {
-    await this.#ensureMeant(args[0]);
-    return (await this.#all("limitGroup", args)).reduce(joinGroups);
   }
 
   async seekGroup(...args: ArgumentsOf<"seekGroup">): Promise<GroupInfo> {

@@ -18,7 +18,7 @@ import type {
 } from "../../engine/events/encoded-events.ts";
 import type { TakeOptions } from "../../engine/events/event-take.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
-import type { EventsService } from "../../engine/events/events-service.ts";
+import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /** Of a subscription: bytes of events on their way to its subscriber. */
@@ -73,7 +73,7 @@ interface Hosted {
 export class HostedStreams {
   readonly service: Service<StreamCalls>;
   /** On the meta shard: the events of all shards, for other processes. */
-  routed: EventsService | undefined;
+  routed: ScopedEvents | undefined;
   /** Who listens to each stream, and where that is. */
   readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
   readonly #hosted = new Map<number, Hosted>();

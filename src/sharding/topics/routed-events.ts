@@ -1,5 +1,6 @@
-/** The events interface on the meta shard of several: each call runs where its topic is. */
+/** The operations on events that need code to be routed from the meta shard. */
 import { META } from "../../cluster/slot-map.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -8,7 +9,6 @@ import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
-import type { ServiceScope } from "../../engine/events/events-service.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectParts } from "./direct-events.ts";
 import { DividedTopic } from "./divided-topic.ts";
@@ -27,90 +27,43 @@ export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicPart
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
+/** Has a method for each operation whose row says `at: "custom"`. */
 export class RoutedEvents extends DirectEvents {
   readonly #parts: RoutingParts;
 
-  constructor(parts: RoutingParts, scope: ServiceScope) {
-    super(parts, scope, (other) => new RoutedEvents(parts, other));
+  constructor(parts: RoutingParts, local: EventsService) {
+    super(parts, local);
     this.#parts = parts;
   }
 
-  override async cancelEvents(...args: ArgumentsOf<"cancelEvents">) {
-    return this.#at(args[0].topic, "cancelEvents", args);
+  async cancel(...args: ArgumentsOf<"cancelEvents">) {
+    return (await this.at(args[0].topic, "cancelEvents", args)).changed;
   }
 
-  override async rescheduleEvents(...args: ArgumentsOf<"rescheduleEvents">) {
-    return this.#at(args[0].topic, "rescheduleEvents", args);
+  async reschedule(...args: ArgumentsOf<"rescheduleEvents">) {
+    return (await this.at(args[0].topic, "rescheduleEvents", args)).changed;
   }
 
-  override async eventState(...args: ArgumentsOf<"eventState">) {
-    return this.#at(args[0], "eventState", args);
-  }
-
-  override async get(...args: ArgumentsOf<"get">) {
-    return this.#at(args[0], "get", args);
-  }
-
-  override async listPending(...args: ArgumentsOf<"listPending">) {
-    return this.#at(args[0].topic, "listPending", args);
-  }
-
-  override async listDeadLetters(...args: ArgumentsOf<"listDeadLetters">) {
-    return this.#at(args[0].topic, "listDeadLetters", args);
-  }
-
-  override async redriveDeadLetters(...args: ArgumentsOf<"redriveDeadLetters">) {
-    return this.#at(args[0].topic, "redriveDeadLetters", args);
-  }
-
-  override async purgeDeadLetters(...args: ArgumentsOf<"purgeDeadLetters">) {
-    return this.#at(args[0].topic, "purgeDeadLetters", args);
-  }
-
-  override async configureTopic(...args: ArgumentsOf<"configureTopic">) {
-    return this.#at(args[0], "configureTopic", args);
-  }
-
-  override async pauseTopic(...args: ArgumentsOf<"pauseTopic">) {
-    return this.#at(args[0], "pauseTopic", args);
-  }
-
-  override async deleteTopic(name: string) {
+  async deleteTopic(name: string) {
     const isElsewhere = this.#parts.routes.placed.has(this.#find(name)?.id ?? 0);
-    const wasThere = await super.deleteTopic(name);
+    const wasThere = await this.local.deleteTopic(name);
     // No process may send the events of its successor to its shards.
     if (isElsewhere) await this.#parts.links.heard();
     return wasThere;
   }
 
-  override async createGroup(...args: ArgumentsOf<"createGroup">) {
-    return this.#at(args[1], "createGroup", args);
-  }
-
-  override async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
-    return this.#at(args[1], "deleteGroup", args);
-  }
-
-  override async pauseGroup(...args: ArgumentsOf<"pauseGroup">) {
-    return this.#at(args[1], "pauseGroup", args);
-  }
-
-  override async limitGroup(...args: ArgumentsOf<"limitGroup">) {
+  async limitGroup(...args: ArgumentsOf<"limitGroup">) {
     const topic = this.#find(args[1]);
     // Limits are for all partitions together.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
     if (topic?.homes !== undefined && isLimited) await this.#parts.claim(topic);
-    return this.#at(args[1], "limitGroup", args);
+    return this.at(args[1], "limitGroup", args);
   }
 
-  override async seekGroup(...args: ArgumentsOf<"seekGroup">) {
-    return this.#at(args[1], "seekGroup", args);
-  }
-
-  override async schedule(...args: ArgumentsOf<"schedule">) {
+  async schedule(...args: ArgumentsOf<"schedule">) {
     const topic = this.#find(args[0].topic);
     if (topic !== undefined) await this.#parts.claim(topic);
-    return super.schedule(...args);
+    return this.local.schedule(...args);
   }
 
   override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
@@ -122,44 +75,44 @@ export class RoutedEvents extends DirectEvents {
     return opened;
   }
 
-  override takeEncoded(options: TakeOptions): EncodedTake {
+  takeEncoded(options: TakeOptions): EncodedTake {
     return routedTake(this.streamParts, options);
   }
 
-  override replay(options: ReplayOptions) {
-    return this.#replay(super.replay(options), options, decodeEvent);
+  replay(options: ReplayOptions) {
+    return this.#replay(this.local.replay(options), options, decodeEvent);
   }
 
-  override replayEncoded(options: ReplayOptions) {
-    return this.#replay(super.replayEncoded(options), options, (event) => event);
+  replayEncoded(options: ReplayOptions) {
+    return this.#replay(this.local.replayEncoded(options), options, (event) => event);
   }
 
-  override async listTopics() {
+  async listTopics() {
     return joinedBy(await this.#list("listTopics", []), ({ topic }) => topic, joinTopics);
   }
 
-  override async getGroup(group: string) {
+  async getGroup(group: string) {
     return joinedBy(await this.#list("getGroup", [group]), ({ topic }) => topic, joinGroups);
   }
 
-  override async listGroups(topic?: string) {
-    if (topic !== undefined) return this.#at(topic, "listGroups", [topic]);
+  async listGroups(topic?: string) {
+    if (topic !== undefined) return this.at(topic, "listGroups", [topic]);
     const parts = await this.#list("listGroups", []);
     return joinedBy(parts, (each) => [each.topic, each.group], joinGroups);
   }
 
-  override async listPartitions(topic?: string) {
+  async listPartitions(topic?: string) {
     if (topic === undefined) return this.#list("listPartitions", []);
-    return this.#at(topic, "listPartitions", [topic]);
+    return this.at(topic, "listPartitions", [topic]);
   }
 
-  override async schedulerStatus(partition?: number) {
+  async schedulerStatus(partition?: number) {
     const [own, others] = await this.#everywhere("schedulerStatus", [partition]);
     return addedUp(own, others, ["pending", "ready"]);
   }
 
-  override async runRetention(...[options = {}]: ArgumentsOf<"runRetention">) {
-    if (options.topic !== undefined) return this.#at(options.topic, "runRetention", [options]);
+  async runRetention(...[options = {}]: ArgumentsOf<"runRetention">) {
+    if (options.topic !== undefined) return this.at(options.topic, "runRetention", [options]);
     const [own, others] = await this.#everywhere("runRetention", [options]);
     return addedUp(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
@@ -179,11 +132,11 @@ export class RoutedEvents extends DirectEvents {
     return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
   }
 
-  #at<Name extends keyof DividedTopic>(topic: string, name: Name, args: ArgumentsOf<Name>) {
+  at<Name extends CallName>(topic: string | undefined, name: Name, args: ArgumentsOf<Name>) {
     const work = async (found: Topic | undefined): Promise<ResultOf<Name>> => {
       if (found?.homes === undefined) return this.on(shardOf(found), name, args);
       const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
-      return Reflect.apply(divided[name], divided, args);
+      return divided.run(name, args) as Promise<ResultOf<Name>>;
     };
     return this.#parts.routes.at(() => this.#find(topic), work);
   }

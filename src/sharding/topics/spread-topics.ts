@@ -1,16 +1,15 @@
 /** Lets topics be on any shard. docs/design/shards.md says how. */
 import { META } from "../../cluster/slot-map.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import type { EventsService } from "../../engine/events/events-service.ts";
+import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
-import { DirectEvents } from "./direct-events.ts";
 import type { DirectParts } from "./direct-events.ts";
 import { DividedGroups } from "./divided-groups.ts";
+import { directEvents, routedEvents } from "./events-on-shards.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
-import { RoutedEvents } from "./routed-events.ts";
 import { SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
@@ -28,7 +27,7 @@ export class SpreadTopics {
   /** To be shown each operation of the shard. */
   readonly copies: Pick<TopicCopies, "see">;
   /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
-  readonly events: EventsService;
+  readonly events: ScopedEvents;
   /** On the meta shard. */
   readonly placer: TopicPlacer | undefined;
   readonly counts: TopicCounts["read"];
@@ -55,13 +54,13 @@ export class SpreadTopics {
     const router = new PublishRouter({ ...shared, check });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
     if (parts.links.own !== META) {
-      this.events = new DirectEvents(routing, parts.events.scope);
+      this.events = directEvents(routing, parts.events);
       return;
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
-    this.events = streams.routed = new RoutedEvents(routing, parts.events.scope);
+    this.events = streams.routed = routedEvents(routing, parts.events);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 

@@ -9,11 +9,8 @@ import { isBytes } from "../../../base/any-realm.ts";
 import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { Access } from "../../../engine/auth/access.ts";
-import {
-  consumerRequests,
-  replayRequests,
-  settleRequest,
-} from "../../../engine/operations/guarded-events.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { consumerRequests } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLost, keepsAll } from "../../../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../../../engine/auth/users.ts";
@@ -199,9 +196,9 @@ class OpenCall extends ServerInterceptingCall implements Client {
       case "Subscribe":
         return consumerRequests(topic, this.#namespace);
       case "Replay":
-        return replayRequests(topic, this.#namespace);
+        return eventOperations.replay.needs([{ topic }], { namespace: this.#namespace });
       case "Ack":
-        return [settleRequest(this.#namespace)];
+        return eventOperations.settleEncoded.needs([], { namespace: this.#namespace });
       default:
         return [];
     }

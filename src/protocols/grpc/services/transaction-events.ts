@@ -4,12 +4,14 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
-import { requireEvents } from "../../../engine/operations/guarded-events.ts";
+import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
+import { gate } from "../../../engine/operations/gate.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
+import type { Operation } from "../../../engine/operations/operation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 
 /** About what is written for an event beside its own bytes. */
@@ -54,64 +56,48 @@ export async function changeEvents(
       const event = eventIn(args);
       const { allowDuplicate = false, replace = false } = args.options(4, publishOptions);
       const options = { allowDuplicate, replace };
-      allow(change, "publish", event, options);
+      gate(change, eventOperations.publish, [event, options]);
       conversation.checkEvent(event);
       const held = Buffer.byteLength(textOfNumber(event.payload));
       return atCommit((events) => void events.publish(event, options), held);
     }
     case "events.cancel": {
       const selector = selectorIn(args);
-      allow(change, "cancel", selector);
+      gate(change, eventOperations.cancel, [selector]);
       return atCommit((events) => void events.cancel(selector));
     }
     case "events.reschedule": {
       const selector = selectorIn(args);
       const { at = Number.NaN } = args.options(1, selectorOptions);
-      allow(change, "reschedule", selector);
+      gate(change, eventOperations.reschedule, [selector]);
       return atCommit((events) => void events.reschedule(selector, at));
     }
     default: {
-      const run = settling(change);
-      allow(change, "settleEncoded", args.text(0), outcomes[change.operation]);
+      const [operation, run] = settling(change);
+      gate(change, operation, [args.text(0)]);
       const about = { deliveryId: args.text(0), heldBytes: EVENT_ROWS_BYTES };
       return conversation.atCommit(namespace, run, about);
     }
   }
 }
 
-function settling({ operation, args }: EventsChange): (events: EventsScope) => void {
+function settling({ operation, args }: EventsChange): [Operation, (events: EventsScope) => void] {
   const delivery = args.text(0);
   switch (operation) {
     case "events.ack":
-      return (events) => events.ack(delivery);
+      return [answers.ack, (events) => events.ack(delivery)];
     case "events.nack": {
       const error = args.optionalText(1);
       const options = args.options(2, { delayMs: "number", stack: "text" });
-      return (events) => events.nack(delivery, error, options);
+      return [answers.nack, (events) => events.nack(delivery, error, options)];
     }
     case "events.postpone": {
       const delayMs = args.number(1);
-      return (events) => events.postpone(delivery, delayMs);
+      return [answers.postpone, (events) => events.postpone(delivery, delayMs)];
     }
     default:
       throw new CronosError("INVALID_ARGUMENT", `Call ${operation}: no such operation`);
   }
-}
-
-/** The parts of an answer to a delivery that permissions depend on. */
-const outcomes: Readonly<Record<string, object>> = {
-  "events.ack": { ok: true },
-  "events.nack": { ok: false },
-  "events.postpone": { ok: false, isPostponed: true },
-};
-
-/** Throws PERMISSION_DENIED unless the account may do it. */
-function allow(
-  { account, namespace, topicOfDelivery }: EventsChange,
-  name: "publish" | "cancel" | "reschedule" | "settleEncoded",
-  ...args: readonly unknown[]
-): void {
-  if (account !== undefined) requireEvents({ account, namespace }, { name, args, topicOfDelivery });
 }
 
 function eventIn(args: DataArguments): AnyEventInput {

@@ -9,14 +9,15 @@ import { bindingRequests } from "../../../engine/operations/binding-rights.ts";
 import { exampleNames } from "../../../engine/auth/example-names.ts";
 import { figuresRequest, serverRequest } from "../../../engine/auth/figures-request.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { answerRequest, consumerRequests } from "../../../engine/operations/guarded-events.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { none } from "../../../engine/operations/event-row.ts";
+import { consumerRequests } from "../../../engine/operations/guarded-events.ts";
 import { binary } from "../../../engine/auth/binary.ts";
-import { requestFor } from "../../../engine/operations/guarded-events.ts";
+import { topicRequests } from "../../../engine/operations/guarded-events.ts";
 import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { showsPayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import type { EventsApi } from "../../../engine/events/events-api.ts";
 import { operationOf } from "../../../engine/monitor/job.ts";
 import { isChanging } from "../route.ts";
 import type { Route } from "../route.ts";
@@ -52,29 +53,27 @@ const consuming: Need = ({ allows, name, namespace }) => {
   return allows(...consumerRequests(name, namespace));
 };
 
-/** An operation that shows the topics which the user may read, even if those are none. */
-function list(operation: keyof EventsApi): Need {
-  return ({ allows, namespace }) => allows(requestFor(operation, [], namespace));
-}
-
-function onTopic(operation: keyof EventsApi): Need {
+/** On a bucket or a delivery with the name, or on the namespace as a whole. */
+function listed(operation: Operation, isNamed = false): Need {
   return ({ allows, name, namespace }) => {
-    const request = requestFor(operation, [], namespace);
-    return allows({ ...request, keys: [binary(name)], changesAllTopics: false });
+    const bucket = isNamed ? name : undefined;
+    const topicOfDelivery = () => ({ topic: name, namespace });
+    const args = operation.isUnlimited === true ? [name] : [];
+    return allows(...operation.needs(args, { namespace, bucket, topicOfDelivery }));
   };
 }
 
-function answering(operation: string, outcome: object = {}): Need {
-  return ({ allows, name: topic, namespace }) => {
-    const request = requestFor(operation, ["", outcome], namespace);
-    return allows(answerRequest(request, [{ topic, namespace }]));
-  };
-}
-
-function onBucket(operation: Operation, isNamed = true): Need {
+function onTopic(operation: Operation): Need {
   return ({ allows, name, namespace }) => {
-    return allows(...operation.needs([], { namespace, bucket: isNamed ? name : undefined }));
+    return allows(...topicRequests(operation, namespace, [binary(name)]));
   };
+}
+
+/** Lists show the topics that the user may read, even if those are none. */
+function needOf({ path }: Route, operation: Operation): Need {
+  const takesTopic = "topics" in operation && operation.topics !== none;
+  const isOnTopic = takesTopic && (path.includes("{topic}") || operation.writes([]));
+  return isOnTopic ? onTopic(operation) : listed(operation, path.includes("{bucket}"));
 }
 
 function binding(isUpdate: boolean): Need {
@@ -89,7 +88,8 @@ const deleting: Need = ({ allows, name, namespace }) => allows(deleteKeysRequest
 
 const jobs = [
   ...Object.entries(operationOf).map(([action, operation]) => {
-    return [`startJob:${action}`, all(onTopic(operation), onTopic("replay"))] as const;
+    const needs = [eventOperations[operation], eventOperations.replay].map(onTopic);
+    return [`startJob:${action}`, all(...needs)] as const;
   }),
   ["startJob:delete-keys", all(listing, deleting)] as const,
 ];
@@ -97,63 +97,25 @@ const jobs = [
 /** In at least one kind of answer. */
 const payloads = any(
   ...(["replay", "get", "listPending", "listDeadLetters", "listSchedules"] as const).map((each) => {
-    return all(onTopic(each), ({ account, name }) => {
+    return all(onTopic(eventOperations[each]), ({ account, name }) => {
       return account !== undefined && showsPayloads(account.access, each, name);
     });
   }),
 );
 
-/** Names with blanks between them. */
+/** Routes that are not one operation, by their names with spaces between them. */
 const table: readonly (readonly [names: string, need: Need])[] = [
   ["getSession createSession deleteSession getOpenApi", nothing],
   ["getHealth getReadiness getMetrics", nothing],
-  ["publishEvent publishEvents", onTopic("publish")],
-  ["getEvent", onTopic("get")],
-  ["getEventState", onTopic("eventState")],
-  ["cancelEvent cancelEvents", onTopic("cancelEvents")],
-  ["rescheduleEvent rescheduleEvents", onTopic("rescheduleEvents")],
-  ["listPendingEvents", onTopic("listPending")],
-  ["replayEvents watchTopic", onTopic("replay")],
   ["payloads", payloads],
-  ["searchEvents", list("replay")],
-  ["listJobs getJob", any(list("replay"), listing)],
+  ["listJobs getJob", any(listed(eventOperations.replay), listing)],
   ["listKeys", listing],
   ["listQueries", ({ isKnownToSeries }) => isKnownToSeries],
-  ["subscribe", onTopic("subscribe")],
-  ["acknowledgeDelivery acknowledgeDeliveries", answering("settleEncoded")],
-  ["rejectDelivery", answering("settleEncoded", { ok: false })],
-  ["postponeDelivery", answering("settleEncoded", { ok: false, isPostponed: true })],
-  ["extendDelivery", answering("extendEncoded")],
-  ["putSchedule", onTopic("schedule")],
-  ["listSchedules listScheduleRuns", list("listSchedules")],
-  ["previewSchedule", list("previewSchedule")],
-  ["pauseSchedule resumeSchedule", onTopic("pauseSchedule")],
-  ["runSchedule", onTopic("runSchedule")],
-  ["deleteSchedule", onTopic("deleteSchedule")],
-  ["listDeadLetters", onTopic("listDeadLetters")],
-  ["searchDeadLetters listDeadLetterErrors", list("listDeadLetters")],
-  ["redriveDeadLetters", onTopic("redriveDeadLetters")],
-  ["purgeDeadLetters", onTopic("purgeDeadLetters")],
-  ["listTopics getTopic", list("listTopics")],
-  ["configureTopic", onTopic("configureTopic")],
-  ["pauseTopic resumeTopic", onTopic("pauseTopic")],
-  ["deleteTopic", onTopic("deleteTopic")],
-  ["listPartitions", onTopic("listPartitions")],
-  ["getTimeline getRates", list("listPartitions")],
-  ["listGroups listWebhooks listChanges", list("listGroups")],
-  ["getGroup getTopicGroup", list("getGroup")],
-  ["createGroup deleteWebhook", onTopic("createGroup")],
-  ["deleteGroup", onTopic("deleteGroup")],
-  ["pauseGroup resumeGroup", onTopic("pauseGroup")],
-  ["limitGroup", onTopic("limitGroup")],
-  ["seekGroup", onTopic("seekGroup")],
-  ["putWebhook", all(onTopic("createGroup"), consuming)],
-  ["getSchedulerStatus", list("schedulerStatus")],
-  ["runRetention", onTopic("runRetention")],
+  ["putWebhook", all(onTopic(eventOperations.createGroup), consuming)],
   ...jobs,
   ["startJob pauseJob resumeJob stopJob", any(...jobs.map(([, need]) => need))],
   ["runCommand", ({ hasCommands }) => hasCommands],
-  ["deleteBinding", onBucket(documentOperations.put)],
+  ["deleteBinding", listed(documentOperations.put, true)],
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
   ["getStats getCluster getClusterBrokers", figures],
@@ -178,8 +140,8 @@ export function allowedOperations(asker: Asker, routes: readonly Route[]): reado
   const examples = account === undefined ? [""] : exampleNames(account.access);
   const names = examples.map((name) => Buffer.from(name, "latin1").toString("utf8"));
   const refused = new Set(isReadOnly ? routes.filter(isChanging).map(({ name }) => name) : []);
-  const own = routes.flatMap(({ name, path, operation }): (readonly [string, Need])[] => {
-    return operation === undefined ? [] : [[name, onBucket(operation, path.includes("{bucket}"))]];
+  const own = routes.flatMap((each): (readonly [string, Need])[] => {
+    return each.operation === undefined ? [] : [[each.name, needOf(each, each.operation)]];
   });
   return [...routeNeeds, ...own].flatMap(([operation, need]) => {
     if (refused.has(operation)) return [];

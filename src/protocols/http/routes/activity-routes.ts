@@ -1,5 +1,6 @@
 /** What users do: the changes that operators have made, and the queries that run now. */
 import { CronosError } from "../../../base/errors.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, topicName } from "../event-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 import type { Route } from "../route.ts";
@@ -28,6 +29,7 @@ const listChanges = route({
   method: "GET",
   path: "/api/v1/changes",
   name: "listChanges",
+  operation: eventOperations.listGroups,
   tag: "Monitor",
   summary: "Who has paused, moved, deleted or configured what; newest first",
   query: object({

@@ -1,5 +1,6 @@
 /** Dead letters: events whose attempts are used up. */
 import type { DeadLetterSelector } from "../../../engine/events/events-api.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { DeadLetterBody, deadLetterJson, eventId, topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
@@ -23,6 +24,7 @@ const listDeadLetters = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/dead-letters",
   name: "listDeadLetters",
+  operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "Dead letters with payload, attempts and last error",
   params,
@@ -40,6 +42,7 @@ const redriveDeadLetters = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/dead-letters/redrive",
   name: "redriveDeadLetters",
+  operation: eventOperations.redriveDeadLetters,
   tag: "Dead letters",
   summary: "Deliver dead letters again to their group, from attempt 1",
   params,
@@ -55,6 +58,7 @@ const purgeDeadLetters = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/dead-letters/purge",
   name: "purgeDeadLetters",
+  operation: eventOperations.purgeDeadLetters,
   tag: "Dead letters",
   summary: "Delete dead letters",
   params,

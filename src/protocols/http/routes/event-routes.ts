@@ -2,6 +2,7 @@
 import type { ChangedEvents, EventSelector } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-json.ts";
 import { dueFields, dueTime, time, toMs, topicName } from "../event-json.ts";
@@ -71,6 +72,7 @@ const getEvent = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}",
   name: "getEvent",
+  operation: eventOperations.get,
   tag: "Events",
   summary: "The stored event with this id, fired or not",
   params: eventParams,
@@ -101,6 +103,7 @@ const getEventState = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/state",
   name: "getEventState",
+  operation: eventOperations.eventState,
   tag: "Events",
   summary: "The state of the event with this id",
   params: eventParams,
@@ -115,6 +118,7 @@ const cancelEvent = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/events/{id}",
   name: "cancelEvent",
+  operation: eventOperations.cancelEvents,
   tag: "Events",
   summary: "Cancel an unfinished event; a handler that is processing it is notified",
   params: eventParams,
@@ -128,6 +132,7 @@ const rescheduleEvent = route({
   method: "PATCH",
   path: "/api/v1/topics/{topic}/events/{id}",
   name: "rescheduleEvent",
+  operation: eventOperations.rescheduleEvents,
   tag: "Events",
   summary: "Reschedule an unfinished event",
   params: eventParams,
@@ -143,6 +148,7 @@ const cancelEvents = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/cancel",
   name: "cancelEvents",
+  operation: eventOperations.cancelEvents,
   tag: "Events",
   summary: "Cancel the unfinished events that match a selector",
   params: topicParams,
@@ -157,6 +163,7 @@ const rescheduleEvents = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/reschedule",
   name: "rescheduleEvents",
+  operation: eventOperations.rescheduleEvents,
   tag: "Events",
   summary: "Reschedule the unfinished events that match a selector",
   params: topicParams,
@@ -172,6 +179,7 @@ const listPending = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/pending",
   name: "listPendingEvents",
+  operation: eventOperations.listPending,
   tag: "Events",
   summary: "Events not yet due, in order of due time",
   params: topicParams,

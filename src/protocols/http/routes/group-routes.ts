@@ -1,6 +1,7 @@
 /** Consumer groups and where they are. */
 import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { time, toMs, topicName } from "../event-json.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
@@ -84,6 +85,7 @@ const listGroups = route({
   method: "GET",
   path: "/api/v1/groups",
   name: "listGroups",
+  operation: eventOperations.listGroups,
   tag: "Groups",
   summary: "All groups, with an entry for each topic of a group",
   query: object({ topic: optional(topicName) }),
@@ -99,6 +101,7 @@ const getGroup = route({
   method: "GET",
   path: "/api/v1/groups/{group}",
   name: "getGroup",
+  operation: eventOperations.getGroup,
   tag: "Groups",
   summary: "One group, with an entry for each of its topics; empty if there is no such group",
   params: groupParams,
@@ -112,6 +115,7 @@ const createGroup = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}",
   name: "createGroup",
+  operation: eventOperations.createGroup,
   tag: "Groups",
   summary: "Create a group that starts at the oldest event; an existing one is kept",
   params,
@@ -125,6 +129,7 @@ const getTopicGroup = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/groups/{group}",
   name: "getTopicGroup",
+  operation: eventOperations.getGroup,
   tag: "Groups",
   summary: "The position of a group in a topic",
   params,
@@ -145,6 +150,7 @@ const deleteGroup = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/groups/{group}",
   name: "deleteGroup",
+  operation: eventOperations.deleteGroup,
   tag: "Groups",
   summary: "Delete a group's position in a topic",
   params,
@@ -158,6 +164,7 @@ const pauseGroup = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/pause",
   name: "pauseGroup",
+  operation: eventOperations.pauseGroup,
   tag: "Groups",
   summary: "Pause deliveries to a group",
   params,
@@ -171,6 +178,7 @@ const resumeGroup = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/resume",
   name: "resumeGroup",
+  operation: eventOperations.pauseGroup,
   tag: "Groups",
   summary: "Resume deliveries to a paused group",
   params,
@@ -184,6 +192,7 @@ const limitGroup = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}/limits",
   name: "limitGroup",
+  operation: eventOperations.limitGroup,
   tag: "Groups",
   summary: "Set the limits of a group's rate and concurrency, for all its members together",
   params,
@@ -198,6 +207,7 @@ const seekGroup = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/seek",
   name: "seekGroup",
+  operation: eventOperations.seekGroup,
   tag: "Groups",
   summary: "Move a group to an end, an offset or a due time; its open deliveries become invalid",
   params,

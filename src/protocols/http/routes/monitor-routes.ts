@@ -1,4 +1,5 @@
 /** Looking at events without touching them: what is due when, searches, errors, rates. */
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { deadLetterFields, storedFields, topicName } from "../event-json.ts";
 import { contentFields, errorFields, filterOf, payloadBytesMax } from "../monitor/filter-fields.ts";
 import { stateField, timeFields } from "../monitor/filter-fields.ts";
@@ -59,6 +60,7 @@ const getTimeline = route({
   method: "GET",
   path: "/api/v1/timeline",
   name: "getTimeline",
+  operation: eventOperations.listPartitions,
   tag: "Monitor",
   summary: "How many events are due, waiting, done and dead in each span of time",
   query: object({
@@ -110,6 +112,7 @@ const searchEvents = route({
   method: "GET",
   path: "/api/v1/events",
   name: "searchEvents",
+  operation: eventOperations.replay,
   tag: "Monitor",
   summary: "Events in any state by id, tags, text and due time; looks for at most 200 ms",
   query: object({
@@ -138,6 +141,7 @@ const watchTopic = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/watch",
   name: "watchTopic",
+  operation: eventOperations.replay,
   tag: "Monitor",
   summary: "What fires and settles, as Server-Sent Events; nothing is taken or answered",
   params: object({ topic: topicName }),
@@ -156,6 +160,7 @@ const searchDeadLetters = route({
   method: "GET",
   path: "/api/v1/dead-letters",
   name: "searchDeadLetters",
+  operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "Dead letters of all topics, newest first; looks for at most 200 ms",
   query: object({
@@ -199,6 +204,7 @@ const listDeadLetterErrors = route({
   method: "GET",
   path: "/api/v1/dead-letters/errors",
   name: "listDeadLetterErrors",
+  operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "How many dead letters each error has, the most frequent first",
   query: object(scope),
@@ -217,6 +223,7 @@ const getRates = route({
   method: "GET",
   path: "/api/v1/rates",
   name: "getRates",
+  operation: eventOperations.listPartitions,
   tag: "Monitor",
   summary: "Rates and backlog over time, of all topics, a topic or a group",
   query: object({ ...scope, ...timeFields("default the last hour;"), bins }),

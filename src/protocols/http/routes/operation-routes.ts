@@ -3,6 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
 import type { EngineStats } from "../../../engine/common/metrics.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
@@ -262,6 +263,7 @@ const scheduler = route({
   method: "GET",
   path: "/api/v1/scheduler",
   name: "getSchedulerStatus",
+  operation: eventOperations.schedulerStatus,
   tag: "Operation",
   summary: "Waiting events, and the delay of first deliveries since the start",
   query: object({ partition: optional(integer({ minimum: 0 })) }),
@@ -285,6 +287,7 @@ const retention = route({
   method: "POST",
   path: "/api/v1/retention",
   name: "runRetention",
+  operation: eventOperations.runRetention,
   tag: "Operation",
   summary: "Remove old events now, except those that are not fired or not acknowledged",
   body: object(

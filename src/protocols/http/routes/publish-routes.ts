@@ -1,5 +1,6 @@
 /** Publishing: one event, or many in one request. */
 import { inSlices } from "../../../engine/common/in-slices.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
@@ -61,6 +62,7 @@ const publish = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/events",
   name: "publishEvent",
+  operation: eventOperations.publish,
   tag: "Publish",
   summary: "Publish an event with a due time; the response comes when it is durable",
   params,
@@ -84,6 +86,7 @@ const publishBatch = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/events/batch",
   name: "publishEvents",
+  operation: eventOperations.publish,
   tag: "Publish",
   summary: "Publish many events at once; a rejected one does not affect the others",
   params,

@@ -1,5 +1,6 @@
 /** Replaying stored events, as JSON or as newline-delimited JSON. */
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventList, StoredEventBody, time, topicName } from "../event-json.ts";
 import { jsonForm, ndjsonForm, replayStream } from "../event-stream.ts";
 import type { Route } from "../route.ts";
@@ -13,6 +14,7 @@ const replay = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/replay",
   name: "replayEvents",
+  operation: eventOperations.replay,
   tag: "Replay",
   summary: "Stored events, fired or not, by schedule time, as a stream of any length",
   params: object({ topic: topicName }),

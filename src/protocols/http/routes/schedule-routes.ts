@@ -1,6 +1,7 @@
 /** Recurring schedules: events published by a cron line. */
 import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
 import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
@@ -38,6 +39,7 @@ const putSchedule = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/schedules/{name}",
   name: "putSchedule",
+  operation: eventOperations.schedule,
   tag: "Schedules",
   summary: "Create or replace a recurring schedule; its runs are events of the topic",
   params,
@@ -53,6 +55,7 @@ const listSchedules = route({
   method: "GET",
   path: "/api/v1/schedules",
   name: "listSchedules",
+  operation: eventOperations.listSchedules,
   tag: "Schedules",
   summary: "All recurring schedules, or those of a topic; in pages with search, limit or after",
   query: object({
@@ -100,6 +103,7 @@ const listScheduleRuns = route({
   method: "GET",
   path: "/api/v1/schedules/runs",
   name: "listScheduleRuns",
+  operation: eventOperations.listSchedules,
   tag: "Schedules",
   summary: "The runs of schedules: on time, late, missed, skipped and planned",
   query: object({
@@ -131,6 +135,7 @@ const previewSchedule = route({
   method: "GET",
   path: "/api/v1/schedules/preview",
   name: "previewSchedule",
+  operation: eventOperations.previewSchedule,
   tag: "Schedules",
   summary: "The next run times of a cron line, without storing anything",
   query: object({
@@ -162,6 +167,7 @@ const pauseSchedule = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/schedules/{name}/pause",
   name: "pauseSchedule",
+  operation: eventOperations.pauseSchedule,
   tag: "Schedules",
   summary: "Pause a schedule",
   params,
@@ -175,6 +181,7 @@ const resumeSchedule = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/schedules/{name}/resume",
   name: "resumeSchedule",
+  operation: eventOperations.pauseSchedule,
   tag: "Schedules",
   summary: "Resume a paused schedule",
   params,
@@ -188,6 +195,7 @@ const runSchedule = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/schedules/{name}/run",
   name: "runSchedule",
+  operation: eventOperations.runSchedule,
   tag: "Schedules",
   summary: "Publish one run now, regardless of the cron line or a pause",
   params,
@@ -202,6 +210,7 @@ const deleteSchedule = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/schedules/{name}",
   name: "deleteSchedule",
+  operation: eventOperations.deleteSchedule,
   tag: "Schedules",
   summary: "Remove a schedule; its events that are already stored remain",
   params,

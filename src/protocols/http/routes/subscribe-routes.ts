@@ -4,6 +4,7 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
 import { resumeIdField } from "../../../engine/events/sent-position.ts";
+import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
 import { DeliveryBody, topicName } from "../event-json.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
 import { groupName } from "./group-routes.ts";
@@ -33,6 +34,7 @@ const subscribe = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/subscribe",
   name: "subscribe",
+  operation: eventOperations.subscribe,
   tag: "Subscribe",
   summary: "Due events as Server-Sent Events, until the client disconnects",
   params: object({ topic: topicName }),
@@ -104,7 +106,7 @@ const acknowledge = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/ack",
   name: "acknowledgeDelivery",
-  isUnlimited: true,
+  operation: answers.ack,
   tag: "Subscribe",
   summary: "Acknowledge a delivery; the response comes when that is durable",
   params: deliveryParams,
@@ -119,7 +121,7 @@ const giveBack = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/nack",
   name: "rejectDelivery",
-  isUnlimited: true,
+  operation: answers.nack,
   tag: "Subscribe",
   summary: "Reject a delivery: it is retried after the backoff, or becomes a dead letter",
   params: deliveryParams,
@@ -141,7 +143,7 @@ const postpone = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/postpone",
   name: "postponeDelivery",
-  isUnlimited: true,
+  operation: answers.postpone,
   tag: "Subscribe",
   summary: "Postpone a delivery: it comes again after a delay, as the same attempt",
   params: deliveryParams,
@@ -157,7 +159,7 @@ const extend = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/extend",
   name: "extendDelivery",
-  isUnlimited: true,
+  operation: answers.extend,
   tag: "Subscribe",
   summary: "Extend the time to acknowledge a delivery",
   params: deliveryParams,
@@ -177,7 +179,7 @@ const acknowledgeMany = route({
   method: "POST",
   path: "/api/v1/deliveries/ack",
   name: "acknowledgeDeliveries",
-  isUnlimited: true,
+  operation: answers.ack,
   tag: "Subscribe",
   summary: "Acknowledge many deliveries at once",
   body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),

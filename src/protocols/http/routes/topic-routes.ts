@@ -1,5 +1,6 @@
 /** Topics, their settings and partitions. */
 import { CronosError } from "../../../base/errors.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
@@ -65,6 +66,7 @@ const listTopics = route({
   method: "GET",
   path: "/api/v1/topics",
   name: "listTopics",
+  operation: eventOperations.listTopics,
   tag: "Topics",
   summary: "All topics with their settings",
   responses: { 200: json("The topics", object({ topics: array(Topic) })) },
@@ -77,6 +79,7 @@ const getTopic = route({
   method: "GET",
   path: "/api/v1/topics/{topic}",
   name: "getTopic",
+  operation: eventOperations.listTopics,
   tag: "Topics",
   summary: "One topic with its settings",
   params,
@@ -96,6 +99,7 @@ const configureTopic = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}",
   name: "configureTopic",
+  operation: eventOperations.configureTopic,
   tag: "Topics",
   summary: "Create a topic, or change its settings (not its partitions)",
   params,
@@ -111,6 +115,7 @@ const pauseTopic = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/pause",
   name: "pauseTopic",
+  operation: eventOperations.pauseTopic,
   tag: "Topics",
   summary: "Pause the deliveries of a topic; its events still become due",
   params,
@@ -124,6 +129,7 @@ const resumeTopic = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/resume",
   name: "resumeTopic",
+  operation: eventOperations.pauseTopic,
   tag: "Topics",
   summary: "Resume the deliveries of a paused topic",
   params,
@@ -137,6 +143,7 @@ const deleteTopic = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}",
   name: "deleteTopic",
+  operation: eventOperations.deleteTopic,
   tag: "Topics",
   summary: "Remove a topic with its events, groups, schedules and dead letters",
   params,
@@ -150,6 +157,7 @@ const listPartitions = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/partitions",
   name: "listPartitions",
+  operation: eventOperations.listPartitions,
   tag: "Topics",
   summary: "The partitions of a topic",
   params,

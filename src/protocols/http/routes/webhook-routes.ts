@@ -1,6 +1,7 @@
 /** Webhooks: groups whose events the server posts to a URL. */
 import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
@@ -55,6 +56,7 @@ const deleteWebhook = route({
   method: "DELETE",
   path,
   name: "deleteWebhook",
+  operation: eventOperations.createGroup,
   tag,
   summary: "End a webhook; the events of its group wait from then on",
   params,
@@ -69,6 +71,7 @@ const listWebhooks = route({
   method: "GET",
   path: "/api/v1/webhooks",
   name: "listWebhooks",
+  operation: eventOperations.listGroups,
   tag,
   summary: "The webhooks of the namespace",
   responses: { 200: json("Without their secrets", object({ webhooks: array(Webhook) })) },

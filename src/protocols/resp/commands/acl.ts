@@ -3,13 +3,14 @@ import { keyFromBytes } from "../../../base/key.ts";
 import { isAbsent } from "../../../engine/auth/absent-commands.ts";
 import type { AccessLogEntry } from "../../../engine/auth/access-log.ts";
 import type { Denial } from "../../../engine/auth/access-request.ts";
-import { eventOperations, operationNamed } from "../../../engine/operations/event-operations.ts";
 import { exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
-import { namedOperationDenial } from "../../../engine/operations/guarded-events.ts";
+import { namedOperations } from "../../../engine/operations/event-operations.ts";
+import { firstDenial } from "../../../engine/operations/gate.ts";
 import type { Rules } from "../../../engine/auth/rule-set.ts";
 import { describeAccess, describeKeys } from "../../../engine/auth/rules.ts";
 import type { RuleNames } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
+import { topicRequests } from "../../../engine/operations/guarded-events.ts";
 import { denialOf, takesFirstArgument } from "../access.ts";
 import { allCategories, categoriesOf, isRuleCategory } from "../categories.ts";
 import { ruleCategoriesOf, withSecondWords } from "../categories.ts";
@@ -136,8 +137,8 @@ function ruleNames(table: CommandLookup): RuleNames {
 /** The categories of all that a rule for the name is about; empty: there is no such command. */
 function categoriesNamed(name: string, table: CommandLookup): readonly (readonly string[])[] {
   if (name === exclusiveRequest.command) return [exclusiveRequest.categories];
-  const operation = eventOperations.get(name);
-  if (operation !== undefined) return [operation];
+  const operation = namedOperations.get(name);
+  if (operation !== undefined) return [operation.rule.categories];
   const [command = "", subcommand, more] = name.split("|");
   const spec = table.find(Buffer.from(command, "latin1"));
   if (spec === undefined || more !== undefined) return [];
@@ -201,8 +202,8 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
   }
   const all = withSecondWords(server.allCommands);
   const specs = all.filter((spec) => categoriesOf(spec).includes(category));
-  const operations = [...eventOperations.keys()].filter((each) => {
-    return eventOperations.get(each)?.includes(category);
+  const operations = [...namedOperations.keys()].filter((each) => {
+    return namedOperations.get(each)?.rule.categories.includes(category);
   });
   replyTexts(reply, [...specs.map((spec) => spec.name.toLowerCase()), ...operations]);
 }
@@ -265,10 +266,10 @@ function dryDenial(
 ): Denial | undefined {
   const name = keyAt(words, 0);
   const args = words.slice(1);
-  const operation = operationNamed(name.toLowerCase());
+  const operation = namedOperations.get(name.toLowerCase());
   if (operation !== undefined) {
     const namespace = session.namespaceName;
-    return namedOperationDenial({ account, namespace }, operation, args.map(keyFromBytes));
+    return firstDenial(account, topicRequests(operation, namespace, args.map(keyFromBytes)));
   }
   const spec = server.table.find(argumentAt(words, 0));
   if (spec === undefined) throw new ReplyError(`ERR Command '${name}' not found`);

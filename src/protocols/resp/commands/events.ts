@@ -14,8 +14,8 @@
  * session's namespace.
  */
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
-import { eventsEntry } from "../../../engine/operations/noted-events.ts";
-import type { ChangeOfEvents } from "../../../engine/operations/noted-events.ts";
+import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
+import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
 import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
 import type { PublishReceipt } from "../../../engine/events/events-api.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";

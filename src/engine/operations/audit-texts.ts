@@ -1,0 +1,39 @@
+/** Parts of the entries in the list of changes. */
+import type { Actor, AuditEntry } from "../auth/change-log.ts";
+import type { EventSelector } from "../events/events-api.ts";
+
+export interface ChangeOfEvents {
+  readonly selector: EventSelector;
+  readonly count: number;
+  /** Their new time; absent: they were cancelled. */
+  readonly at?: number | undefined;
+}
+
+/** Programs cancel and move single events all the time. */
+export function eventsEntry(change: ChangeOfEvents, actor: Actor): AuditEntry | false {
+  const { selector, count, at } = change;
+  if (count < (actor.isAtConsole === true ? 1 : 2)) return false;
+  const { topic, ids, prefix, meta } = selector;
+  const what = count > 1 ? "events" : "the event";
+  const operation = `${at === undefined ? "cancelled" : "moved"} ${what}`;
+  const to = at === undefined ? undefined : new Date(at).toISOString();
+  const detail = fieldsText({ count: count > 1 ? count : undefined, prefix, meta, to });
+  return { operation, topic, ids, detail };
+}
+
+/** "maxAttempts 3, rate {"events":5}"; undefined if there are none. */
+export function fieldsText(fields: object): string | undefined {
+  const texts = Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
+    if (value === undefined) return [];
+    return [`${name} ${typeof value === "object" ? JSON.stringify(value, plain) : String(value)}`];
+  });
+  return texts.join(", ") || undefined;
+}
+
+function plain(_name: string, value: unknown): unknown {
+  return typeof value === "bigint" ? String(value) : value;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}

@@ -1,0 +1,186 @@
+/**
+ * Shapes of the arguments in event-operations.ts. Events themselves are checked where they are
+ * encoded, because a batch reports each bad event separately.
+ */
+import type {
+  DeadLetterQuery,
+  DeadLetterSelector,
+  EventsApi,
+  EventSelector,
+  GroupLimits,
+  PendingQuery,
+  PublishOptions,
+  RateLimit,
+  ReplayOptions,
+  Schedule,
+  ScheduleInput,
+  SubscribeOptions,
+  TopicInfo,
+  TopicSettings,
+  WorkOptions,
+} from "../events/events-api.ts";
+import type { RetentionOptions } from "../events/retention-api.ts";
+import { fields, flag, func, listOf, number } from "../common/shape.ts";
+import { int32, integer, ordinal, positive } from "../common/shape.ts";
+import { optional, recordOf, someText, text, textOrNumber, value } from "../common/shape.ts";
+import type { Shape } from "../common/shape.ts";
+
+/** An event being processed by a consumer, or the id of its delivery. */
+export const delivery: Shape = {
+  expected: "an event of a subscription, or its deliveryId",
+  accepts: (given) => {
+    if (typeof given !== "object" || given === null) return typeof given === "string";
+    return "deliveryId" in given && typeof given.deliveryId === "string";
+  },
+};
+/** Each is answered for. */
+export const eventList: Shape = { expected: "a list of events", accepts: Array.isArray };
+
+const eventCount: Shape = {
+  expected: "an integer, 1 or more",
+  accepts: (given) => integer.accepts(given) && Number(given) >= 1,
+};
+const isEdge = (given: unknown): boolean => given === "earliest" || given === "latest";
+const isOffset = (given: unknown): boolean => Number.isInteger(given) && Number(given) >= 0;
+const start: Shape = {
+  expected: '"earliest", "latest" or an offset',
+  accepts: (given) => isEdge(given) || isOffset(given),
+};
+const position: Shape = {
+  expected: '"earliest", "latest", { offset } or { time }, with an integer, 0 or more',
+  accepts: (given) => {
+    if (typeof given !== "object" || given === null) return isEdge(given);
+    const [first, ...others] = Object.values(given);
+    return ("offset" in given || "time" in given) && isOffset(first) && others.length === 0;
+  },
+};
+
+export const publishOptions = fields<PublishOptions>({
+  allowDuplicate: optional(flag),
+  replace: optional(flag),
+});
+
+const subscribed = {
+  topic: text,
+  group: optional(text),
+  partition: optional(ordinal),
+  from: optional(start),
+};
+export const subscribeOptions = fields<SubscribeOptions>({
+  ...subscribed,
+  replay: optional(flag),
+  credits: optional(positive),
+  subscriptionId: optional(text),
+});
+export const workOptions = fields<WorkOptions>({
+  ...subscribed,
+  // An empty name would mean a private group, whose failed events are lost.
+  group: optional(someText),
+  concurrency: optional(number),
+  timeoutMs: optional(number),
+  onFailure: optional(func),
+});
+
+const meta = recordOf(textOrNumber);
+export const selector = fields<EventSelector>({
+  topic: text,
+  ids: optional(listOf(text)),
+  prefix: optional(text),
+  meta: optional(meta),
+});
+export const deadLetterSelector = fields<DeadLetterSelector>({
+  topic: text,
+  group: optional(text),
+  ids: optional(listOf(text)),
+});
+const page = { topic: text, limit: optional(positive), after: optional(text) };
+
+/** Programs that change a schedule pass back the fields that they read from it. */
+const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
+const ruleFields = {
+  cron: text,
+  timeZone: optional(text),
+  startAt: optional(integer),
+  endAt: optional(integer),
+};
+export const schedule = fields<ScheduleInput>(
+  {
+    topic: text,
+    name: text,
+    ...ruleFields,
+    payload: value,
+    meta: optional(meta),
+    jitterMs: optional(integer),
+    missed: optional(text),
+    overlap: optional(text),
+    priority: optional(int32),
+  },
+  ofSchedules,
+);
+type Rule = Parameters<EventsApi["previewSchedule"]>[0];
+const otherFields: readonly (keyof ScheduleInput)[] = [
+  "topic",
+  "name",
+  "payload",
+  "meta",
+  "jitterMs",
+  "missed",
+  "overlap",
+  "priority",
+];
+
+/** Likewise. */
+const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
+export const topicSettings = fields<TopicSettings>(
+  {
+    partitions: optional(positive),
+    retentionMs: optional(integer),
+    retentionBytes: optional(integer),
+    dedupTtlMs: optional(integer),
+    maxAttempts: optional(positive),
+    ackTimeoutMs: optional(integer),
+    retryBackoffMs: optional(integer),
+  },
+  ofTopics,
+);
+
+const limits = {
+  concurrency: optional(number),
+  rate: optional(fields<RateLimit>({ events: number, perMs: number })),
+};
+export const groupLimits = fields<GroupLimits>({
+  ...limits,
+  perKey: optional(fields<NonNullable<GroupLimits["perKey"]>>({ tag: text, ...limits })),
+});
+
+export const seekTarget = fields<Parameters<EventsApi["seekGroup"]>[2]>({
+  partition: optional(ordinal),
+  position,
+});
+
+export const previewed = fields<Rule>(ruleFields, [...otherFields, ...ofSchedules]);
+export const previewOptions = fields<NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>>({
+  count: optional(positive),
+  from: optional(integer),
+});
+
+const times = { from: optional(integer), to: optional(integer) };
+export const pendingQuery = fields<PendingQuery>({ ...page, ...times });
+export const deadLetterQuery = fields<DeadLetterQuery>({ ...page, group: optional(text) });
+
+export const replayOptions = fields<ReplayOptions>({
+  topic: text,
+  partition: optional(ordinal),
+  ...times,
+  startOffset: optional(integer),
+  count: optional(eventCount),
+  speed: optional(number),
+});
+
+export const retentionOptions = fields<RetentionOptions>({
+  topic: optional(text),
+  partition: optional(ordinal),
+  maxAgeMs: optional(number),
+  maxBytes: optional(number),
+  minOffset: optional(number),
+});

@@ -1,0 +1,23 @@
+/** All rows together. */
+import type { RequestedCommand } from "../auth/access-request.ts";
+import { documentOperations } from "./document-operations.ts";
+import { eventOperations } from "./event-operations.ts";
+import { keyOperations, mapOperations, namespaceOperations } from "./key-operations.ts";
+import { flatten } from "./operation.ts";
+import type { Operation } from "./operation.ts";
+
+/** By names such as "keys.hash.get" and "events.pauseGroup". */
+export const operations: ReadonlyMap<string, Operation> = new Map(
+  flatten<Operation>({
+    keys: keyOperations,
+    zmap: mapOperations,
+    namespaces: namespaceOperations,
+    bucket: documentOperations,
+    events: eventOperations,
+  }),
+);
+
+/** By the name of a command in lower case. */
+export const rulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
+  Array.from(operations.values(), ({ rule }) => [rule.command, rule]),
+);

@@ -1,0 +1,65 @@
+/**
+ * The events interface of a database with several shards, derived from the rows of its operations.
+ * Nothing falls back to the local shard: each row says where it runs.
+ */
+import { assert } from "../../base/assert.ts";
+import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
+import { eventOperations } from "../../engine/operations/event-operations.ts";
+import type { EventOperation } from "../../engine/operations/event-row.ts";
+import { implement, invoker } from "../../engine/operations/operation.ts";
+import { DirectEvents } from "./direct-events.ts";
+import type { DirectParts } from "./direct-events.ts";
+import { RoutedEvents } from "./routed-events.ts";
+import type { RoutingParts } from "./routed-events.ts";
+import type { ArgumentsOf, CallName } from "./topic-calls.ts";
+
+const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
+  eventOperations,
+  (name, { at, topics }) => {
+    const call = invoker(name);
+    if (at === "meta") return ({ local }, args) => call(local, args);
+    if (at === "topic") {
+      return async (router, args) => {
+        return router.at(topics(args)[0], name as CallName, args as ArgumentsOf<CallName>);
+      };
+    }
+    assert(name in RoutedEvents.prototype, `RoutedEvents must have the method ${name}`);
+    return call;
+  },
+);
+
+/** Listeners of these processes pass all other requests on to the meta shard. */
+const onOthers = implement<ScopedEvents, DirectEvents>(eventOperations, (name) => {
+  if (name in DirectEvents.prototype) return invoker(name);
+  return () => assert(false, `${name}() must be called on the meta shard`);
+});
+
+/** On the meta shard: every operation reaches its topic. */
+export function routedEvents(parts: RoutingParts, local: EventsService): ScopedEvents {
+  const router = new RoutedEvents(parts, local);
+  return scoped(onMeta(router), router, (other) => routedEvents(parts, other));
+}
+
+/** On the other shards: publishing, subscribing and answering deliveries. */
+export function directEvents(parts: DirectParts, local: EventsService): ScopedEvents {
+  const router = new DirectEvents(parts, local);
+  return scoped(onOthers(router), router, (other) => directEvents(parts, other));
+}
+
+/** Adds the members that are not operations. */
+function scoped(
+  events: ScopedEvents,
+  router: DirectEvents,
+  over: (local: EventsService) => ScopedEvents,
+): ScopedEvents {
+  const { local } = router;
+  const members: Omit<ScopedEvents, keyof typeof eventOperations> = {
+    scope: local.scope,
+    inNamespace: (namespaceId) => over(local.inNamespace(namespaceId)),
+    withTopics: (isVisible) => over(local.withTopics(isVisible)),
+    topicOfDelivery: (deliveryId) => router.topicOfDelivery(deliveryId),
+    counts: () => local.counts(),
+    countsOfTopics: () => router.countsOfTopics(),
+  };
+  return Object.assign(events, members);
+}
