@@ -4,8 +4,7 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
-import { checkShape, fields, number, object } from "../engine/common/shape.ts";
-import { optional, text } from "../engine/common/shape.ts";
+import { checkShape, fields, number, object, optional, text } from "../engine/common/shape.ts";
 import { checkedMembers } from "../engine/library/checked-database.ts";
 import type { CloseOptions, Database, TransactionScope } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";

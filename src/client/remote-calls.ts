@@ -212,7 +212,7 @@ export class RemoteCalls {
   async #call<Answer>(
     { service, name }: Rpc,
     request: object,
-    { signal, isRepeatable = isReading(service, name, request) }: CallOptions = {},
+    { signal, isRepeatable = isReading(name, request) }: CallOptions = {},
   ): Promise<Answer> {
     const { channel, clock, retryMs, publishRetryMs } = this.#parts;
     const method = methodOf(service, name);
@@ -236,11 +236,11 @@ export class RemoteCalls {
       const failure = serviceError(ended);
       if (signal?.aborted === true) throw signal.reason;
       const error = errorOfStatus(failure);
-      const isSafe = isRepeatable || !wasSent || isRefusal(error, service, name);
+      const isSafe = isRepeatable || !wasSent || isRefusal(error, name, request);
       const isLost = error.code === "UNAVAILABLE";
       const isDropped = channel.isClosed && ended.code === status.CANCELLED;
       const isUnanswered = (isLost || isDropped) && wasSent && error.details["wasRun"] !== false;
-      mayHaveRun ||= isUnanswered && !isReading(service, name, request);
+      mayHaveRun ||= isUnanswered && !isReading(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
       if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
       throw isLost && (mayHaveRun || !isSafe) ? unknownOutcome(name, failure) : error;

@@ -8,6 +8,7 @@ import { CronosError, isCronosError } from "../base/errors.ts";
 import type { BucketCall, CallName } from "../engine/documents/library/document-source.ts";
 import type { ChangeBatch, DocumentBatch } from "../engine/documents/library/document-source.ts";
 import type { DocumentSource, ReadingCall } from "../engine/documents/library/document-source.ts";
+import { callWrites } from "../engine/operations/document-operations.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
@@ -36,7 +37,7 @@ export class RemoteDocuments implements DocumentSource {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
     const request = requestOf(this.#namespace, bucket, args);
     const rpc = { service: "DataService", name } as const;
-    const isRepeatable = operation === "find" || !mayWrite(args);
+    const isRepeatable = !callWrites({ operation, args });
     for await (const part of this.#calls.answers(rpc, request, { isRepeatable })) {
       const { documents } = part as DocumentsPartMessage;
       yield { documents: documents.map(bufferOf), isLast: false };
@@ -51,14 +52,6 @@ export class RemoteDocuments implements DocumentSource {
     };
     return new RemoteWatch(open, this.#calls.retries(), this.#watches);
   }
-}
-
-/**
- * Whether an encoded pipeline may have a stage that writes. In BSON a field name ends with a zero
- * byte. A string value may look the same, which only prevents a retry.
- */
-function mayWrite(args: Buffer): boolean {
-  return args.includes("$out\0") || args.includes("$merge\0");
 }
 
 /** Where calls go: to the server, each as a transaction of its own, or into a transaction. */

@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import type { ClientReadableStream, Metadata } from "@grpc/grpc-js";
 import { isCronosError } from "../base/errors.ts";
+import { queryWrites } from "../engine/operations/series-operations.ts";
 import { interrupted } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
@@ -35,16 +36,13 @@ export function remoteSeries(calls: RemoteCalls): SeriesSource {
   };
 }
 
-/** Statements with one of these words may write. */
-const writing = /\b(?:into|create|alter|drop|delete|grant|revoke|set|kill)\b/i;
-
 async function* runQuery(
   calls: RemoteCalls,
   request: SourceQuery,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
-  const options = { signal, isRepeatable: !writing.test(request.text) };
+  const options = { signal, isRepeatable: !queryWrites(request.text, request.params) };
   try {
     for await (const part of calls.answers(rpc, queryMessage(request), options)) {
       yield eventOf(part as QuerySeriesPartMessage);

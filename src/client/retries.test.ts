@@ -8,7 +8,7 @@ import type { ServerChannel } from "./server-channel.ts";
 
 test("isReading() knows which operations on data only read", () => {
   for (const [operation, { operation: row }] of dataOperations) {
-    const isKnown = isReading("DataService", "Call", { operation });
+    const isKnown = isReading("Call", { operation });
     assert.equal(isKnown, !row.writes([]), operation);
   }
 });
@@ -25,7 +25,7 @@ const calls = [
 
 for (const [service, name, expected] of calls) {
   test(`isReading() of ${service}.${name}`, () => {
-    assert.equal(isReading(service, name, {}), expected);
+    assert.equal(isReading(name, {}), expected);
   });
 }
 

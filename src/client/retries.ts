@@ -6,20 +6,15 @@
 import { status } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import type { CronosError, ErrorCode } from "../base/errors.ts";
+import { fieldOf } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
-/** Rpcs and operations of DataService that only read. A watch is none: it begins at the call. */
-const readingRpc = /^(?:Get|List|Preview)/;
-const readingOperation =
-  /\.(?:get|getAll|exists|ttl|type|scan|range|key|list|findOne|count|distinct|listIndexes)$/;
-
-/** Whether the call only reads. */
-export function isReading(service: ServiceName, name: string, request: object): boolean {
-  if (service !== "DataService") return readingRpc.test(name);
-  const operation: unknown = Reflect.get(request, "operation");
-  return name === "Call" && typeof operation === "string" && readingOperation.test(operation);
+/** Whether the call only reads. A watch does not count: it begins anew with each call. */
+export function isReading(rpc: string, request: object): boolean {
+  const { writes, rule } = operationOfRpc(rpc, request);
+  return !writes([]) && rule?.categories.includes("blocking") !== true;
 }
 
 /** Whether the reason is the server, and not the call: another server, or a later call, may do. */
@@ -35,9 +30,9 @@ const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED
  * Whether the server has done nothing of the call. Operations on data are one transaction; others
  * may have several, of which the last one was refused.
  */
-export function isRefusal(error: CronosError, service: ServiceName, name: string): boolean {
+export function isRefusal(error: CronosError, rpc: string, request: object): boolean {
   const isSaid = error.details["wasRun"] === false || refusals.has(error.code);
-  return isSaid && service === "DataService" && name === "Call";
+  return isSaid && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.");
 }
 
 /** Whether a server that answered with this error may not lead any more. */

@@ -7,14 +7,15 @@ import { toCronosError } from "../base/errors.ts";
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { livePaths } from "../models/namespaces/namespaces.ts";
-import { ZSpace } from "../models/zmap/rows.ts";
 import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { ScopedEvents } from "./events/events-service.ts";
 import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
+import { transactionScope } from "./library/transaction-scope.ts";
 import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
+import { callWrites } from "./operations/document-operations.ts";
 import { SeriesAccess } from "./operations/series-access.ts";
 import { SeriesKeys } from "./series/access/series-keys.ts";
 import { SeriesUsers } from "./series/access/series-users.ts";
@@ -24,7 +25,7 @@ import { AdminService } from "./admin/admin-service.ts";
 import type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 import { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import { DocumentsService } from "./documents/documents-service.ts";
-import type { BucketApi, BucketScope } from "./documents/library/bucket-api.ts";
+import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
@@ -39,9 +40,8 @@ import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import { EventsService } from "./events/events-service.ts";
 import { FireLag } from "./events/fire-lag.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
-import { keyContext, namespaceKeys } from "./library/namespace-keys.ts";
-import type { KeysApi, KeysScope } from "./keys/keys-api.ts";
-import { keysScope } from "./keys/keys-scope.ts";
+import { namespaceKeys } from "./library/namespace-keys.ts";
+import type { KeysApi } from "./keys/keys-api.ts";
 import { KeysShared } from "./keys/keys-shared.ts";
 import { KeyspaceEvents } from "./keys/keyspace-events.ts";
 import { NamespacesService } from "./keys/namespaces-service.ts";
@@ -54,8 +54,8 @@ import { QueryMemory } from "./series/results/query-memory.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
 import { RetentionKeeper } from "./series/statements/retention-keeper.ts";
 import { localSeries } from "./series/statements/local-series.ts";
-import { seriesApi, seriesScope } from "./series/statements/series-api.ts";
-import type { SeriesApi, SeriesScope } from "./series/statements/series-api.ts";
+import { seriesApi } from "./series/statements/series-api.ts";
+import type { SeriesApi } from "./series/statements/series-api.ts";
 import { SeriesWork } from "./series/standing/series-work.ts";
 import { openSeriesModels } from "./series/state/series-models.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
@@ -65,8 +65,7 @@ import type { EngineSettings } from "./common/settings.ts";
 import type { NamespacesApi } from "./keys/namespaces-api.ts";
 import type { Namespace } from "./library/database-api.ts";
 import { Transactor } from "./library/transact.ts";
-import type { ZMapApi, ZMapScope } from "./keys/zmap-api.ts";
-import { zmapScope } from "./keys/zmap-scope.ts";
+import type { ZMapApi } from "./keys/zmap-api.ts";
 import { namespaceZMap } from "./library/namespace-zmap.ts";
 import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./monitor/monitors.ts";
@@ -174,12 +173,16 @@ export class Engine implements Database, StatsSource {
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),
       },
     });
-    const scopeOf = (tx: Transaction): TransactionScope => this.#scopeOf(tx);
+    const scopeOf = (tx: Transaction): TransactionScope => {
+      const [model, buckets, series] = [this.#model, this.#buckets, this.seriesWrites];
+      return transactionScope(tx, { keys: this.#keyParts, model, buckets, series });
+    };
     this.#transactor = new Transactor({ ...parts, shard: running.shard, scopeOf });
     this.#buckets = new BucketsLibrary({
       documents: this.documents,
       openSession: () => this.openSession(),
       checkOutside: () => this.#transactor.checkOutside(),
+      writes: callWrites,
     });
     const { clock, warn } = parts;
     this.seriesModels = this.#openSeriesModels(running.shard);
@@ -513,27 +516,6 @@ export class Engine implements Database, StatsSource {
     this.#transactor.checkOutside();
     const { consumers } = this.#model;
     return this.#transactor.run((scope) => consumers.strictly(() => operation(scope)));
-  }
-
-  #scopeOf(tx: Transaction): TransactionScope {
-    return {
-      now: this.#parts.clock.now(),
-      events: eventsScope(this.#model, tx, globalNamespace.id),
-      eventsIn: (namespace): EventsScope => {
-        return eventsScope(this.#model, tx, this.#namespaces.find(tx, namespace).id);
-      },
-      zmap: (namespace = globalNamespace.name): ZMapScope => {
-        return zmapScope(tx, new ZSpace(this.#namespaces.find(tx, namespace).id));
-      },
-      keys: (namespace = globalNamespace.name): KeysScope => {
-        return keysScope(tx, keyContext(tx, this.#keyParts, namespace));
-      },
-      bucket: <T extends object>(
-        name: string,
-        namespace: string = globalNamespace.name,
-      ): BucketScope<T> => this.#buckets.scope<T>(tx, { namespace, name }),
-      series: (database): SeriesScope => seriesScope(tx, this.seriesWrites, database),
-    };
   }
 
   /** What sharding/ needs to make this database one shard of several. */

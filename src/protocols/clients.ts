@@ -12,7 +12,7 @@ import type { UserChange, Users } from "../engine/auth/users.ts";
 import type { Limits } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
-import { ClientPause } from "./resp/client-pause.ts";
+import { ClientPause } from "./client-pause.ts";
 import { CommandRate } from "./resp/command-rate.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyFromBytes } from "../../base/key.ts";
-import { bucketKey, documentsHead, entriesHead } from "../../models/documents/rows.ts";
-import { watchedKey } from "../../models/documents/rows.ts";
+import { bucketKey, documentsHead, entriesHead, watchedKey } from "../../models/documents/rows.ts";
 import { blocksPrefix, countersKey, groupKey } from "../../models/events/topics/rows.ts";
 import { leasesPrefix, topicKey } from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";

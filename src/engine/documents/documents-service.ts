@@ -23,8 +23,7 @@ import { IndexBuilder } from "./index-builder.ts";
 import { IndexChanges } from "./index-changes.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
 import { VectorImages } from "./vector-images.ts";
-import { beginIndexes, createIndexes, dropIndexes } from "./index-definitions.ts";
-import { listIndexes } from "./index-definitions.ts";
+import { beginIndexes, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
 import { findVectors } from "./find-vectors.ts";
 import { insertDocuments } from "./insert-documents.ts";
 import {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
+import { callWrites } from "../operations/document-operations.ts";
 import { DocumentsInUse } from "./library/documents-in-use.ts";
 import { LocalDocuments } from "./library/local-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
@@ -36,7 +37,8 @@ test("a loop over the documents of the library gives others turns", async () => 
   const { engine, documents, session, insert } = await documentsDatabase(clock);
   await insert(...numbered(2_500, () => ({})));
   await session.settled();
-  const source = new LocalDocuments({ documents, session, use: new DocumentsInUse() });
+  const use = new DocumentsInUse();
+  const source = new LocalDocuments({ documents, session, use, writes: callWrites });
   const args = encoded({ filter: {}, options: {} });
   const happened: (number | string)[] = [];
   for await (const batch of source.read({ bucket: "b", operation: "find", args })) {

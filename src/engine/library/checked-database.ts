@@ -13,8 +13,7 @@ import { checkedEvents, libraryEventOperations } from "../operations/event-opera
 import { checkedSeries } from "../operations/series-operations.ts";
 import { func, namespaceName, optional, refusalOf, text } from "../common/shape.ts";
 import { checkedScope } from "./checked-scope.ts";
-import type { Database, TransactionScope } from "./database-api.ts";
-import type { Namespace } from "./database-api.ts";
+import type { Database, Namespace, TransactionScope } from "./database-api.ts";
 import { showOthers } from "../common/show-others.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);

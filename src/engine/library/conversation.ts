@@ -18,6 +18,7 @@ import type { Documents } from "../documents/documents-api.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
+import { callWrites } from "../operations/document-operations.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -128,7 +129,8 @@ export class Conversation {
   documentsIn(name: string): DocumentSource {
     const session = this.#sessionIn(name);
     const { documents } = this.#parts;
-    return new LocalDocuments({ documents, session, use: new DocumentsInUse() });
+    const use = new DocumentsInUse();
+    return new LocalDocuments({ documents, session, use, writes: callWrites });
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */

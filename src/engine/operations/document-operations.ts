@@ -2,6 +2,7 @@
  * The operations on documents. Permission rules treat a bucket as a key. Values in documents are
  * checked when they are encoded, not here.
  */
+import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { adminRequest } from "../auth/admin-request.ts";
@@ -24,6 +25,7 @@ import type {
   UpdateOptions,
   WatchOptions,
 } from "../documents/library/bucket-api.ts";
+import type { BucketCall, CallName, ReadingCall } from "../documents/library/document-source.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
 import type { Row } from "./check-calls.ts";
@@ -271,3 +273,14 @@ export const checkedRemoteBucket = checkedBy<Omit<BucketApi, "watch">>("tx.bucke
 
 /** "" stands for no bucket where aggregations are concerned. */
 export const bucketName = someText;
+
+type EncodedCall = Omit<BucketCall<CallName | ReadingCall["operation"]>, "bucket">;
+
+/** The arguments of a call in BSON, as far as its row looks at them. */
+export function argumentsOfCall({ operation, args }: EncodedCall): Arguments {
+  return operation === "aggregate" ? [readField(args, "pipeline")] : [];
+}
+
+export function callWrites(call: EncodedCall): boolean {
+  return documentOperations[call.operation].writes(argumentsOfCall(call));
+}

@@ -1,4 +1,10 @@
-/** The arguments of the functions on time series. Points are checked where they become lines. */
+/**
+ * The operations on time series. Points are checked where they become lines. Permissions come from
+ * grants instead of rules, and are in series-access.ts.
+ */
+import type { Statement } from "../../influxql/ast.ts";
+import { changesSomething } from "../../influxql/changes-something.ts";
+import { parseQuery } from "../../influxql/parse.ts";
 import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../series/statements/series-api.ts";
 import type { SeriesRunOptions, SeriesStreamOptions } from "../series/statements/series-api.ts";
 import type { SeriesWriteOptions } from "../series/statements/series-api.ts";
@@ -73,3 +79,17 @@ export const checkedSeries = checkedBy<SeriesApi>("series()", {
 });
 
 export const checkedSeriesScope = checkedBy<SeriesScope>("tx.series()", { write }, "values");
+
+/** Whether a query writes. KILL QUERY does not: operators need it during a pause. */
+export function statementsWrite(statements: readonly Statement[]): boolean {
+  return statements.some((each) => each.kind !== "kill query" && changesSomething(each));
+}
+
+/** The same for its text. One that cannot be parsed fails before it writes anything. */
+export function queryWrites(text: string, params?: Parameters<typeof parseQuery>[1]): boolean {
+  try {
+    return statementsWrite(parseQuery(text, params));
+  } catch {
+    return false;
+  }
+}

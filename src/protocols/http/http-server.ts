@@ -21,6 +21,7 @@ import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.t
 import { guardedEvents } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../engine/auth/read-only.ts";
+import type { Arguments } from "../../engine/operations/operation.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
@@ -48,7 +49,7 @@ import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
 import { notingHandler } from "./note-changes.ts";
 import { OpenConnections } from "./open-connections.ts";
-import { listRequests } from "./open-request.ts";
+import { beforeRunning, listRequests } from "./open-request.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { hasLargeBody, readBodies, toldBytes, untoldBytes } from "./read-body.ts";
 import type { BodyConfig } from "./read-body.ts";
@@ -57,8 +58,8 @@ import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-reques
 import { traceRequests } from "./request-spans.ts";
 import { alone, isEventStream, isInNamespace, noBrokers, refuseAlone } from "./route.ts";
 import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route.ts";
-import type { HttpBackend, Route, RouteAnswer } from "./route.ts";
-import type { AnyRequest } from "./route.ts";
+import type { AnyRequest, HttpBackend, Route, RouteAnswer } from "./route.ts";
+import { commandPath, isChanging } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
 import { LentBody } from "./lent-body.ts";
@@ -229,6 +230,8 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
   const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
   const handle = notingHandler(each);
+  // Health checks and sessions are never paused. Commands wait by themselves, as over RESP.
+  const isPausable = each.path.startsWith("/api/") && each.path !== commandPath;
   return {
     method: isReading ? ["GET", "HEAD"] : each.method,
     url: fastifyPath(each.path),
@@ -267,19 +270,26 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
         chargeBytes(scoped, untoldBytes(request));
       }
       const asked = { ...checkedRequest(request, each), ...told };
-      gateBucket(each, asked, scoped);
+      const args = each.argumentsOf?.(asked) ?? [];
+      gateBucket(each, { asked, args }, scoped);
+      const writes = each.operation?.writes(args) ?? isChanging(each);
+      const held = isPausable && beforeRunning(request, writes);
+      if (held) await held;
       return send(await handle(asked, scoped, request), reply, endless);
     },
   };
 }
 
 /** Operations on events are checked when they are called: see guarded(). */
-function gateBucket(each: Route, asked: AnyRequest, { caller }: HttpBackend): void {
-  const { operation } = each;
+function gateBucket(
+  { operation }: Route,
+  { asked, args }: { readonly asked: AnyRequest; readonly args: Arguments },
+  { caller }: HttpBackend,
+): void {
   if (caller?.account?.access.isUnrestricted !== false) return;
   if (operation?.rule.categories.includes("document") !== true) return;
   const { bucket } = asked.params as { readonly bucket?: string };
-  gate({ ...caller, bucket }, operation, each.argumentsOf?.(asked));
+  gate({ ...caller, bucket }, operation, args);
 }
 
 /** What the client accepts. Those of InfluxDB 2 expect JSON from /health without asking for it. */

@@ -28,7 +28,7 @@ function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Wo
   };
 }
 
-/** By the name of the route. Operations on events have their words in noted-events.ts. */
+/** By the name of the route. Operations on events have theirs in their rows. */
 const entries: Readonly<Record<string, Words>> = {
   startJob: jobEntry("started a", undefined),
   pauseJob: jobEntry("paused the", ["paused"]),
@@ -61,9 +61,6 @@ const entries: Readonly<Record<string, Words>> = {
   },
 };
 
-/** What programs send all the time. */
-const ordinary = /^(?:publish|runCommand$)|Deliver(?:y|ies)$|Documents?$/;
-
 type Handle = (
   asked: RouteRequest<unknown, unknown, unknown>,
   backend: HttpBackend,
@@ -72,8 +69,8 @@ type Handle = (
 
 /** The route's handler, which answers when its change is noted, too. */
 export function notingHandler(route: Route): Handle {
-  const { method, name } = route;
-  if (method === "GET" || ordinary.test(name)) {
+  const { name, operation } = route;
+  if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {
     return (asked, backend) => route.handle(asked, backend);
   }
   return async (asked, backend, request) => {

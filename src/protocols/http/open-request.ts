@@ -24,43 +24,26 @@ export interface OpenRequestsOptions {
 
 /** Time that a query has to end after its user was deleted. */
 const ANSWER_MS = 1000;
-/** Requests for health and metrics are never paused. */
-const looking = /^\/(?:health|metrics|ping|openapi|console|session)/;
 
 /** Registers each request of the server as a client, until it is answered or aborted. */
 export function listRequests(server: FastifyInstance, options: OpenRequestsOptions): void {
   const { clients } = options;
+  server.decorateRequest("client", null);
   server.addHook("onRequest", (request, reply, done) => {
     const client = new OpenRequest(request, options);
     clients.add(client);
+    request.setDecorator("client", client);
     reply.raw.once("close", () => {
       client.closed();
       clients.remove(client);
     });
     done();
   });
-  server.addHook("preHandler", (request, _reply, done) => {
-    const isHeld = clients.pause.isOn && !looking.test(request.url);
-    const passed = isHeld ? afterPause(request, clients) : undefined;
-    if (passed === undefined) done();
-    else void passed.then(() => done());
-  });
 }
 
-async function afterPause(request: FastifyRequest, { pause }: Clients): Promise<void> {
-  const flags = isReading(request) ? [] : ["write"];
-  for (;;) {
-    const over = pause.holds({ name: "http", flags });
-    if (over === undefined) return;
-    await over;
-  }
-}
-
-/** Paths of queries, which may come in the body of a POST. */
-const asking = /^\/query\b|^\/api\/v1\/buckets\/[^/]+\/(?:find|count|distinct)\b/;
-
-function isReading({ method, url }: FastifyRequest): boolean {
-  return method === "GET" || method === "HEAD" || asking.test(url);
+/** To be awaited before the request runs: CLIENT PAUSE may hold it. Undefined: it does not. */
+export function beforeRunning(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
+  return request.getDecorator<OpenRequest>("client").admit(writes);
 }
 
 class OpenRequest implements Client {
@@ -71,6 +54,7 @@ class OpenRequest implements Client {
   readonly #request: FastifyRequest;
   readonly #options: OpenRequestsOptions;
   readonly #startedAt: number;
+  #writes = false;
   #ending: Timer | undefined;
 
   constructor(request: FastifyRequest, options: OpenRequestsOptions) {
@@ -114,7 +98,12 @@ class OpenRequest implements Client {
   }
 
   isBlocked(isHeld: boolean): boolean {
-    return isHeld && !isReading(this.#request);
+    return isHeld && this.#writes;
+  }
+
+  admit(writes: boolean): Promise<void> | undefined {
+    this.#writes = writes;
+    return this.#options.clients.pause.holds(writes);
   }
 
   end(): void {

@@ -261,7 +261,7 @@ function perform(call: Call, command: MongoCommand): Soon<Done> {
   checkConcerns(args);
   const { limits } = server.engine;
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
-  const admitted = admission(call, command, writes);
+  const admitted = server.clients.pause.holds(writes) ?? (writes ? session.room() : undefined);
   let begunAt: number | undefined;
   const run = (): Soon<Answer> => {
     if (writes) begunAt = server.time.now;
@@ -283,17 +283,6 @@ function enterDatabase(session: Session, name: string): void {
   if (session.namespaceName === name) return;
   checkDatabaseName(name);
   session.enterNamespace(name);
-}
-
-/** What the command must wait for before it begins. */
-function admission(call: Call, { name }: MongoCommand, writes: boolean): Promise<void> | undefined {
-  const { client, session } = call;
-  const { pause } = client.server.clients;
-  if (pause.isOn) {
-    const held = pause.holds({ name, flags: writes ? ["write"] : [] });
-    if (held !== undefined) return held;
-  }
-  return writes ? session.room() : undefined;
 }
 
 /** A command for which a fail point is set. */

@@ -101,6 +101,8 @@ export interface CommandSpec {
   /** Number of arguments with the name; negative: a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
+  /** For commands without the flag "write" that write with some arguments. */
+  readonly writes?: (args: readonly Buffer[]) => boolean;
   readonly keys?: KeyPositions;
   /** For commands whose keys are not at fixed places: indexes of the keys in `args`. */
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];

@@ -20,6 +20,7 @@ import { isTracing } from "../../ports/tracing.ts";
 import type { ClientSocket, RelayedConnection } from "../open-port.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandSpans } from "./command-spans.ts";
+import { admission as admissionOf } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec, ExpectedReplies, SentCommand } from "./command.ts";
 import { dispatch, isRefused } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
@@ -284,7 +285,7 @@ export class Connection implements ClientConnection {
     }
     if (this.#relay !== undefined && !this.#isHere(this.#relay, spec)) return;
     const request: Request = { name, spec, args, counts: undefined };
-    const admission = this.#admission(spec);
+    const admission = spec && admissionOf(this.client, { spec, args });
     if (admission === undefined || isRefused(this.client, request)) {
       this.#run(request);
       return;
@@ -368,14 +369,6 @@ export class Connection implements ClientConnection {
     if (this.#inputEnded) connection.end();
     this.#server.remove(this.client);
     this.#isOver();
-  }
-
-  /** Returns what the command must wait for before it starts. */
-  #admission(spec: CommandSpec | undefined): Promise<void> | undefined {
-    const pause = this.#server.clients.pause.holds(spec, this.client.queue);
-    if (pause !== undefined) return pause.then(() => this.#admission(spec));
-    const writes = spec?.flags.includes("write") === true || spec?.name === "exec";
-    return writes ? this.client.session.room() : undefined;
   }
 
   #run(request: Request): void {

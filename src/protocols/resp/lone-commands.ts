@@ -8,6 +8,7 @@ import { ReadOnlyAccess, readOnlyHint } from "../../engine/auth/read-only.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
+import { admission } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
@@ -108,9 +109,8 @@ export class LoneCommands {
     const spec = table.find(name);
     const reply = new ReplyWriter();
     reply.version = 3;
+    if (spec !== undefined) await admission(client, { spec, args });
     const since = clock.monotonic();
-    if (spec?.flags.includes("write") === true || spec?.name === "exec")
-      await client.session.room();
     const request: Request = { name, spec, args };
     const running = dispatch(client, request, reply);
     if (running !== undefined) await running;

@@ -6,7 +6,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { checkAccess } from "./access.ts";
-import { mayWrite } from "./client-pause.ts";
+import { mayWrite } from "./command-writes.ts";
 import type { CommandQueue, CountedCommand, RespClient } from "./command.ts";
 import { transactionRole } from "./in-transaction.ts";
 import { errorText, ReplyError, TransactionError } from "./reply-error.ts";
@@ -50,7 +50,7 @@ export class MultiQueue implements CommandQueue {
 
   add(command: CountedCommand): void {
     this.#commands.push(command);
-    this.mayWrite ||= mayWrite(command.spec);
+    this.mayWrite ||= mayWrite(command);
   }
 
   refused(): void {

@@ -7,8 +7,9 @@ import { bucketApi, bucketScope } from "./bucket.ts";
 import type { DocumentSource } from "./document-source.ts";
 import { DocumentsInUse } from "./documents-in-use.ts";
 import { DocumentsInTransaction, LocalDocuments } from "./local-documents.ts";
+import type { LocalDocumentsParts } from "./local-documents.ts";
 
-export interface BucketsLibraryParts {
+export interface BucketsLibraryParts extends Pick<LocalDocumentsParts, "writes"> {
   readonly documents: Documents;
   readonly openSession: () => Session;
   /** Throws within the function of a transaction, which must not call the database. */
@@ -66,6 +67,7 @@ export class BucketsLibrary {
   }
 
   #sourceOf(session: Session): DocumentSource {
-    return new LocalDocuments({ documents: this.#parts.documents, session, use: this.#use });
+    const { documents, writes } = this.#parts;
+    return new LocalDocuments({ documents, writes, session, use: this.#use });
   }
 }

@@ -5,7 +5,7 @@ import { atOnce } from "../soon.ts";
 import type { BucketCall, CallName, ChangeBatch, DocumentBatch } from "./document-source.ts";
 import type { DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
 import type { DocumentsInUse } from "./documents-in-use.ts";
-import { encodeChange, isWriting, openCursor, openFeed, runCall } from "./run-call.ts";
+import { encodeChange, openCursor, openFeed, runCall } from "./run-call.ts";
 import type { CallTarget } from "./run-call.ts";
 
 /** Documents and bytes of one batch. */
@@ -17,6 +17,8 @@ const WAIT_MS = 60_000;
 
 export interface LocalDocumentsParts extends CallTarget {
   readonly use: DocumentsInUse;
+  /** Calls that write wait for room in the log. */
+  readonly writes: (call: BucketCall<CallName> | ReadingCall) => boolean;
 }
 
 export class LocalDocuments implements DocumentSource {
@@ -30,7 +32,7 @@ export class LocalDocuments implements DocumentSource {
     const { session, use } = this.#parts;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const room = isWriting(call.operation) ? session.room() : undefined;
+    const room = this.#parts.writes(call) ? session.room() : undefined;
     if (room !== undefined) await room;
     checkNamespace(this.#parts);
     try {
@@ -45,6 +47,7 @@ export class LocalDocuments implements DocumentSource {
   async *read(call: ReadingCall): AsyncGenerator<DocumentBatch, undefined> {
     const { session, use } = this.#parts;
     await use.refusal();
+    if (this.#parts.writes(call)) await session.room();
     checkNamespace(this.#parts);
     let cursor: DocumentCursor | undefined;
     try {

@@ -42,18 +42,6 @@ type Run = (call: Running) => Soon<Buffer | undefined>;
 
 const nothing: BsonDocument = new Map();
 
-/** Whether the call changes something. */
-export function isWriting(operation: CallName): boolean {
-  return !readingCalls.has(operation);
-}
-
-const readingCalls: ReadonlySet<CallName> = new Set([
-  "findOne",
-  "count",
-  "distinct",
-  "listIndexes",
-]);
-
 /** The answer is to be given when the session is settled. */
 export function runCall(target: CallTarget, call: BucketCall<CallName>): Soon<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;

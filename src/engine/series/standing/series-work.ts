@@ -16,7 +16,7 @@ import type { EngineStats } from "../../common/metrics.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { WorkPermissions } from "../results/work-users.ts";
+import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingPlan } from "./series-bindings.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
@@ -38,7 +38,6 @@ import type { SendPoints } from "./subscription-sender.ts";
 import type { ShowDefined, StandingReport, StandingState } from "../results/standing-report.ts";
 import { measurementsIn } from "../results/statement-places.ts";
 import { WorkUsers } from "../results/work-users.ts";
-import type { WorkKind } from "../results/work-users.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { FeedBypass } from "./feed-bypass.ts";
 

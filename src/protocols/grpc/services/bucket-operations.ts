@@ -1,13 +1,15 @@
 /**
  * The arguments of calls on documents, which are BSON: see documents/library/document-source.ts.
  */
-import { checkDocument, readField } from "../../../bson/read.ts";
+import { checkDocument } from "../../../bson/read.ts";
 import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
-import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import {
+  argumentsOfCall,
+  documentOperations,
+} from "../../../engine/operations/document-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Caller } from "../../../engine/operations/gate.ts";
-import type { Arguments } from "../../../engine/operations/operation.ts";
 
 /** A document in BSON from a client. Throws INVALID_ARGUMENT unless it is valid. */
 export function checkedArguments(given: Uint8Array | string): Buffer {
@@ -17,13 +19,8 @@ export function checkedArguments(given: Uint8Array | string): Buffer {
   return document;
 }
 
-/** The arguments of a read, as far as its row looks at them. */
-export function argumentsOfRead({ operation, args }: Omit<ReadingCall, "bucket">): Arguments {
-  return operation === "aggregate" ? [readField(args, "pipeline")] : [];
-}
-
 /** Throws PERMISSION_DENIED unless the caller may read, and write, all that the call does. */
 export function gateRead(caller: Caller, call: ReadingCall): void {
   const { bucket, operation } = call;
-  gate({ ...caller, bucket }, documentOperations[operation], argumentsOfRead(call));
+  gate({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
 }

@@ -9,11 +9,10 @@ import type { Account } from "../../../engine/auth/users.ts";
 import type { Limits, Sender } from "../../../engine/limits/limits.ts";
 import { Seat } from "../../../engine/limits/seat.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
+import { operationOfRpc } from "../messages/rpc-operations.ts";
 
 /** Rpcs whose handlers call admitIn(). */
 const askingItself = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
-/** Acknowledgements. */
-const free = /^(?:Ack|CommitOffset)$/;
 
 /** Bytes of decoded requests, as they came. */
 const sizes = new WeakMap<object, number>();
@@ -61,7 +60,7 @@ export class CallLimits {
   static isNeeded(limits: Limits, method: string): boolean {
     // Streams of requests may outlast the time without limits.
     if (method === "PublishStream" || method === "Transact") return true;
-    return limits.isOn && !free.test(method);
+    return limits.isOn && operationOfRpc(method).isUnlimited !== true;
   }
 
   constructor(limits: Limits, metadata: Metadata, call: LimitedCall) {

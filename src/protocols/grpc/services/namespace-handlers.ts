@@ -16,16 +16,13 @@ import { notedEvents } from "../../../engine/operations/noted-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { statusOf } from "../messages/grpc-status.ts";
+import { operationOfRpc } from "../messages/rpc-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 
 export const namespaceMetadata = "cronos-namespace";
 
 /** Namespaces whose handlers are kept. */
 const KEPT_MAX = 1000;
-
-/** The rpcs whose changes are noted. CommitOffset moves a group, too, but programs call it. */
-const ofOperators =
-  /^(?:Configure|Pause|Delete|Limit|Seek|Cancel|Reschedule|Redrive|Purge|Run|CreateSchedule)/;
 
 /** The namespace of a call. */
 export function calledNamespace(metadata: Metadata, caller: Account | undefined): string {
@@ -76,7 +73,7 @@ export function inCalledNamespace(
   };
   const dispatching: UntypedServiceImplementation = {};
   for (const name of Object.keys(open)) {
-    const isNoted = ofOperators.test(name);
+    const isNoted = operationOfRpc(name).audit !== undefined;
     dispatching[name] = (call: AnyCall, ...rest: readonly unknown[]) => {
       let handlers: UntypedServiceImplementation;
       try {

@@ -20,9 +20,9 @@ import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { endTransaction } from "../../clients.ts";
 import type { Client, Clients, Consumption } from "../../clients.ts";
 import { CallLimits } from "./call-limits.ts";
-import { dataOperations } from "./data-operations.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import { calledNamespace } from "./namespace-handlers.ts";
+import { requestWrites } from "./request-writes.ts";
 
 export interface CallObservation {
   /** "Publish" */
@@ -72,9 +72,6 @@ export function openCalls(options: OpenCallOptions): ServerInterceptor {
   return ({ path }, call) => new OpenCall(path, call, options);
 }
 
-/** Rpcs that change nothing, whose names say so. */
-const reading = /^(?:Get|List|Replay|Subscribe|Preview|Query|Stream|Watch|Check|Server)/;
-
 class OpenCall extends ServerInterceptingCall implements Client {
   readonly id: number;
   readonly protocol = "grpc";
@@ -92,6 +89,8 @@ class OpenCall extends ServerInterceptingCall implements Client {
   #limits: CallLimits | undefined;
   /** The first message, for calls whose parameters are in it. */
   #request: object | undefined;
+  /** The newest message that is not events. Each request of Transact is another operation. */
+  #last: object | undefined;
   /** A request has no answer yet. */
   #isAsking = false;
   #isOver = false;
@@ -168,7 +167,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
   }
 
   isBlocked(isHeld: boolean): boolean {
-    return isHeld && this.#isAsking && this.#writes(this.#request);
+    return isHeld && this.#isAsking && requestWrites(this.#method, this.#last);
   }
 
   end(): void {
@@ -229,17 +228,10 @@ class OpenCall extends ServerInterceptingCall implements Client {
     return typeof value === "string" && value !== "" ? value : undefined;
   }
 
-  #writes(message: unknown): boolean {
-    if (this.#method !== "Call") return !reading.test(this.#method);
-    const isObject = typeof message === "object" && message !== null;
-    const name = isObject && "operation" in message ? String(message.operation) : "";
-    return dataOperations.get(name)?.operation.writes([]) === true;
-  }
-
   #received(handler: Listener, message: unknown): void {
     // Bytes are events of a stream, which has no parameters: they must not be kept in memory.
     const isTelling = typeof message === "object" && message !== null && !isBytes(message);
-    if (this.#request === undefined && isTelling) this.#request = message;
+    if (isTelling) [this.#request, this.#last] = [this.#request ?? message, message];
     this.#isAsking = true;
     try {
       this.#limits?.received(message as object);
@@ -282,11 +274,10 @@ class OpenCall extends ServerInterceptingCall implements Client {
   /** Passes on received messages, unless CLIENT PAUSE is active. */
   #afterPause(pass: () => void): void {
     const { pause } = this.#options.clients;
-    if (this.#isAboutServer) return pass();
-    const flags = pause.isOn && this.#writes(this.#request) ? ["write"] : [];
-    const over = pause.isOn ? pause.holds({ name: this.#method, flags }) : undefined;
+    if (this.#isAboutServer || !pause.isOn) return pass();
+    const over = pause.holds(requestWrites(this.#method, this.#last));
     if (over === undefined) pass();
-    else void over.then(() => this.#afterPause(pass));
+    else void over.then(pass);
   }
 
   #endWith(code: status, details: string): void {

@@ -1,11 +1,10 @@
 /** Who a browser is logged in as, and what that user may do. */
 import { productVersion } from "../../../base/product-version.ts";
 import { accountOf } from "../../../engine/auth/request-auth.ts";
-import { binary } from "../../../engine/auth/binary.ts";
+import { binary, shownName } from "../../../engine/auth/binary.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../../engine/auth/read-only.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { shownName } from "../../../engine/auth/binary.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";

@@ -11,9 +11,8 @@ import { figuresRequest, serverRequest } from "../../../engine/auth/figures-requ
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { none } from "../../../engine/operations/event-row.ts";
-import { consumerRequests } from "../../../engine/operations/guarded-events.ts";
+import { consumerRequests, topicRequests } from "../../../engine/operations/guarded-events.ts";
 import { binary } from "../../../engine/auth/binary.ts";
-import { topicRequests } from "../../../engine/operations/guarded-events.ts";
 import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { showsPayloads } from "../../../engine/operations/payload-rights.ts";

@@ -2,7 +2,7 @@
 import type { AnswerType } from "./accepted-type.ts";
 import { csvError } from "./encode-csv.ts";
 import { msgpackError } from "./encode-msgpack.ts";
-import { goJson } from "./influx-route.ts";
+import { goJson } from "./go-json.ts";
 
 export function errorBody(
   text: string,

@@ -53,6 +53,8 @@ export interface InfluxRequest {
   readonly client: string;
   /** Aborted when the client disconnects before it has its response. */
   readonly signal: AbortSignal;
+  /** To be awaited by routes that read, if this request writes. */
+  beforeWriting(): Promise<void> | undefined;
 }
 
 export interface InfluxAnswer {
@@ -74,6 +76,8 @@ export interface InfluxRoute {
   readonly path: string;
   /** Needs no credentials. */
   readonly isOpen?: boolean;
+  /** It does not write although its method is POST, or it calls beforeWriting() itself. */
+  readonly reads?: boolean;
   /** What its requests are for /debug/requests. */
   readonly counts?: keyof RequestCounts;
   handle(request: InfluxRequest, backend: InfluxBackend): Promise<InfluxAnswer>;
@@ -82,11 +86,4 @@ export interface InfluxRoute {
 /** An error as 1.x answers it. */
 export function influxError(status: number, error: string): InfluxAnswer {
   return { status, error };
-}
-
-/** JSON as Go writes it: <, > and & are escaped. */
-export function goJson(content: object): string {
-  return JSON.stringify(content).replaceAll(/[<>&\u2028\u2029]/g, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
 }

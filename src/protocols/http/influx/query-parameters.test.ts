@@ -7,6 +7,7 @@ import { boundParameters, epochUnit, formParameters } from "./query-parameters.t
 function request(type: string, body: string): InfluxRequest {
   return {
     method: "POST",
+    beforeWriting: () => undefined,
     params: {},
     query: new Map([
       ["db", "url"],

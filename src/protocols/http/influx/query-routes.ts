@@ -4,6 +4,7 @@ import { constants, createGzip, gzipSync } from "node:zlib";
 import { isError } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
+import { statementsWrite } from "../../../engine/operations/series-operations.ts";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -31,6 +32,7 @@ const GZIP_CHUNK_BYTES = 64 * 1024;
 const query: InfluxRoute = {
   methods: ["GET", "POST"],
   path: "/query",
+  reads: true,
   counts: "queries",
   async handle(request, backend) {
     const parameters = formParameters(request);
@@ -44,6 +46,7 @@ const query: InfluxRoute = {
     }
     const place = { database: parameters.get("db") ?? "", client: request.client };
     backend.access.authorizeQuery(request.caller, statements, place);
+    if (statementsWrite(statements)) await request.beforeWriting();
     const asked = { request, parameters, statements, text };
     return parameters.has("stream") ? stream(asked, backend) : answer(asked, backend);
   },
@@ -53,6 +56,7 @@ const query: InfluxRoute = {
 const flux: InfluxRoute = {
   methods: ["POST"],
   path: "/api/v2/query",
+  reads: true,
   async handle() {
     return influxError(403, "Flux query service disabled: use InfluxQL at /query");
   },

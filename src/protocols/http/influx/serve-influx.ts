@@ -11,13 +11,14 @@ import { admitRequest } from "../admit-request.ts";
 import { httpError, secondsToRetry, shownRequest } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
 import { visitOf } from "../console/visits.ts";
+import { beforeRunning } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { acceptedType } from "./accepted-type.ts";
 import { callerOf } from "./caller.ts";
 import { errorBody } from "./encode-error.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-route.ts";
-import { goJson } from "./influx-route.ts";
+import { goJson } from "./go-json.ts";
 import { readOnlyAccess } from "./read-only-access.ts";
 
 const allMethods = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"] as const;
@@ -84,6 +85,8 @@ function addRoutes(
       if (route.counts !== undefined) {
         backend.requests.count(route.counts, senderOf(caller, request.ip));
       }
+      const writes = route.reads !== true && !route.methods.includes("GET");
+      if (route.isOpen !== true) await beforeRunning(request, writes);
       const answer = await route.handle({ ...asked, caller }, backendFor(request, backend));
       const { finish } = answer;
       if (finish !== undefined) {
@@ -128,6 +131,7 @@ function requestOf(request: FastifyRequest, signal: AbortSignal): Omit<InfluxReq
     body: Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0),
     client: `${request.ip}:${request.socket.remotePort ?? 0}`,
     signal,
+    beforeWriting: () => beforeRunning(request, true),
   };
 }
 

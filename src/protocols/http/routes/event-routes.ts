@@ -5,13 +5,12 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-json.ts";
-import { dueFields, dueTime, time, toMs, topicName } from "../event-json.ts";
+import { dueFields, dueTime, storedFields, time, toMs, topicName } from "../event-json.ts";
 import type { Route } from "../route.ts";
 import { json, ok, route } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
 import { record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { storedFields } from "../event-json.ts";
 import { lifeFields, lifeJson } from "../monitor/monitor-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 

@@ -2,8 +2,7 @@
 import { encodeDocument } from "../../../bson/write.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
-import type { IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo, IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";

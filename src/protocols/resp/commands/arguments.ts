@@ -14,6 +14,7 @@ export interface CommandRow {
   readonly summary: string;
   readonly run: CommandHandler;
   readonly keys?: KeyPositions | "none";
+  readonly writes?: (args: readonly Buffer[]) => boolean;
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
   readonly findRange?: (args: readonly Buffer[]) => KeyRange;
   readonly subcommands?: readonly SubcommandShape[];

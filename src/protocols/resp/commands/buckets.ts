@@ -5,6 +5,7 @@ import { remove as removeBucket } from "../documents/buckets.ts";
 import { explain } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
 import { aggregate, count, distinct, findAndModify } from "../documents/more-queries.ts";
+import { aggregateWrites } from "../documents/more-queries.ts";
 import { advance, close, listCursors, query, remove, update } from "../documents/queries.ts";
 import { search } from "../documents/vectors.ts";
 import { watch } from "../documents/watch.ts";
@@ -117,12 +118,12 @@ const rows = family("document", {
     summary: "Returns the different values of a field",
     run: distinct,
   },
-  // The same holds for $out and $merge.
   "BUCKET.AGGREGATE": {
     arity: -3,
     flags: readSlow,
     since,
     summary: "Runs an aggregation pipeline",
+    writes: aggregateWrites,
     run: aggregate,
   },
   "BUCKET.FINDANDMODIFY": {

@@ -31,6 +31,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     ["connected_clients", server.clients.size],
     ["maxclients", server.clientsMax],
     ["blocked_clients", server.clients.blockedCount],
+    ["paused_clients", server.clients.pause.waiting],
     ["tracking_clients", server.engine.keyspaceEvents.tracking.trackerCount],
     ["pubsub_clients", server.clients.all.filter(({ isSubscribed }) => isSubscribed).length],
   ],

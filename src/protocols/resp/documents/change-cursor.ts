@@ -10,7 +10,7 @@ import { AheadCursor } from "./ahead-cursor.ts";
 import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
 import { writeIds } from "./document-forms.ts";
-import { writeAdmission } from "./pipeline-access.ts";
+import { writeAdmission } from "../command-writes.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
-import type { BsonDocument } from "../../../bson/types.ts";
+import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { checkNeeds } from "../access.ts";
@@ -20,7 +20,6 @@ import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { answerFirst } from "./queries.ts";
-import { writeAdmission } from "./pipeline-access.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
@@ -70,17 +69,12 @@ export function aggregate(
 ): Soon<void> {
   const options = bucketOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const given = valueIn(argumentAt(args, 1), "Pipeline");
-  // An empty array in BSON is an empty document.
-  const pipeline = isDocument(given) && given.size === 0 ? [] : given;
-  if (!isArray(pipeline)) throw new ReplyError("ERR Pipeline must be an array of stages");
+  const pipeline = pipelineIn(args);
   const { collation, hint } = options;
   const request = { bucket: bucket.name, pipeline, collation, hint };
-  const { needs, writes } = documentOperations.aggregate;
   const place = { namespace: client.session.namespaceName, bucket: bucket.name };
-  checkNeeds(client, needs([pipeline], place));
-  const admission = writes([pipeline]) ? writeAdmission(client) : undefined;
-  const run = (): Soon<void> => afterwards(
+  checkNeeds(client, documentOperations.aggregate.needs([pipeline], place));
+  return afterwards(
     inBucket(bucket.name, () => bucket.documents.aggregate(client.session, request)),
     (found) => {
       const cursor = new DocumentsCursor({
@@ -94,7 +88,6 @@ export function aggregate(
       return answerFirst(client, { kind: "QUERY", cursor }, reply);
     },
   );
-  return admission === undefined ? run() : admission.then(run);
 }
 
 /**
@@ -173,4 +166,21 @@ function modifyOne(
   const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);
   const own = { ...request, filter: new Map([["$and", [only, filter]]]), ...changes, returnsNew };
   return atOnce(documents.findAndModify(session, own)).document;
+}
+
+function pipelineIn(args: readonly Buffer[]): BsonArray {
+  const given = valueIn(argumentAt(args, 1), "Pipeline");
+  // An empty array in BSON is an empty document.
+  const pipeline = isDocument(given) && given.size === 0 ? [] : given;
+  if (isArray(pipeline)) return pipeline;
+  throw new ReplyError("ERR Pipeline must be an array of stages");
+}
+
+export function aggregateWrites(args: readonly Buffer[]): boolean {
+  try {
+    return documentOperations.aggregate.writes([pipelineIn(args)]);
+  } catch {
+    // The handler reports the error.
+    return false;
+  }
 }

@@ -15,13 +15,12 @@ import { bucketUpdateIn, checkReplacement, updatesFor } from "./bucket-update.ts
 import type { BucketUpdate } from "./bucket-update.ts";
 import { ChangeCursor, idsOf } from "./change-cursor.ts";
 import type { ChangeDocuments } from "./change-cursor.ts";
-import { collationFor, DocumentsCursor, findRequest, queryIn } from "./find.ts";
-import { sortedBy } from "./find.ts";
+import { collationFor, DocumentsCursor, findRequest, queryIn, sortedBy } from "./find.ts";
 import type { Query, Shape } from "./find.ts";
 import { checkNewId } from "./document-forms.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { writeAdmission } from "./pipeline-access.ts";
+import { writeAdmission } from "../command-writes.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
 export const queryWords: readonly OptionWord[] = [

@@ -14,7 +14,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Entries } from "../../../sharding/transactions/lock-names.ts";
 import { keysOf } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
-import { mayWrite } from "../client-pause.ts";
+import { mayWrite } from "../command-writes.ts";
 import { isWord, keyAt } from "../commands/arguments.ts";
 import { findSubcommand, withSecondWord } from "../subcommands.ts";
 
@@ -94,8 +94,7 @@ export function entriesOf({ spec, args }: SentCommand): Entries {
   return isStamped ? "all" : [keyAt(args, 0)];
 }
 
-/** Some commands on documents write without saying so. */
-export function isWrite({ spec, args }: SentCommand): boolean {
-  const command = withSecondWord(spec, args);
-  return mayWrite(command) || command.name === "BUCKET.ADVANCE" || spec.name === "BUCKET.AGGREGATE";
+/** BUCKET.ADVANCE writes if its cursor does, which is not known here. */
+export function isWrite(command: SentCommand): boolean {
+  return mayWrite(command) || command.spec.name === "BUCKET.ADVANCE";
 }

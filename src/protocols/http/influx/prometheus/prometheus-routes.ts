@@ -96,6 +96,7 @@ function writtenHeaders(samples: number): Record<string, string> {
 const read: InfluxRoute = {
   methods: ["POST"],
   path: "/api/v1/prom/read",
+  reads: true,
   counts: "queries",
   async handle(request, backend) {
     if ((request.query.get("db") ?? "") === "") return influxError(400, "database is required");

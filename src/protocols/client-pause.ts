@@ -3,26 +3,13 @@
  *
  *   running ── start() ──> paused ── end(), or its time is over ──> running
  *
- * CLIENT itself never waits, so that the pause can be ended.
- * The removal of expired keys does.
+ * It holds requests of all protocols, and the removal of expired keys. Whether a request writes is
+ * in the row of its operation.
  */
-import type { Clock, Timer } from "../../ports/clock.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
 
 /** Longest pause, in ms: a timer's limit. */
 const PAUSE_MS_MAX = 0x7fffffff;
-/** Commands that write or publish without having the flag. */
-const writing = new Set(["COMMIT", "publish", "spublish"]);
-
-/** The properties of a command that a pause depends on. */
-interface PausedCommand {
-  readonly name: string;
-  readonly flags: readonly string[];
-}
-
-/** Whether a pause of writes is about the command. */
-export function mayWrite({ flags, name }: PausedCommand): boolean {
-  return flags.includes("write") || writing.has(name);
-}
 
 interface Pause {
   readonly until: number;
@@ -34,6 +21,7 @@ export class ClientPause {
   readonly #clock: Clock;
   #pause: Pause | undefined;
   #over: Promise<void> | undefined;
+  #waiting = 0;
   #resume: () => void = () => {};
 
   constructor(clock: Clock) {
@@ -73,13 +61,18 @@ export class ClientPause {
     return this.#over;
   }
 
-  /** What the command must wait for now; EXEC, for the sake of the commands in its `queue`. */
-  holds(
-    spec: PausedCommand | undefined,
-    queue?: { readonly mayWrite: boolean },
-  ): Promise<void> | undefined {
-    if (this.#pause === undefined || spec === undefined || spec.name === "client") return undefined;
-    const writes = spec.name === "exec" ? queue?.mayWrite === true : mayWrite(spec);
-    return writes || !this.#pause.writesOnly ? this.#over : undefined;
+  /** How many requests wait for the pause to end. */
+  get waiting(): number {
+    return this.#waiting;
+  }
+
+  /** Resolves when no pause holds such a request any more. Undefined: none holds it now. */
+  holds(writes: boolean): Promise<void> | undefined {
+    if (this.#pause === undefined || (this.#pause.writesOnly && !writes)) return undefined;
+    this.#waiting++;
+    return this.#over?.then(() => {
+      this.#waiting--;
+      return this.holds(writes);
+    });
   }
 }

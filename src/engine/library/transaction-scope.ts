@@ -1,0 +1,35 @@
+/** The argument of a transact() function: all kinds of data in one running transaction. */
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { ZSpace } from "../../models/zmap/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { BucketsLibrary } from "../documents/library/buckets-library.ts";
+import { eventsScope } from "../events/events-scope.ts";
+import { keysScope } from "../keys/keys-scope.ts";
+import { zmapScope } from "../keys/zmap-scope.ts";
+import type { SeriesWriteService } from "../series/results/write-service.ts";
+import { seriesScope } from "../series/statements/series-api.ts";
+import type { TransactionScope } from "./database-api.ts";
+import { keyContext } from "./namespace-keys.ts";
+import type { NamespaceKeysOptions } from "./namespace-keys.ts";
+
+export interface ScopeParts {
+  readonly keys: NamespaceKeysOptions;
+  readonly model: EventsModel;
+  readonly buckets: BucketsLibrary;
+  readonly series: SeriesWriteService;
+}
+
+export function transactionScope(tx: Transaction, parts: ScopeParts): TransactionScope {
+  const { keys, model, buckets, series } = parts;
+  const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
+  return {
+    now: keys.clock.now(),
+    events: eventsScope(model, tx, globalNamespace.id),
+    eventsIn: (namespace) => eventsScope(model, tx, idOf(namespace)),
+    zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZSpace(idOf(namespace))),
+    keys: (namespace = globalNamespace.name) => keysScope(tx, keyContext(tx, keys, namespace)),
+    bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
+    series: (database) => seriesScope(tx, series, database),
+  };
+}

@@ -1,0 +1,74 @@
+/** Which operation each rpc is. The server and the client read its row. */
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { eventOperations as events } from "../../../engine/operations/event-operations.ts";
+import { mapOperations } from "../../../engine/operations/key-operations.ts";
+import { fieldOf } from "../../../engine/operations/operation.ts";
+import type { Operation } from "../../../engine/operations/operation.ts";
+import { operations } from "../../../engine/operations/table.ts";
+
+export type RpcFacts = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
+
+/** Rpcs about the server or about time series, which check their permissions themselves. */
+const reading: RpcFacts = { writes: () => false };
+const writing: RpcFacts = { writes: () => true };
+
+export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
+  Publish: events.publishEncoded,
+  PublishBatch: events.publishBatchEncoded,
+  PublishEach: events.publishBatchEncoded,
+  PublishStream: events.publishBatchEncoded,
+  Subscribe: events.subscribeEncoded,
+  Ack: events.settleEncoded,
+  Replay: events.replayEncoded,
+  Cancel: events.cancelEvents,
+  Reschedule: events.rescheduleEvents,
+  ListPending: events.listPending,
+  GetEvent: events.get,
+  GetEventState: events.eventState,
+  ListDeadLetters: events.listDeadLetters,
+  RedriveDeadLetters: events.redriveDeadLetters,
+  PurgeDeadLetters: events.purgeDeadLetters,
+  CreateConsumerGroup: events.createGroup,
+  GetConsumerGroup: events.getGroup,
+  ListConsumerGroups: events.listGroups,
+  RebalanceConsumerGroup: reading,
+  // It moves a group like SeekGroup, but consumers call it all the time.
+  CommitOffset: { ...writing, isUnlimited: true },
+  SeekGroup: events.seekGroup,
+  DeleteGroup: events.deleteGroup,
+  PauseGroup: events.pauseGroup,
+  LimitGroup: events.limitGroup,
+  GetPartition: events.listPartitions,
+  ListPartitions: events.listPartitions,
+  GetWALStatus: reading,
+  GetSchedulerStatus: events.schedulerStatus,
+  Compact: writing,
+  RunRetention: events.runRetention,
+  ConfigureTopic: events.configureTopic,
+  ListTopics: events.listTopics,
+  PauseTopic: events.pauseTopic,
+  DeleteTopic: events.deleteTopic,
+  CreateSchedule: events.schedule,
+  ListSchedules: events.listSchedules,
+  PauseSchedule: events.pauseSchedule,
+  RunSchedule: events.runSchedule,
+  DeleteSchedule: events.deleteSchedule,
+  PreviewSchedule: events.previewSchedule,
+  WatchMap: mapOperations.watch,
+  QueryDocuments: documentOperations.find,
+  AggregateDocuments: documentOperations.aggregate,
+  WatchDocuments: documentOperations.watch,
+  WriteSeries: writing,
+  QuerySeries: reading,
+  StreamSeries: reading,
+};
+
+/** Requests of Transact that are not in the table of operations, and write nothing. */
+const steering = new Set(["begin", "rollback", "bucket.next", "bucket.close"]);
+
+/** Call and Transact name their operation in each request. What is unknown counts as a write. */
+export function operationOfRpc(rpc: string, request?: unknown): RpcFacts {
+  if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcFacts;
+  const name = String(fieldOf(request, "operation"));
+  return operations.get(name) ?? (steering.has(name) ? reading : writing);
+}

@@ -1,0 +1,24 @@
+/** Whether a request writes. For queries and pipelines that depends on their text. */
+import { callWrites, documentOperations } from "../../../engine/operations/document-operations.ts";
+import { queryWrites } from "../../../engine/operations/series-operations.ts";
+import type { DataRequest } from "../messages/messages.ts";
+import { operationOfRpc } from "../messages/rpc-operations.ts";
+import { queryOf } from "../messages/series-messages.ts";
+import type { QuerySeriesRequest } from "../messages/series-types.ts";
+import { checkedArguments } from "./bucket-operations.ts";
+
+export function requestWrites(rpc: string, request: unknown): boolean {
+  const operation = operationOfRpc(rpc, request);
+  try {
+    if (rpc === "QuerySeries") {
+      const { text, params } = queryOf(request as QuerySeriesRequest);
+      return queryWrites(text, params);
+    }
+    if (operation !== documentOperations.aggregate) return operation.writes([]);
+    const args = checkedArguments((request as DataRequest).arguments[1]?.bytes ?? "");
+    return callWrites({ operation: "aggregate", args });
+  } catch {
+    // The handler reports the error.
+    return false;
+  }
+}

@@ -1,0 +1,46 @@
+/** The row in the table of operations that each protocol takes a request for. */
+import { eventOperations } from "../../src/engine/operations/event-operations.ts";
+import type { Operation } from "../../src/engine/operations/operation.ts";
+import { operations } from "../../src/engine/operations/table.ts";
+import { operationOfRpc } from "../../src/protocols/grpc/messages/rpc-operations.ts";
+import { routes } from "../../src/protocols/http/routes.ts";
+import type { Call } from "../../src/protocols/mongo/command.ts";
+import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
+import { CommandArguments } from "../../src/protocols/mongo/request/arguments.ts";
+import { documentOf } from "../support/documents-fixture.ts";
+import type { Request } from "./requests.ts";
+
+/** Undefined: it is not in the table, like the commands that only RESP has. */
+export function rowOf(request: Request): Operation | undefined {
+  const row = candidateOf(request);
+  return row?.rule === undefined ? undefined : (row as Operation);
+}
+
+function candidateOf(request: Request): Partial<Operation> | undefined {
+  const { name } = request;
+  switch (request.kind) {
+    case "RESP command": {
+      const command = name.toLowerCase().replace(" ", "|");
+      return [...operations.values()].find(({ rule }) => rule.command === command);
+    }
+    case "HTTP route":
+      return routes.find(({ method, path }) => `${method} ${path}` === name)?.operation;
+    case "rpc": {
+      if (name.startsWith("grpc.")) return undefined;
+      const isAck = Reflect.get(request.message, "operation") === "events.ack";
+      const rpc = name.slice(name.lastIndexOf(".") + 1);
+      return isAck ? eventOperations.settleEncoded : operationOfRpc(rpc, request.message);
+    }
+    case "operation of DataService":
+      return operations.get(name);
+    case "MongoDB command": {
+      const decode = mongoCommands.find(name)?.operations;
+      if (typeof decode !== "function") return undefined;
+      const command = documentOf({ ...request.command });
+      const args = CommandArguments.within(command, request.database ?? "db");
+      return decode({ args } as Call)[0]?.operation;
+    }
+    case "InfluxQL statement":
+      return undefined;
+  }
+}
