@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { systemCode } from "../base/any-realm.ts";
 import { removeSocket, withSocketAddress } from "./local-socket.ts";
 import { withTrueTicks } from "./machine-time.ts";
+import { isOutOfDescriptors } from "./open-files.ts";
 import { privateFile } from "./real-disk-modes.ts";
 
 /** Errors that show that no process listens. After any other error this is unknown. */
@@ -49,22 +50,29 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
     await fs.chmod(join(directory, name), privateFile).catch(() => {});
   });
   server.unref();
-  if (await isListening(directory, name)) return close;
+  const isReachable = await isListening(directory, name).catch(async (error: unknown) => {
+    await close();
+    throw error;
+  });
+  if (isReachable) return close;
   await close();
   throw new Error("sockets in it cannot be reached");
 }
 
-/** Whether a process listens on the socket; also true when that is unknown. */
+/** Whether a process listens on the socket; also true when that is unknown. Rejects with EMFILE. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
   return withTrueTicks(() => withSocketAddress(directory, name, canConnect));
 }
 
 function canConnect(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     const connection = connect(path, () => {
       connection.destroy();
       resolve(true);
     });
-    connection.on("error", (error) => resolve(!deadCodes.has(systemCode(error))));
+    connection.on("error", (error) => {
+      if (isOutOfDescriptors(error)) reject(error);
+      else resolve(!deadCodes.has(systemCode(error)));
+    });
   });
 }

@@ -23,6 +23,7 @@ import { CronosError } from "../base/errors.ts";
 import { ownLockText, parseLockHolder, readIfThere } from "./lock-holder.ts";
 import { refuseIfAlive, shortLockText } from "./lock-holder.ts";
 import { listenIn } from "./lock-socket.ts";
+import { isOutOfDescriptors } from "./open-files.ts";
 import { privateFile } from "./real-disk-modes.ts";
 
 export interface LockOptions {
@@ -81,10 +82,12 @@ export async function lockDirectory(
 async function signIn(directory: string, listen: typeof listenIn): Promise<Sign> {
   const none = async (): Promise<void> => {};
   const socket = `LOCK.${randomUUID().slice(0, 8)}`;
+  const text = await ownLockText(socket);
   try {
-    const end = await listen(directory, socket);
-    return { text: await ownLockText(socket), end };
+    return { text, end: await listen(directory, socket) };
   } catch (error) {
+    // A temporary shortage is no reason for a weaker lock.
+    if (isOutOfDescriptors(error)) throw error;
     const missing = isError(error) ? error.message : String(error);
     return { text: await ownLockText(undefined), missing, end: none };
   }
@@ -168,9 +171,13 @@ async function removeRemains(
 }
 
 async function release(path: string, { text, end }: Sign): Promise<void> {
-  const found = await readIfThere(path);
-  if (found === text || found === shortLockText(text)) await fs.unlink(path);
-  await end();
+  try {
+    const found = await readIfThere(path);
+    if (found === text || found === shortLockText(text)) await fs.unlink(path);
+  } finally {
+    // If the file stays, as at the limit of open files, it is stale without its socket.
+    await end();
+  }
 }
 
 function hashOf(text: string): string {

@@ -16,6 +16,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { noAccessError } from "../../ports/no-access.ts";
+import { openFilesError } from "../../ports/open-files.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -113,7 +114,8 @@ export async function openWith(clock: Clock, path: string, options: OpenOptions)
     isOpen = true;
     return engine;
   } catch (error) {
-    throw (await noAccessError(error, path)) ?? error;
+    const atLimit = openFilesError(error, `Cannot open the database in ${path}`);
+    throw atLimit ?? (await noAccessError(error, path)) ?? error;
   } finally {
     damage.startEnded({ isOpen });
   }

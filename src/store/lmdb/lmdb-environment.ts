@@ -19,6 +19,7 @@ import { open } from "lmdb";
 import type { Database, RootDatabase, RootDatabaseOptions } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { checkFreeDescriptors } from "../../ports/open-files.ts";
 import type { NameDamage } from "../name-damage.ts";
 import { isAlmostFull, lmdbError } from "./lmdb-errors.ts";
 import { checkFile, syncDirectory } from "./lmdb-file.ts";
@@ -32,6 +33,12 @@ export type RowDatabase = Database<Buffer | number, Key>;
 const readersMax = 4096;
 /** Commits that snapshots may hold, each with a reader; the rest is for other reads, and writes. */
 export const pinsMax = readersMax - 64;
+
+/**
+ * LMDB opens three files, and lmdb-js ends the process with a segmentation fault if that fails. The
+ * rest is for other threads, which may open files between the check and LMDB's calls.
+ */
+const descriptorsMin = 32;
 
 /**
  * 2 has the same bytes as 1. It keeps versions away that would look for the log under its old name,
@@ -81,6 +88,7 @@ export function openEnvironment(
       maxReaders: readersMax,
       mapSize: options.mapBytes ?? mapBytesFor(file),
     };
+    checkFreeDescriptors(descriptorsMin, `Cannot open the base tree ${file}`);
     const root = open(rootSettings);
     const settings: RootDatabaseOptions = { keyEncoder: latin1Keys, encoder: codec };
     const rows = root.openDB<Buffer | number, Key>({ ...settings, name: "rows" });

@@ -1,0 +1,37 @@
+/** The limit on open files (descriptors) of this process. */
+import { closeSync, openSync } from "node:fs";
+import { isError, systemCode } from "../base/any-realm.ts";
+import { CronosError } from "../base/errors.ts";
+
+const advice: Readonly<Record<string, string>> = {
+  EMFILE:
+    "this process is at its limit of open files; raise the limit (ulimit -n, or LimitNOFILE in " +
+    "systemd), or open fewer databases at once: each needs at least 7 files",
+  ENFILE: "the system is at its limit of open files; raise the limit (sysctl fs.file-max)",
+};
+
+export function isOutOfDescriptors(thrown: unknown): boolean {
+  return Object.hasOwn(advice, systemCode(thrown) ?? "");
+}
+
+/** OVERLOADED with the remedy; undefined if the limit did not cause `thrown`. */
+export function openFilesError(thrown: unknown, attempt: string): CronosError | undefined {
+  if (!isError(thrown)) return undefined;
+  const state = advice[systemCode(thrown) ?? ""];
+  if (state === undefined) return openFilesError(thrown.cause, attempt);
+  return new CronosError("OVERLOADED", `${attempt}: ${state}`, { cause: thrown });
+}
+
+/** Throws OVERLOADED if the limit does not allow `count` more files. */
+export function checkFreeDescriptors(count: number, attempt: string): void {
+  const descriptors: number[] = [];
+  try {
+    while (descriptors.length < count) descriptors.push(openSync(process.execPath, "r"));
+  } catch (thrown) {
+    // Any file will do, and a chroot may have no /dev/null. Other errors do not concern the limit.
+    const error = openFilesError(thrown, attempt);
+    if (error !== undefined) throw error;
+  } finally {
+    for (const descriptor of descriptors) closeSync(descriptor);
+  }
+}
