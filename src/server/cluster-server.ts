@@ -96,7 +96,9 @@ export class ClusterServer {
   /** Opens the ports and starts to follow. Rejects with a CronosError. */
   static async start(options: ClusterServerOptions): Promise<ClusterServer> {
     const { config, parts, shards } = options;
-    const ports = await NodePorts.open(config, parts.clock, shards?.sharedPort);
+    const ports = await NodePorts.open(config, parts.clock, (name) => {
+      return shards?.sharedPort(name) ?? (name === "http" ? parts.probes?.openPort : undefined);
+    });
     const server = new ClusterServer(options, ports);
     try {
       await server.#node;

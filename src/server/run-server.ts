@@ -13,12 +13,15 @@ import type { Logger } from "pino";
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { Certificate } from "./certificate.ts";
 import type { SettingValues } from "./config/declaration.ts";
+import { parseListenAddress } from "./config/listen-address.ts";
+import { writeReadyFile } from "./config/ready-file.ts";
 import { afterDetach, serverConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
 import { firstSignal } from "./first-signal.ts";
 import type { EndSignal } from "./first-signal.ts";
 import { notifyReady } from "./notify-ready.ts";
+import { ProbePort } from "./probe-port.ts";
 import { RunningSettings } from "./running-settings.ts";
 import { listenerNames, Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
@@ -69,13 +72,20 @@ export async function runServer(options: RunOptions): Promise<number> {
     else reloadAtSignal(settings);
   });
   const tracing = await startTracing(config.engine.nodeId, { clock: parts.clock, log });
+  const responder = { prefix: config.httpPrefix, clock: parts.clock };
+  let http: string | null = null;
   const onReady = (line: ReadyLine): void => {
-    tellReady(log, config, line);
+    http = line.http;
+    tellReady(log, values, line);
     options.onReady?.(line, consoleAddress(config, line.http));
   };
   try {
     tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });
-    const starting = start(values, { ...parts, log, tls, settings }, onReady);
+    const probes = new ProbePort(config.http, { ...responder, tls, phase: "starting" });
+    const starting = start(values, { ...parts, log, tls, settings, probes }, (line) => {
+      probes.ready();
+      onReady(line);
+    });
     server = await Promise.race([starting, signalled]);
   } catch (error) {
     return tellStartError(error);
@@ -87,7 +97,11 @@ export async function runServer(options: RunOptions): Promise<number> {
   }
   const signal = await signalled;
   log.info({ signal }, "Stopping");
+  const address = parseListenAddress(http ?? "off");
+  const probed = typeof address === "object" ? address : undefined;
+  const probes = new ProbePort(probed, { ...responder, tls, phase: "stopping" });
   await server.stop();
+  await probes.release();
   await tracing?.stop();
   log.info({}, "Stopped: everything that was acknowledged is on disk");
   if (signal === "SIGHUP" && currentPlatform().hasSignals) await endBySignal();
@@ -102,7 +116,7 @@ interface Running {
 
 async function start(
   values: SettingValues,
-  parts: ServerParts & { readonly tls: Certificate | undefined },
+  parts: ServerParts & { readonly tls: Certificate | undefined; readonly probes: ProbePort },
   onReady: (line: ReadyLine) => void,
 ): Promise<Running> {
   const config = serverConfig(values);
@@ -114,6 +128,7 @@ async function start(
   const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
   if (isSpread || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
+    await parts.probes.release();
     const own = { ...parts, values: afterDetach(values), certificate: parts.tls };
     const supervisor = new Supervisor(serverConfig(own.values), own);
     onReady(await supervisor.start());
@@ -128,11 +143,15 @@ async function start(
   return server;
 }
 
-function tellReady(log: Logger, config: ServerConfig, line: ReadyLine): void {
+function tellReady(log: Logger, values: SettingValues, line: ReadyLine): void {
+  const config = serverConfig(values);
   const { dataDir } = config;
   const address = consoleAddress(config, line.http);
   if (address !== undefined) log.info({}, `The console is at ${address}`);
-  process.stdout.write(`${JSON.stringify(line)}\n`);
+  const [text, file] = [`${JSON.stringify(line)}\n`, values["ready-file"]];
+  const warning = file === "off" ? undefined : writeReadyFile(file, text);
+  if (warning !== undefined) log.warn(warning);
+  process.stdout.write(text);
   void notifyReady(process.env).then((problem) => problem && log.warn(problem));
   // At a terminal the line above is there to be read already.
   if (!(process.stdout.isTTY && process.stderr.isTTY)) log.info({ dataDir, ...line }, "Ready");

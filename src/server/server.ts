@@ -1,7 +1,7 @@
 /**
  * A running server: the open database and its listeners.
  *
- *   starting ── all listeners up ──> ready ── stop() ──> draining ── answered ──> stopped
+ *   starting ── all listeners up ──> ready ── stop() ──> stopping ── answered ──> stopped
  *       └── a listener fails ──> what was started is stopped; the error names the listener
  *
  * Order of stopping: the listeners finish their requests, then the database closes, so that every
@@ -47,6 +47,7 @@ import { EventLoopDelay } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
 import { RecentDurations } from "./metrics/recent-durations.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
+import type { ProbePort } from "./probe-port.ts";
 import { protect, protectFollower } from "./protection.ts";
 import type { Protection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
@@ -187,6 +188,8 @@ export interface ServerParts {
   readonly leaseProgram?: string | undefined;
   /** Absent: they cannot be reloaded. */
   readonly settings?: RunningSettings | undefined;
+  /** Answers health probes until the server is ready. */
+  readonly probes?: ProbePort | undefined;
   /** What serves a node of a cluster for a time: see node-ports.ts. */
   readonly node?: ServedNode | undefined;
   /** Makes the database the meta shard of several, before anything listens. */
@@ -248,7 +251,7 @@ export class Server {
   readonly #engine: ServerEngine;
   readonly #metrics: ServerMetrics;
   readonly #listeners = new Map<ListenerName, Listener>();
-  #state: "starting" | "ready" | "draining" = "starting";
+  #state: "starting" | "ready" | "stopping" = "starting";
   #stopped: Promise<void> | undefined;
   readonly #backups: ServerBackups;
   readonly #protection: Protection;
@@ -354,8 +357,9 @@ export class Server {
       const { node } = this.#parts;
       // Whoever sends points over UDP hears of nothing: they are for the node that leads.
       if (address === undefined || (name === "udp" && node?.leader !== undefined)) continue;
+      const probes = name === "http" ? this.#parts.probes : undefined;
       const ports = {
-        openPort: node?.openPort(name) ?? shards?.sharedPort(name),
+        openPort: node?.openPort(name) ?? shards?.sharedPort(name) ?? (await probes?.handOver()),
         routing: shards?.routing,
         oldReads: shards?.oldReads ?? node?.oldReads?.(),
         shards: shards?.control,
@@ -454,7 +458,7 @@ export class Server {
   }
 
   async #stop(): Promise<void> {
-    this.#state = "draining";
+    this.#state = "stopping";
     this.#ignoreReloads?.();
     this.#delay.stop();
     const isOwn = this.#parts.node?.backups === undefined;

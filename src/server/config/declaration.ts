@@ -508,6 +508,12 @@ export const declaration = {
     check: integer(1, 100_000),
     reload: "yes",
   },
+  "ready-file": {
+    form: "file",
+    default: "off",
+    help: "File that contains the ready line while the server runs; read by cronosdb health",
+    check: path,
+  },
   "log-level": {
     form: "level",
     default: "info",

@@ -9,6 +9,7 @@ import { createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
 import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
+import type { ProbePort } from "../probe-port.ts";
 import type { Child } from "./child.ts";
 import { sharedPortNames } from "./messages.ts";
 import type { ShardPlace, SharedPortName } from "./messages.ts";
@@ -35,13 +36,15 @@ export class ClientPorts {
     this.#takers = takers;
   }
 
-  async listen(config: Pick<ServerConfig, SharedPortName>): Promise<void> {
+  async listen(config: Pick<ServerConfig, SharedPortName>, probes?: ProbePort): Promise<void> {
     for (const name of sharedPortNames) {
       const address = config[name];
       if (address === undefined) continue;
-      const listener = createServer({ pauseOnConnect: true }, (socket) =>
-        this.#take([name, socket.on("error", () => {})]),
-      );
+      const listener = createServer({ pauseOnConnect: true }, (socket) => {
+        const take = (): void => this.#take([name, socket.on("error", () => {})]);
+        if (name === "http" && probes !== undefined) probes.admit(socket, take);
+        else take();
+      });
       this.#listeners.push(listener.listen({ ...address, backlog: 511 }));
       await once(listener, "listening").catch((error: unknown) => {
         throw listenError(name, address, error);

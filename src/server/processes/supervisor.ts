@@ -36,7 +36,7 @@ import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 /** Between starts of a process that fail; doubled each time. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
 
-export interface SupervisorParts extends Pick<ServerParts, "clock" | "log"> {
+export interface SupervisorParts extends Pick<ServerParts, "clock" | "log" | "probes"> {
   readonly values: SettingValues;
   readonly certificate: Certificate | undefined;
 }
@@ -73,7 +73,7 @@ export class Supervisor {
   async start(): Promise<ReadyLine> {
     try {
       await this.#findShards();
-      await this.#ports.listen(this.#config);
+      await this.#ports.listen(this.#config, this.#parts.probes);
       this.#following = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META);
       const { count, stored, isEmpty } = await meta.says("planned");

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { test } from "node:test";
+import { freePort } from "../../test/support/real-server.ts";
+import { until } from "../../test/support/until.ts";
+import { must } from "../base/assert.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import type { Acceptor } from "../protocols/open-port.ts";
+import { ProbePort, SLOW_MS } from "./probe-port.ts";
+
+async function setUp(phase: "starting" | "stopping") {
+  const address = { host: "127.0.0.1", port: await freePort() };
+  const clock = new SimulatedClock(0);
+  const probes = new ProbePort(address, { phase, prefix: "/db", tls: undefined, clock });
+  const get = async (path: string): Promise<string> => {
+    const response = await fetch(`http://127.0.0.1:${address.port}${path}`);
+    return `${response.status} ${await response.text()}`;
+  };
+  const listener = createServer((_, response) => {
+    response.setHeader("connection", "close").end("served");
+  });
+  const accept = (socket: unknown): void => void listener.emit("connection", socket);
+  const acceptor: Acceptor = { accept, acceptRelayed: accept };
+  return { address, clock, probes, get, acceptor };
+}
+
+test("ProbePort answers during a slow start, and hands its port to the listener", async (t) => {
+  const { address, clock, probes, get, acceptor } = await setUp("starting");
+  await assert.rejects(get("/health"));
+  await clock.advance(SLOW_MS);
+  const port = await must(await probes.handOver())(address, acceptor);
+  t.after(() => port.close());
+  assert.equal(await get("/db/health?x"), "200 starting\n");
+  assert.equal(await get("/health/ready"), '503 {"ready":false,"reason":"The server is starting"}');
+  assert.match(await get("/api/v1/topics"), /^503 .*UNAVAILABLE/);
+  probes.ready();
+  assert.equal(await get("/health"), "200 served");
+});
+
+test("ProbePort keeps the clients of a quick start waiting for the listener", async (t) => {
+  const { address, probes, get, acceptor } = await setUp("starting");
+  assert.equal(await probes.handOver(), undefined);
+  const admit = t.mock.method(probes, "admit");
+  const port = await probes.openPort(address, acceptor);
+  t.after(() => port.close());
+  const response = get("/health");
+  await until(() => admit.mock.callCount() > 0);
+  probes.ready();
+  assert.equal(await response, "200 served");
+});
+
+test("ProbePort answers during a slow stop as soon as the port is free", async () => {
+  const { address, clock, probes, get } = await setUp("stopping");
+  const listener = createServer().listen(address);
+  await once(listener, "listening");
+  await clock.advance(SLOW_MS);
+  await once(listener.close(), "close");
+  await until(async () => {
+    await clock.advance(SLOW_MS);
+    return /^503 .*stopping/.test(await get("/health/ready").catch(String));
+  });
+  await probes.release();
+  await assert.rejects(get("/health"));
+});

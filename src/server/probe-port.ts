@@ -1,0 +1,119 @@
+/**
+ * Answers health probes on the HTTP address during a slow start or stop, when no listener does.
+ * Without it, a liveness probe would kill a long recovery again and again.
+ *
+ *   quick ── SLOW_MS ──> slow: probe-responder.ts answers ── ready() ──> the listener serves
+ *     └── ready() ─────────────────────────────────────────────────────────┘
+ *
+ * A quick start answers nothing early, because scripts take any response from /health for
+ * readiness. Connections to a port that is already open wait meanwhile.
+ */
+import type { Socket } from "node:net";
+import type { Timer } from "../ports/clock.ts";
+import { addressesOf } from "../protocols/http/tls-connections.ts";
+import { openPort } from "../protocols/open-port.ts";
+import type { Acceptor, OpenedPort, OpenPort, PortAddress } from "../protocols/open-port.ts";
+import { probeResponder } from "./probe-responder.ts";
+import type { ProbeResponder, ResponderOptions } from "./probe-responder.ts";
+
+export const SLOW_MS = 1_000;
+const WAITING_MAX = 511;
+
+export class ProbePort {
+  readonly #options: ResponderOptions;
+  readonly #waiting = new Map<Socket, () => void>();
+  #state: "quick" | "slow" | "ready" = "quick";
+  #timer: Timer;
+  /** Where to listen when it gets slow. Undefined: nowhere, or the server has the port. */
+  #address: PortAddress | undefined;
+  #opened: Promise<OpenedPort | undefined> = Promise.resolve(undefined);
+  #acceptor: Acceptor | undefined;
+  #responder: ProbeResponder | undefined;
+
+  constructor(address: PortAddress | undefined, options: ResponderOptions) {
+    this.#options = options;
+    // Nobody knows a free port before the ready line.
+    this.#address = address?.port === 0 ? undefined : address;
+    this.#timer = options.clock.after(SLOW_MS, () => this.#becomeSlow());
+  }
+
+  /** Takes a connection to the HTTP port: answers it, or calls `serve` when the server is ready. */
+  admit(socket: Socket, serve: () => void): void {
+    if (this.#state === "ready") return serve();
+    socket.on("error", () => {});
+    if (this.#state === "slow") return this.#answer(socket);
+    if (this.#waiting.size >= WAITING_MAX) return void socket.destroy();
+    return void this.#waiting.set(socket, serve);
+  }
+
+  /** Opens the HTTP port for the server. If it is open already, no connection is lost. */
+  readonly openPort: OpenPort = async (address, acceptor) => {
+    const opened = await this.#claim();
+    this.#acceptor = acceptor;
+    const { host, port, close } = opened ?? (await this.#listen(address));
+    return { host, port, close: () => (this.#responder?.close(), close()) };
+  };
+
+  /** For a listener that prefers to open its own port: undefined if the port is still free. */
+  async handOver(): Promise<OpenPort | undefined> {
+    if ((await this.#claim()) === undefined) return undefined;
+    return async (address, acceptor) => {
+      return { ...(await this.openPort(address, acceptor)), host: address.host };
+    };
+  }
+
+  /** Frees the port for a server that opens it and calls admit(). */
+  async release(): Promise<void> {
+    const closed = (await this.#claim())?.close();
+    this.#responder?.close();
+    this.#responder = undefined;
+    await closed;
+  }
+
+  ready(): void {
+    this.#state = "ready";
+    this.#timer.cancel();
+    for (const [socket, serve] of this.#waiting) if (!socket.destroyed) serve();
+    this.#waiting.clear();
+  }
+
+  #claim(): Promise<OpenedPort | undefined> {
+    this.#address = undefined;
+    return this.#opened;
+  }
+
+  #becomeSlow(): void {
+    this.#state = "slow";
+    for (const socket of this.#waiting.keys()) if (!socket.destroyed) this.#answer(socket);
+    this.#waiting.clear();
+    if (this.#address === undefined) return;
+    // A stopping server may still have the port. A starting one reports the error by itself.
+    this.#opened = this.#listen(this.#address).catch(() => {
+      this.#timer = this.#options.clock.after(SLOW_MS, () => {
+        if (this.#state === "slow") this.#becomeSlow();
+      });
+      return undefined;
+    });
+  }
+
+  #answer(socket: Socket): void {
+    (this.#responder ??= probeResponder(this.#options)).answer(socket);
+  }
+
+  /** "localhost" has several addresses; as in the HTTP listener, only the first is required. */
+  async #listen({ host, port }: PortAddress): Promise<OpenedPort> {
+    const acceptor: Acceptor = {
+      accept: (socket) => this.admit(socket, () => this.#acceptor?.accept(socket)),
+      acceptRelayed: (connection) => this.#acceptor?.acceptRelayed(connection),
+    };
+    const [first = host, ...more] = await addressesOf(host);
+    const main = await openPort({ host: first, port }, acceptor);
+    const others = await Promise.all(
+      more.map((each) => openPort({ host: each, port: main.port }, acceptor).catch(() => {})),
+    );
+    const close = async (): Promise<void> => {
+      await Promise.all([main, ...others].map(async (each) => each?.close()));
+    };
+    return { ...main, close };
+  }
+}

@@ -1,0 +1,71 @@
+/** HTTP without a database: /health returns 200, and all other paths 503. See probe-port.ts. */
+import { createServer } from "node:http";
+import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import type { Clock } from "../ports/clock.ts";
+import { withoutPrefix } from "../protocols/http/console/web-settings.ts";
+import { TlsConnections } from "../protocols/http/tls-connections.ts";
+import type { ListenerTls } from "../protocols/tls-port.ts";
+
+/** Each connection has one request, and is closed after this time at the latest. */
+const CONNECTION_MS_MAX = 10_000;
+const CONNECTIONS_MAX = 511;
+
+export interface ResponderOptions {
+  readonly phase: "starting" | "stopping";
+  readonly prefix: string;
+  readonly tls: ListenerTls | undefined;
+  readonly clock: Clock;
+}
+
+export interface ProbeResponder {
+  answer(socket: Socket): void;
+  /** Closes its connections. */
+  close(): void;
+}
+
+export function probeResponder(options: ResponderOptions): ProbeResponder {
+  const { tls, clock } = options;
+  const server = createServer((request, response) => {
+    const [status, body] = responseTo(request, options);
+    const isText = typeof body === "string";
+    response.writeHead(status, {
+      "content-type": `${isText ? "text/plain" : "application/json"}; charset=utf-8`,
+      connection: "close",
+      ...(status === 503 && { "retry-after": "1" }),
+    });
+    response.end(isText ? body : JSON.stringify(body));
+  });
+  // The supervisor accepts connections paused.
+  server.on("connection", (socket: Socket) => socket.resume());
+  const secured = tls && new TlsConnections(server, { tls, clock });
+  const sockets = new Set<Socket>();
+  return {
+    answer(socket) {
+      if (sockets.size >= CONNECTIONS_MAX) return void socket.destroy();
+      const timer = clock.after(CONNECTION_MS_MAX, () => socket.destroy());
+      sockets.add(socket);
+      socket.once("close", () => {
+        timer.cancel();
+        sockets.delete(socket);
+      });
+      return void server.emit("connection", socket);
+    },
+    close() {
+      secured?.close();
+      for (const socket of sockets) socket.destroy();
+    },
+  };
+}
+
+function responseTo(
+  { url = "/" }: IncomingMessage,
+  { phase, prefix }: ResponderOptions,
+): [status: number, body: string | object] {
+  const [path] = withoutPrefix(url, prefix).split("?", 1);
+  const reason = `The server is ${phase}`;
+  // Not "OK": scripts wait for that before they connect.
+  if (path === "/health") return [200, `${phase}\n`];
+  if (path === "/health/ready") return [503, { ready: false, reason }];
+  return [503, { error: { code: "UNAVAILABLE", message: reason } }];
+}
