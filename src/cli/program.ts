@@ -7,6 +7,7 @@ import { clusterCommand } from "./cluster-command.ts";
 import { tellMistakes } from "./command-errors.ts";
 import { candidatesCommand, completionCommand } from "./completion-command.ts";
 import { exportCommand } from "./export-command.ts";
+import { healthCommand } from "./health-command.ts";
 import { importCommand } from "./import-command.ts";
 import { inspectCommand } from "./inspect-command.ts";
 import type { Launch } from "./launch.ts";
@@ -59,6 +60,7 @@ export function programOf(version: string, host: CommandHost, launch?: Launch): 
     .addCommand(importCommand())
     .addCommand(exportCommand())
     .addCommand(clusterCommand())
+    .addCommand(healthCommand())
     .addCommand(benchCommand())
     .addCommand(inspectCommand())
     .addCommand(repairCommand())

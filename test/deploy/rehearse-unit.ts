@@ -41,8 +41,9 @@ export async function rehearseUnit(stage: Stage): Promise<void> {
   await until(() => readdirSync(stage.path(backups)).length > 0);
 
   configure({ "query-timeout": "77s" });
-  const reload = setting("ExecReload").replace("$MAINPID", String(child.pid));
-  await stage.run(["sh", "-c", reload]);
+  const reload = setting("ExecReload").replace("$MAINPID", String(child.pid)).replace("$$", "$");
+  // Like systemd on a minimal system: no shell built-ins, and no other programs.
+  await stage.run(["sh", "-c", `PATH=/nowhere; exec ${reload}`]);
   await until(async () => /query-timeout/.test(await (await fetch(status)).text()));
 
   child.kill(setting("KillSignal") as NodeJS.Signals);

@@ -1,0 +1,71 @@
+/** What a container platform sees of a server: health probes, the health check and signals. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { projectRoot } from "../../tools/source-tree.ts";
+import { Authority, writeFiles } from "../support/certificates.ts";
+import { freePort } from "../support/real-server.ts";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
+
+for (const processes of ["1", "2"]) {
+  test(`a slow start with --processes ${processes} is alive, but not ready`, async (t) => {
+    const { dataDir, start } = shardedServers(t);
+    // The start blocks while it reads this pipe.
+    const lock = join(dataDir, "LOCK");
+    mkdirSync(dataDir);
+    execFileSync("mkfifo", [lock]);
+    const address = `127.0.0.1:${await freePort()}`;
+    const get = async (path: string): Promise<string> => {
+      const response = await fetch(`http://${address}${path}`);
+      return `${response.status} ${await response.text()}`;
+    };
+    const started = start(["--http-addr", address, "--processes", processes]);
+    const pipe = await open(lock, "w");
+    try {
+      await until(async () => (await get("/health").catch(String)) === "200 starting\n");
+      assert.match(await get("/health/ready"), /^503 .*starting/);
+    } finally {
+      rmSync(lock);
+      await pipe.close();
+      await started;
+    }
+    assert.equal(await get("/health"), "200 OK\n");
+    const { code, stdout } = await (await started).stop();
+    assert.deepEqual([code, stdout.trim().split("\n").length], [0, 1]);
+  });
+}
+
+test("cronosdb health finds the port and TLS of a server by its ready file", async (t) => {
+  const { folder, start } = shardedServers(t);
+  const authority = new Authority();
+  const { cert, key, ca } = writeFiles(t, { ...authority.issue(), ca: authority.cert });
+  const file = join(folder, "ready.json");
+  const tls = ["--tls-only", "--tls-cert", cert, "--tls-key", key, "--tls-ca", ca];
+  const server = await start([...tls, "--ready-file", file]);
+  const health = (...flags: string[]) => runCommand(["health", "--ready-file", file, ...flags]);
+  const { code, stderr } = await health();
+  assert.match(`${code} ${stderr}`, /^1 .*pass --client-cert/);
+  assert.equal((await health("--client-cert", cert, "--client-key", key)).code, 0);
+  await server.stop();
+  assert.ok(!existsSync(file));
+});
+
+test("as process 1, every command ends at a SIGTERM that comes while it loads", (t) => {
+  const asProcess1 = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
+  if (spawnSync("unshare", [...asProcess1, "true"]).status !== 0) return t.skip("No namespaces");
+  const { folder } = shardedServers(t);
+  const [bin, main] = [join(folder, "bin/cronosdb.js"), join(folder, "dist/src/cli/main.js")];
+  for (const path of [bin, main]) mkdirSync(join(path, ".."), { recursive: true });
+  copyFileSync(join(projectRoot, "bin/cronosdb.js"), bin);
+  writeFileSync(join(folder, "package.json"), '{"type":"module"}');
+  writeFileSync(main, 'process.kill(process.pid); setTimeout(process.exit, 10_000, 99);');
+  const statusOf = (command: string) => {
+    return spawnSync("unshare", [...asProcess1, process.execPath, bin, command]).status;
+  };
+  return assert.deepEqual(["serve", "backup"].map(statusOf), [0, 143]);
+});
