@@ -7,19 +7,19 @@ import { shownTarget } from "./http-target.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
 const help = `
-The copy is one file if <to> ends with .backup or is - (standard output), and if it
-comes from a server. \`cronosdb restore\` reads it. Otherwise it is a new directory:
-start a server on it, or on a copy of it.
+The backup is a single file if <to> ends with .backup or is - (standard output), or if
+<from> is a server. Restore the file with \`cronosdb restore\`. Otherwise the backup is a
+new data directory: start a server on it, or on a copy of it.
 
-A server is named by its HTTP interface, with a user that has +@admin if there are
-users: http://user:password@host:8080`;
+To back up a server, give its HTTP URL. If it requires authentication, include a user
+with +@admin: http://user:password@host:8080`;
 
 export function backupCommand(): Command {
   return new Command("backup")
-    .description("Copy a database into one file or a new directory; a server may have it open")
-    .argument("<from>", "The server's --data-dir, or the address of its HTTP interface")
-    .argument("<to>", "A new file, -, or an empty directory; created if it is missing")
-    .option("--since <backup>", "Only what came after this backup; for restore, name both")
+    .description("Back up a database to a file or a new directory, even while it is in use")
+    .argument("<from>", "The server's --data-dir, or its HTTP URL")
+    .argument("<to>", "A new file, a new or empty directory, or - for standard output")
+    .option("--since <backup>", "Incremental: only changes since this backup; restore needs both")
     .addHelpText("after", help)
     .exitOverride()
     .action(async (from: string, to: string, { since }: { readonly since?: string }) => {

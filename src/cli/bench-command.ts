@@ -20,7 +20,7 @@ const profiles = Object.keys(benchProfiles) as BenchProfile[];
 
 /** Overrides of a workload, by the name of the option they replace. */
 const overrides = {
-  publishers: numberOption("--publishers <number>", "Concurrent publishing loops, or streams"),
+  publishers: numberOption("--publishers <number>", "Concurrent publishing loops or streams"),
   connections: numberOption("--connections <number>", "Connections that the publishers share"),
   batch: numberOption("--batch <number>", "Events per call"),
   payloadBytes: option("--payload-size <size>", "Payload size of an event", parseSize),
@@ -28,15 +28,15 @@ const overrides = {
   durationMs: option("--duration <duration>", "How long to publish", parseDuration),
   events: numberOption("--events <number>", "Number of events to publish, instead of --duration"),
   rate: numberOption("--rate <number>", "Events per second; 0: as many as possible"),
-  topics: numberOption("--topics <number>", "Topics, so that several shards have work"),
-  subscribers: numberOption("--subscribers <number>", "Members of the group of each topic"),
-  credits: numberOption("--credits <number>", "Most unacknowledged events of a member"),
-  partitions: numberOption("--partitions <number>", "Of the topic; 0: the server's default"),
+  topics: numberOption("--topics <number>", "Number of topics; use several to load several shards"),
+  subscribers: numberOption("--subscribers <number>", "Subscribers per topic, in one group"),
+  credits: numberOption("--credits <number>", "Maximum unacknowledged events per subscriber"),
+  partitions: numberOption("--partitions <number>", "Partitions per topic; 0: server default"),
 } as const satisfies Partial<Record<keyof BenchOptions, Option>>;
 
 export function benchCommand(): Command {
   const command = new Command("bench")
-    .description("Publish to a running server, receive and acknowledge everything, and measure")
+    .description("Benchmark a running server: publish, receive and acknowledge events")
     .argument("[workload]", `One of ${profiles.join(", ")}`, profileOf, "harness")
     .option("--address <address>", "host:port of the server's gRPC interface")
     .option("--keep-topic", "Do not delete the topic afterwards")
@@ -62,13 +62,13 @@ interface ShardsFlags {
 
 function shardsCommand(): Command {
   return new Command("shards")
-    .description("Start servers with more and more shards, and compare them")
-    .option("--processes <numbers>", "Numbers of shards, for throughput", countsOf, [1, 2, 4])
-    .option("--data-dir <directory>", "Where their temporary data is", tmpdir())
-    .option("--only <names>", `Some of ${measurements.join(", ")}`, measurementsOf)
-    .addOption(option("--warm-up <duration>", "Before measuring (default 5s)", parseDuration))
-    .addOption(option("--move-size <size>", "Of the shard that moves (default 64MB)", movedBytesOf))
-    .addHelpText("after", "\nAlso: --duration of each measurement (default 5s), and --json.")
+    .description("Start servers with different numbers of shards and compare them")
+    .option("--processes <numbers>", "Shard counts for the throughput test", countsOf, [1, 2, 4])
+    .option("--data-dir <directory>", "Directory for the servers' temporary data", tmpdir())
+    .option("--only <names>", `Tests to run: ${measurements.join(", ")}`, measurementsOf)
+    .addOption(option("--warm-up <duration>", "Warm-up time (default 5s)", parseDuration))
+    .addOption(option("--move-size <size>", "Size of the moved shard (default 64MB)", movedBytesOf))
+    .addHelpText("after", "\nAlso accepts --duration (per test, default 5s) and --json.")
     .exitOverride()
     .action(async (_own: unknown, command: Command) => {
       const flags = command.optsWithGlobals<ShardsFlags>();

@@ -10,12 +10,12 @@ import { addSettingFlags } from "./setting-flags.ts";
 
 const anyNode = "http://127.0.0.1:8080";
 const urlHelp = `
-<url> is the HTTP interface of any node, with a user if there are users:
+<url> is the HTTP URL of any node, with credentials if the server requires them:
 http://user:password@host:8080. Default: CRONOS_URL or ${anyNode}`;
 
 export function clusterCommand(): Command {
   return new Command("cluster")
-    .description("Try, show and control nodes and shards")
+    .description("Manage nodes and shards, or run a local test cluster")
     .exitOverride()
     .addCommand(tryCommand())
     .addCommand(statusCommand())
@@ -25,36 +25,36 @@ export function clusterCommand(): Command {
     .addCommand(addCommand())
     .addCommand(drainCommand())
     .addCommand(moveCommand())
-    .addCommand(changeCommand("rebalance", "Give all shards, and all nodes, equal shares again"));
+    .addCommand(changeCommand("rebalance", "Rebalance slots over shards and shards over nodes"));
 }
 
 function addCommand(): Command {
-  return changeCommand("add", "Add a shard with its share of the slots")
-    .option("--count <number>", "Add so many", wholeNumber)
-    .option("--node <node>", "Instead, let a node that was drained lead shards again");
+  return changeCommand("add", "Add a shard and move its share of the slots to it")
+    .option("--count <number>", "Number of shards to add", wholeNumber)
+    .option("--node <node>", "Put this drained node back into service instead of adding a shard");
 }
 
 function drainCommand(): Command {
-  return changeCommand("drain", "Move everything away from a shard, or from a node")
-    .option("--shard <number>", "The others get its slots", wholeNumber)
-    .option("--node <node>", "The others lead its shards, until it is added again");
+  return changeCommand("drain", "Move all slots off a shard, or all shard leaders off a node")
+    .option("--shard <number>", "Shard to drain; its slots move to the other shards", wholeNumber)
+    .option("--node <node>", "Node to drain; it leads no shards until it is added again");
 }
 
 function moveCommand(): Command {
   return changeCommand("move", "Move slots or a topic to a shard, or a shard to a node")
-    .requiredOption("--shard <number>", "For slots it may be a new one", wholeNumber)
-    .option("--slots <first-last>", "The shard gets these slots")
-    .option("--topic <name>", "The shard gets this topic")
-    .option("--partitions <first-last>", "Only these of the topic")
-    .option("--namespace <name>", "That of the topic; default: global")
-    .option("--node <node>", "This node leads the shard, until the next rebalance");
+    .requiredOption("--shard <number>", "Target shard (may be new with --slots)", wholeNumber)
+    .option("--slots <first-last>", "Slots to move to the shard")
+    .option("--topic <name>", "Topic to move to the shard")
+    .option("--partitions <first-last>", "Move only these partitions of the topic")
+    .option("--namespace <name>", "Namespace of the topic; default: global")
+    .option("--node <node>", "Make this node the shard's leader until the next rebalance");
 }
 
 function changeCommand(action: ShardAction, description: string): Command {
   return new Command(action)
     .description(description)
-    .argument("[url]", "HTTP interface of any node")
-    .option("--no-wait", "End when the change is stored; it goes on in the server")
+    .argument("[url]", "HTTP URL of any node")
+    .option("--no-wait", "Return once the change is stored; it continues in the background")
     .addHelpText("after", urlHelp)
     .exitOverride()
     .action(async (given: string | undefined, { wait, ...wanted }: { readonly wait: boolean }) => {
@@ -82,12 +82,12 @@ function wholeNumber(value: string): number {
 
 function tryCommand(): Command {
   return new Command("try")
-    .description("Run a cluster of three nodes on this machine until Ctrl-C, to try it")
+    .description("Run a three-node test cluster on this machine until Ctrl-C")
     .addOption(portOption("grpc", "9001"))
     .addOption(portOption("http", "8081"))
     .addOption(portOption("resp", "5481"))
-    .option("--cluster-name <name>", "As for cronosdb serve")
-    .addHelpText("after", "\nNeeds nats-server. What is stored is removed at the end.")
+    .option("--cluster-name <name>", "Name of the cluster, as in cronosdb serve")
+    .addHelpText("after", "\nRequires nats-server. All data is deleted on exit.")
     .exitOverride()
     .action(async (given: Readonly<Record<string, string>>) => {
       process.exitCode = await run(async () => {
@@ -110,9 +110,9 @@ function portOption(name: string, port: string): Option {
 
 function statusCommand(): Command {
   return new Command("status")
-    .description("Show which node leads, how far the others are, and the shards")
-    .argument("[url]", "HTTP interface of any node")
-    .option("--json", "Write JSON")
+    .description("Show the leader, the replication lag of the followers, and the shards")
+    .argument("[url]", "HTTP URL of any node")
+    .option("--json", "Print the status as JSON")
     .addHelpText("after", urlHelp)
     .exitOverride()
     .action(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
@@ -129,9 +129,9 @@ function statusCommand(): Command {
 
 function transferCommand(): Command {
   return new Command("transfer")
-    .description("Let another node lead, for instance before the leader's machine is restarted")
-    .argument("[url]", "HTTP interface of any node")
-    .option("--to <node>", "Its --node-id; default: the follower that is most up to date")
+    .description("Transfer leadership to another node, for example before restarting the leader")
+    .argument("[url]", "HTTP URL of any node")
+    .option("--to <node>", "--node-id of the new leader; default: the most up-to-date follower")
     .addHelpText("after", urlHelp)
     .exitOverride()
     .action(async (url: string | undefined, { to }: { readonly to?: string }) => {
@@ -144,8 +144,8 @@ function transferCommand(): Command {
 
 function verifyCommand(): Command {
   return new Command("verify")
-    .description("Check that all nodes have the same rows; the cluster goes on serving")
-    .argument("[url]", "HTTP interface of any node")
+    .description("Check that all nodes have the same data, while the cluster stays online")
+    .argument("[url]", "HTTP URL of any node")
     .addHelpText("after", urlHelp)
     .exitOverride()
     .action(async (url: string | undefined) => {
@@ -160,8 +160,8 @@ function verifyCommand(): Command {
 
 function rebuildCommand(): Command {
   const command = new Command("rebuild")
-    .description("Make one node's data directory the database, after the NATS servers lost the log")
-    .option("--yes", "Remove what is left of the log, and accept the loss of newer records")
+    .description("Rebuild the cluster from one node's data after the NATS servers lost the log")
+    .option("--yes", "Delete the rest of the log and accept the loss of newer records")
     .exitOverride();
   // All flags are accepted, so that those of the node's `serve` can be copied.
   const sourcesOf = addSettingFlags(command, settingNames);

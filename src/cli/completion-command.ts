@@ -11,7 +11,7 @@ fish  once:  cronosdb completion fish > ~/.config/fish/completions/cronosdb.fish
 
 export function completionCommand({ machine }: CommandHost): Command {
   return new Command("completion")
-    .description("Write the script that completes commands, topics and groups in your shell")
+    .description("Print a shell completion script for commands, topics and groups")
     .addArgument(new Argument("<shell>", "Your shell").choices(shells))
     .addHelpText("after", help)
     .exitOverride()

@@ -10,7 +10,7 @@ import { formatCommand, noFile } from "./transfer/transfer-options.ts";
 
 export function exportCommand(): Command {
   return new Command("export")
-    .description("Write data of a running server into files and other databases")
+    .description("Export data from a running server to files or other databases")
     .exitOverride()
     .addCommand(exportTableCommand("csv"))
     .addCommand(exportTableCommand("ndjson"))
@@ -33,10 +33,10 @@ function influxCommand(): Command {
 
 function redisCommand(): Command {
   return formatCommand("redis", "Strings and hashes, with their expiry")
-    .argument("<target>", "A file such as dump.rdb; - ; or redis://user:password@host:6379/0")
+    .argument("<target>", "RDB file, - (standard output), or redis://user:password@host:6379/0")
     .option("--namespace <name>", "Namespace of the keys")
-    .option("--db <number>", "Database of Redis")
-    .option("--resp <host:port>", "Redis protocol of the server; default: port 5484 of its host")
+    .option("--db <number>", "Redis database number")
+    .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .action(async (target: string, given: RedisGiven) => {
       const { exportRedis } = await import("./transfer/export-redis.ts");
       await runTask("keys", (tally) => exportRedis(target, given, tally));
@@ -45,10 +45,10 @@ function redisCommand(): Command {
 
 function mongodbCommand(): Command {
   return formatCommand("mongodb", "Buckets as collections, with their options and indexes")
-    .argument("<target>", "A new folder for mongorestore; or mongodb://user:password@host:27017")
+    .argument("<target>", "New directory for mongorestore, or mongodb://user:password@host:27017")
     .option("--namespace <name>", "Only this namespace")
-    .option("--db <name>", "Another name for that namespace")
-    .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 of its host")
+    .option("--db <name>", "Target database name for that namespace")
+    .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 on its host")
     .action(async (target: string, given: MongoGiven) => {
       const { exportMongodb } = await import("./transfer/export-mongodb.ts");
       await runTask("documents", (tally) => exportMongodb(target, given, tally));
@@ -56,11 +56,11 @@ function mongodbCommand(): Command {
 }
 
 function bullmqCommand(): Command {
-  return formatCommand("bullmq", "Events that are still to run as jobs, schedules as schedulers")
-    .argument("<url>", "The Redis server of the queues: redis://user:password@host:6379/0")
+  return formatCommand("bullmq", "Unfinished events as jobs, and schedules as job schedulers")
+    .argument("<url>", "Redis server that holds the queues: redis://user:password@host:6379/0")
     .option("--topic <name>", "Only this topic")
     .option("--group <name>", "Only events that this group has not finished; default: any group")
-    .option("--prefix <text>", "Prefix of the queues in Redis", "bull")
+    .option("--prefix <text>", "Redis key prefix of the queues", "bull")
     .action(async (url: string, given: BullmqExportGiven) => {
       const { exportBullmq } = await import("./transfer/export-bullmq.ts");
       await runTask("jobs", (tally) => exportBullmq(url, given, tally));

@@ -11,8 +11,8 @@ import { tuneForBulk } from "./tune-for-bulk.ts";
 
 export function importCommand(): Command {
   return new Command("import")
-    .description("Write data of files and other databases into a running server")
-    .addHelpText("after", "\nAn import can be run again: it doubles nothing.")
+    .description("Import data from files or other databases into a running server")
+    .addHelpText("after", "\nAn import is safe to repeat: it creates no duplicates.")
     .exitOverride()
     .addCommand(importTableCommand("csv"))
     .addCommand(importTableCommand("ndjson"))
@@ -25,16 +25,16 @@ export function importCommand(): Command {
 function influxCommand(): Command {
   const precisions = ["n", "u", "ms", "s", "m", "h"];
   return withServer(new Command("influx"))
-    .description("Points of a file of line protocol, or databases and users of InfluxDB 1.x")
+    .description("Points from a line protocol file, or databases and users from InfluxDB 1.x")
     .argument(
       "<source>",
-      "File, also of influx_inspect export; - ; or http://user:password@host:8086",
+      "File (also from influx_inspect export), - (stdin), or http://user:password@host:8086",
     )
-    .option("--dry-run", "Read everything, and write nothing")
+    .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
-    .option("--db <name>", "Database of the lines; of a server: only this one")
-    .option("--policy <name>", "Retention policy of the lines")
-    .addOption(choice("--precision <unit>", "Unit of the times of the lines", precisions))
+    .option("--db <name>", "Target database for a file; from a server, import only this database")
+    .option("--policy <name>", "Target retention policy for a file")
+    .addOption(choice("--precision <unit>", "Timestamp unit of the file", precisions))
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: InfluxGiven) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
@@ -49,13 +49,13 @@ function influxCommand(): Command {
 
 function redisCommand(): Command {
   return withServer(new Command("redis"))
-    .description("Strings and hashes of Redis, with their expiry")
-    .argument("<source>", "A dump such as dump.rdb; or redis://user:password@host:6379/0")
-    .option("--dry-run", "Read everything, and write nothing")
+    .description("Strings and hashes from Redis, with their expiry")
+    .argument("<source>", "RDB file such as dump.rdb, or redis://user:password@host:6379/0")
+    .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
-    .option("--db <number>", "Database of Redis")
+    .option("--db <number>", "Redis database number")
     .option("--namespace <name>", "Namespace for the keys; created if it is missing")
-    .option("--resp <host:port>", "Redis protocol of the server; default: port 5484 of its host")
+    .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: RedisGiven) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
@@ -72,13 +72,13 @@ function redisCommand(): Command {
 
 function mongodbCommand(): Command {
   return withServer(new Command("mongodb"))
-    .description("Collections of MongoDB, with their options and indexes")
-    .argument("<source>", "A folder that mongodump wrote; or mongodb://user:password@host:27017")
-    .option("--dry-run", "Read everything, and write nothing")
+    .description("Collections from MongoDB, with their options and indexes")
+    .argument("<source>", "mongodump directory, or mongodb://user:password@host:27017")
+    .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
     .option("--db <name>", "Only this database")
-    .option("--namespace <name>", "Another name for that database")
-    .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 of its host")
+    .option("--namespace <name>", "Target namespace for that database")
+    .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 on its host")
     .addHelpText("after", serverHelp)
     .action(async (source: string, given: MongoGiven) => {
       const { importMongodb } = await import("./transfer/import-mongodb.ts");
@@ -93,12 +93,12 @@ function mongodbCommand(): Command {
 function bullmqCommand(): Command {
   return withServer(new Command("bullmq"))
     .description(
-      "Delayed and waiting jobs of BullMQ as events, and its job schedulers as schedules",
+      "Delayed and waiting BullMQ jobs as events, and job schedulers as schedules",
     )
-    .argument("<url>", "The Redis server of the queues: redis://user:password@host:6379/0")
-    .option("--dry-run", "Read everything, and write nothing")
+    .argument("<url>", "Redis server that holds the queues: redis://user:password@host:6379/0")
+    .option("--dry-run", "Read and check the source without writing anything")
     .option("--queue <name>", "Only this queue")
-    .option("--prefix <text>", "Prefix of the queues in Redis", "bull")
+    .option("--prefix <text>", "Redis key prefix of the queues", "bull")
     .option("--time-zone <name>", "Time zone of the workers, for patterns without tz")
     .addHelpText("after", serverHelp)
     .action(async (url: string, given: BullmqGiven) => {

@@ -7,7 +7,7 @@ import { furtherShards, shardDirectory } from "../engine/layout/directories.ts";
 
 export function inspectCommand(): Command {
   return new Command("inspect")
-    .description("Read and check everything in the data directory of a stopped server")
+    .description("Check the data directory of a stopped server for damage")
     .argument("<data-dir>", "The server's --data-dir")
     .option("--json", "Write the report as JSON")
     .addHelpText("after", "\nChanges nothing. Exit status: 0 no damage, 1 damage found.")

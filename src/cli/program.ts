@@ -43,7 +43,7 @@ export async function runProgram(version: string, launch: Launch): Promise<void>
 
 export function programOf(version: string, host: CommandHost, launch?: Launch): Command {
   const program = new Command("cronosdb")
-    .description("A time-driven database: events that fire on time. Alone, it starts a server.")
+    .description("A time-driven database: events that fire on time. Default command: serve.")
     .version(version)
     .exitOverride()
     .commandsGroup("Start:")
@@ -51,10 +51,10 @@ export function programOf(version: string, host: CommandHost, launch?: Launch): 
     .addCommand(shellCommand(host))
     .addCommand(completionCommand(host))
     .helpCommand(true)
-    .commandsGroup("Events and the running server; the same words work in the shell:");
+    .commandsGroup("Events and server status (these commands also work in the shell):");
   for (const command of wordCommands(host)) program.addCommand(command);
   program
-    .commandsGroup("Data and operation:")
+    .commandsGroup("Data and operations:")
     .addCommand(backupCommand())
     .addCommand(restoreCommand())
     .addCommand(importCommand())

@@ -5,12 +5,12 @@ import { dataError, dataExitCode } from "./data-error.ts";
 import type { RepairReport } from "./repair/repair-data.ts";
 
 const help = `
-Repairs that lose data are only listed, and done only with --yes. Copy the directory before that.
-Exit status: 0 no faults are left, 1 data would be lost, or cannot be repaired.`;
+Repairs that lose data are only listed unless you pass --yes. Copy the directory first.
+Exit status: 0 no damage remains, 1 data would be lost or the damage cannot be repaired.`;
 
 export function repairCommand(): Command {
   return new Command("repair")
-    .description("Repair the faults that `inspect` finds, in the same directory")
+    .description("Repair the damage that `inspect` finds, in place")
     .argument("<data-dir>", "The server's --data-dir")
     .option("--yes", "Accept the loss of data that cannot be repaired")
     .addHelpText("after", help)

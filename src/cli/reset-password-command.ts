@@ -9,15 +9,15 @@ import { dataError, dataExitCode } from "./data-error.ts";
 
 const help = `
 Reads the new password from standard input if that is a pipe or file; otherwise generates one and
-writes it to standard output. The user is enabled; default gets all permissions again, others keep
-their rules. If the server has CRONOS_REQUIREPASS, that overrides the password of default.
-Exit status: 0 done, 2 no such database or user, 3 a server has it open.`;
+writes it to standard output. Also enables the user. The user "default" gets all permissions back;
+other users keep their rules. CRONOS_REQUIREPASS, if set, overrides the password of "default".
+Exit status: 0 done, 2 no such database or user, 3 the database is in use by a server.`;
 
 export function resetPasswordCommand(): Command {
   return new Command("reset-password")
     .description("Set a user's password in the database of a stopped server")
     .argument("<data-dir>", "The server's --data-dir")
-    .option("--user <name>", "The user", "default")
+    .option("--user <name>", "User whose password is reset", "default")
     .addHelpText("after", help)
     .exitOverride()
     .action(async (dataDir: string, { user }: { readonly user: string }) => {

@@ -10,16 +10,16 @@ interface Given {
 }
 
 const help = `
-<data-dir> must be empty or missing. Name a backup of everything first, then those that
-were made with --since, in their order. - is standard input. Every checksum is verified.
-Then start a server on <data-dir>.`;
+<data-dir> must be empty or missing. List the full backup first, then the incremental
+backups (--since), oldest first. Use - for standard input. Every checksum is verified.
+Afterwards, start a server on <data-dir>.`;
 
 export function restoreCommand(): Command {
   return new Command("restore")
-    .description("Make a data directory from a backup in one file")
+    .description("Restore backup files into a new data directory")
     .usage("[options] <backup...> <data-dir>")
-    .argument("<backup...>", "The files, then the directory; with --check only files")
-    .option("--at <time>", "Restore the state of this moment: RFC 3339 or Unix time", timeOf)
+    .argument("<backup...>", "Backup files, then the data directory (omit it with --check)")
+    .option("--at <time>", "Restore to this point in time: RFC 3339 or Unix time", timeOf)
     .option("--check", "Only verify the backups; write nothing")
     .addHelpText("after", help)
     .exitOverride()

@@ -8,7 +8,7 @@ import { flagOption } from "./flag-option.ts";
 export function addSettingFlags(command: Command, names: readonly SettingName[]) {
   command
     .option("--config <file>", "JSON file with any of these settings (CRONOS_CONFIG)")
-    .addHelpText("after", "\nA flag overrides its variable, a variable overrides the file.");
+    .addHelpText("after", "\nFlags override environment variables, which override the file.");
   const optionNames = new Map<string, SettingName>();
   for (const name of names) {
     const option = flagOption(name);

@@ -9,9 +9,9 @@ import { words } from "./shell/words.ts";
 import type { Word } from "./shell/words.ts";
 
 const serverHelp = `
-The default server is CRONOS_URL or http://127.0.0.1:8080. The password is in
-CRONOS_PASSWORD, in --password-file or in the URL: http://user:password@host:8080.
-Exit status: 0 done, 1 failed, 2 wrong use, 3 no connection.`;
+The default server is CRONOS_URL or http://127.0.0.1:8080. The password is read from
+CRONOS_PASSWORD, --password-file or the URL: http://user:password@host:8080.
+Exit status: 0 success, 1 failure, 2 usage error, 3 no connection.`;
 
 /** Where the commands run, and what is told their exit status. */
 export interface CommandHost {
@@ -22,11 +22,11 @@ export interface CommandHost {
 export function shellCommand({ machine, exit }: CommandHost): Command {
   const add = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
   return withSession(new Command("shell"))
-    .description("A prompt for events, Redis commands and InfluxQL; also runs a piped script")
-    .argument("[url]", "HTTP interface of the server")
-    .option("-c, --command <text>", "Run this instead; may be repeated", add)
-    .option("--db <name>", "Database of InfluxQL")
-    .option("--resp <host:port>", "For BEGIN and SUBSCRIBE, if a proxy or tunnel is in between")
+    .description("Shell for events, Redis commands and InfluxQL; also runs piped scripts")
+    .argument("[url]", "HTTP URL of the server")
+    .option("-c, --command <text>", "Run this command and exit; may be repeated", add)
+    .option("--db <name>", "Database for InfluxQL statements")
+    .option("--resp <host:port>", "RESP address for BEGIN and SUBSCRIBE behind a proxy or tunnel")
     .action(async (url: string | undefined, options: ShellOptions) => {
       const { startShell } = await import("./shell/start.ts");
       exit(await startShell(machine, { ...options, server: url ?? options.server }));
@@ -39,7 +39,7 @@ export function wordCommands(host: CommandHost): Command[] {
 
 function wordCommand(word: Word, { machine, exit }: CommandHost): Command {
   const clauses = clauseLines(word);
-  const said = clauses.length === 0 ? "" : `\nIn any order:\n${clauses.join("\n")}\n`;
+  const said = clauses.length === 0 ? "" : `\nArguments, in any order:\n${clauses.join("\n")}\n`;
   const command = new Command(word.name)
     .description(word.summary)
     .usage([placesText(word), clauses.length === 0 ? "" : "…", "[options]"].join(" ").trim())
@@ -56,14 +56,14 @@ function wordCommand(word: Word, { machine, exit }: CommandHost): Command {
 
 function withSession(command: Command): Command {
   return command
-    .option("--server <url>", "HTTP interface of the server")
-    .option("--user <name>", "User of the server")
-    .option("--password-file <file>", "Its first line is the password")
-    .option("--namespace <name>", "Default: the home of the user")
-    .option("--json", "Write lines of JSON")
-    .addOption(new Option("--output <format>", "Default: table, in a pipe raw").choices(formats))
-    .option("--tz <zone>", "Zone of the times, such as Berlin or UTC")
-    .option("--yes", "Do not ask before something is changed for good")
+    .option("--server <url>", "HTTP URL of the server")
+    .option("--user <name>", "User to log in as")
+    .option("--password-file <file>", "Read the password from the first line of this file")
+    .option("--namespace <name>", "Namespace to use; default: the user's home namespace")
+    .option("--json", "Print JSON Lines")
+    .addOption(new Option("--output <format>", "Default: table; raw in a pipe").choices(formats))
+    .option("--tz <zone>", "Time zone, such as Berlin or UTC")
+    .option("--yes", "Do not ask for confirmation of irreversible changes")
     .addHelpText("after", serverHelp)
     .exitOverride();
 }

@@ -16,9 +16,9 @@ export interface Helped {
 
 const redis = {
   usage: "GET a, BEGIN, SUBSCRIBE news",
-  summary: "Any command of the Redis protocol",
+  summary: "Run any Redis protocol command",
 };
-const influxql = { usage: "SELECT …; SHOW …;", summary: "InfluxQL, until ; or an empty line" };
+const influxql = { usage: "SELECT …; SHOW …;", summary: "InfluxQL; end with ; or an empty line" };
 const insert = { usage: "INSERT cpu,host=a load=0.5", summary: "Write a point" };
 
 export async function help(run: Run, name: string, own: readonly Helped[]): Promise<void> {
@@ -40,12 +40,12 @@ export async function help(run: Run, name: string, own: readonly Helped[]): Prom
 async function overview({ screen }: Run, own: readonly Helped[]): Promise<void> {
   const plain = words.map((word) => ({ usage: usageOf(word), summary: word.summary }));
   const parts = [
-    ["Events and the server; help WORD says more", plain],
+    ["Events and the server; help COMMAND shows the details", plain],
     [
-      "Keys and time series; help NAME for a command of the Redis protocol",
+      "Keys and time series; help NAME describes a Redis protocol command",
       [redis, influxql, insert],
     ],
-    ["The shell; Tab completes, Ctrl-C ends a command", own],
+    ["The shell; Tab completes, Ctrl-C cancels a command", own],
   ] as const;
   for (const [title, rows] of parts) {
     await screen.print([title], "bold");

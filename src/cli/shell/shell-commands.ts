@@ -29,13 +29,13 @@ export const shellCommands: readonly ShellCommand[] = [
   {
     names: ["use"],
     usage: "use DB[.POLICY]",
-    summary: "The database of InfluxQL; see also NAMESPACE USE",
+    summary: "Set the InfluxQL database; see also NAMESPACE USE",
     run: use,
   },
   {
     names: ["\\o"],
     usage: `\\o ${formats.join("|")}`,
-    summary: "The format of results",
+    summary: "Set the output format",
     run({ session, screen }, rest) {
       const format = rest === "" ? session.format : formats.find((each) => each === rest);
       if (format === undefined) throw invalid("format", rest, oneOfNames(rest, formats));
@@ -46,7 +46,7 @@ export const shellCommands: readonly ShellCommand[] = [
   {
     names: ["\\x"],
     usage: "\\x [on|off]",
-    summary: "A column a line, with whole values",
+    summary: "Expanded output: one column per line, untruncated",
     run({ session, screen }, rest) {
       session.isExpanded = switched(rest, session.isExpanded);
       screen.tell(session.isExpanded ? "A column a line" : "A row a line");
@@ -55,7 +55,7 @@ export const shellCommands: readonly ShellCommand[] = [
   {
     names: ["\\t", "\\timing"],
     usage: "\\t [on|off]",
-    summary: "Say how long each command takes",
+    summary: "Show how long each command takes",
     run({ session, screen }, rest) {
       session.isTimed = switched(rest, session.isTimed);
       screen.tell(`Timing is ${session.isTimed ? "on" : "off"}`);
@@ -64,7 +64,7 @@ export const shellCommands: readonly ShellCommand[] = [
   {
     names: ["\\tz"],
     usage: "\\tz [ZONE]",
-    summary: "The zone of times, such as Berlin or UTC",
+    summary: "Set the time zone, such as Berlin or UTC",
     run({ session, screen }, rest) {
       if (rest !== "") session.zone = Zone.named(unquoted(rest));
       screen.tell(`Times are in ${session.zone.name}`);
@@ -86,25 +86,25 @@ export const shellCommands: readonly ShellCommand[] = [
   {
     names: ["\\e"],
     usage: "\\e",
-    summary: "Change the last command in $EDITOR, and run it",
+    summary: "Edit the last command in $EDITOR and run it",
     run: (run, _rest, control) => control.editLast(run),
   },
   {
     names: ["clear"],
     usage: "clear",
-    summary: "Empty the screen",
+    summary: "Clear the screen",
     run: ({ screen }) => screen.clear(),
   },
   {
     names: ["help", "\\?", "\\h"],
     usage: "help [NAME], \\?",
-    summary: "This list, or more about one command",
+    summary: "Show this list, or help for one command",
     run: (run, rest) => help(run, rest, shellCommands),
   },
   {
     names: ["exit", "quit", "\\q"],
     usage: "exit, \\q, Ctrl-D",
-    summary: "Leave",
+    summary: "Exit the shell",
     run: (_run, _rest, control) => control.exit(),
   },
 ];

@@ -39,7 +39,7 @@ const pauses = () => import("./words/pauses.ts");
 export const words: readonly Word[] = [
   {
     name: "status",
-    summary: "Say whether anything needs attention",
+    summary: "Report anything that needs attention",
     places: [],
     clauses: [],
     example: "status",
@@ -47,7 +47,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "top",
-    summary: "Follow who is behind, and how that goes",
+    summary: "Monitor the lag of consumer groups",
     places: ["topic?"],
     clauses: ["every"],
     example: "top every 5s",
@@ -63,7 +63,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "groups",
-    summary: "List groups of consumers with their lag",
+    summary: "List consumer groups with their lag",
     places: ["topic?"],
     clauses: [],
     example: "groups emails",
@@ -107,7 +107,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "show",
-    summary: "Show an event and what became of it",
+    summary: "Show an event and its history",
     places: ["topic", "id"],
     clauses: [],
     example: "show emails a1",
@@ -115,7 +115,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "timeline",
-    summary: "Count how many events are due when",
+    summary: "Count events by due time",
     places: ["topic?"],
     clauses: [...range, "bins"],
     example: "timeline emails next 1d bins 24",
@@ -123,7 +123,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "watch",
-    summary: "Follow a topic or a query; takes nothing",
+    summary: "Watch a topic or query without consuming",
     places: ["topic"],
     clauses: ["limit"],
     hasQuery: true,
@@ -161,7 +161,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "cancel",
-    summary: "Cancel events that are not done",
+    summary: "Cancel unfinished events",
     places: ["topic", "id?"],
     clauses: [...ofEvents, "all", ...ofJobs],
     hasTags: true,
@@ -171,7 +171,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "move",
-    summary: "Give events another due time",
+    summary: "Change the due time of events",
     places: ["topic", "id?"],
     clauses: [...ofEvents, "all", ...ofJobs],
     hasTags: true,
@@ -206,7 +206,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "resume",
-    summary: "Resume what is paused",
+    summary: "Resume a topic, a group or a schedule",
     places: ["topic", "group?"],
     clauses: ["schedule"],
     isChange: true,
@@ -223,7 +223,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "reload",
-    summary: "Make the server read its settings again",
+    summary: "Reload the server's settings",
     places: [],
     clauses: [],
     example: "reload",

@@ -7,28 +7,28 @@ import { choice, formatCommand, noFile, resumeHelp } from "./transfer-options.ts
 import { serverHelp, withServer } from "./transfer-options.ts";
 
 export function importTableCommand(format: "csv" | "ndjson"): Command {
-  const input = format === "csv" ? "Rows of a table" : "Lines of JSON";
+  const input = format === "csv" ? "CSV rows" : "JSON Lines";
   const command = withServer(new Command(format))
     .description(`${input} as documents of a bucket, or points of a measurement`)
-    .argument("<file>", "File, also compressed with gzip; - is standard input")
-    .option("--dry-run", "Read and check the input, and write nothing")
+    .argument("<file>", "Input file, plain or gzip-compressed; - is standard input")
+    .option("--dry-run", "Read and check the input without writing anything")
     .option("--resume", resumeHelp)
     .option("--bucket <name>", "Write documents into this bucket")
     .option("--namespace <name>", "Namespace of the bucket")
-    .option("--id <column>", "Column that is the _id of the documents")
+    .option("--id <column>", "Column to use as the _id of the documents")
     .option("--series <database.measurement>", "Write points of this measurement")
     .option("--time <column>", "Column with the time of the points")
     .option("--types <name=type,…>", "text, integer, unsigned, float, decimal, boolean, date, tag")
-    .option("--tz <zone>", "Time zone of times without one, such as Europe/Berlin; default: UTC")
-    .option("--encoding <name>", "Encoding of the text; detected for UTF, guessed for Windows-1252")
+    .option("--tz <zone>", "Zone of times without an offset, such as Europe/Berlin; default: UTC")
+    .option("--encoding <name>", "Input encoding; by default UTF is detected, Windows-1252 guessed")
     .addHelpText("after", serverHelp);
   if (format === "csv") {
     command
-      .option("--delimiter <sign>", "What separates cells: one character, or tab")
-      .option("--columns <name,…>", "Names of the columns, if there is no line with them")
+      .option("--delimiter <sign>", "Field delimiter: one character, or tab")
+      .option("--columns <name,…>", "Column names, for a file without a header row")
       .option("--all-text", "Keep cells exactly as written, except in the columns of --types")
-      .option("--missing <text,…>", "Cells that are left out, such as NA")
-      .option("--plain", "Keep leading apostrophes and \\N, which an export uses as marks")
+      .option("--missing <text,…>", "Values to treat as missing, such as NA")
+      .option("--plain", "Keep leading apostrophes and \\N, which exports use as escapes")
       .addOption(choice("--decimal <sign>", "Decimal mark", [".", ","]))
       .addOption(choice("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]));
   }
@@ -43,14 +43,14 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
 }
 
 export function exportTableCommand(format: "csv" | "ndjson"): Command {
-  const what = format === "csv" ? "a table" : "lines of JSON";
+  const what = format === "csv" ? "CSV" : "JSON Lines";
   const description = `Documents of a bucket, or the result of a query, as ${what}`;
   const command = formatCommand(format, description)
     .argument("[file]", `File; ${noFile}`, "-")
     .option("--bucket <name>", "Bucket of the documents")
     .option("--namespace <name>", "Namespace of the bucket")
     .option("--filter <json>", 'Only documents that match, such as {"age": {"$gt": 30}}')
-    .option("--query <text>", "Statement of InfluxQL")
+    .option("--query <text>", "InfluxQL query whose result is exported")
     .option("--db <name>", "Database of the query")
     .action(async (file: string, given: Omit<ExportGiven, "format">) => {
       const { runExport } = await import("./run-export.ts");
@@ -60,5 +60,5 @@ export function exportTableCommand(format: "csv" | "ndjson"): Command {
   if (format === "ndjson") return command;
   return command
     .option("--bom", "Begin with a byte-order mark, which Excel needs to recognize UTF-8")
-    .option("--plain", "Write bare values for other programs: no protection against spreadsheets");
+    .option("--plain", "Write raw values, without escaping spreadsheet formulas");
 }

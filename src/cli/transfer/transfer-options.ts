@@ -3,15 +3,15 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import type { ServerPlace } from "./server-link.ts";
 
 export const serverHelp = `
-The default server is CRONOS_URL or http://127.0.0.1:8080. A URL may have the user:
+The default server is CRONOS_URL or http://127.0.0.1:8080. The URL may include credentials:
 http://user:password@host:8080.
-Exit status: 0 all is done, 1 something was refused or failed, 2 a flag or the input is wrong.`;
+Exit status: 0 success, 1 some data was rejected or the command failed, 2 invalid flag or input.`;
 
 export function withServer(command: Command): Command {
   return command
-    .option("--server <url>", "HTTP interface of the server")
-    .option("--user <name>", "User of the server")
-    .option("--password <password>", "Password of the user, or else of the user default")
+    .option("--server <url>", "HTTP URL of the server")
+    .option("--user <name>", "User to log in as")
+    .option("--password <password>", "Password of --user, or of the user 'default'")
     .hook("preAction", (own) => {
       own.setOptionValue("defaultPassword", process.env["CRONOS_PASSWORD"]);
     })
@@ -30,8 +30,8 @@ export interface TransferGiven extends ServerPlace {
   readonly resume?: boolean;
 }
 
-export const noFile = "without it, standard output";
-export const resumeHelp = "Continue where the same import was interrupted";
+export const noFile = "standard output if omitted";
+export const resumeHelp = "Resume an interrupted run of the same import";
 
 export function formatCommand(format: string, text: string): Command {
   return withServer(new Command(format)).description(text).addHelpText("after", serverHelp);
