@@ -54,7 +54,7 @@ export function urlOf<Name extends OperationName>(name: Name, given: Given<Name>
     query.delete(part);
     // Browsers resolve these however they are encoded: the request would be about something else.
     if (value === "." || value === "..") {
-      throw new ApiError("", `A browser cannot ask for the ${part} "${value}": use cronosdb shell`);
+      throw new ApiError("", `A browser cannot request the ${part} "${value}": use cronosdb shell`);
     }
     return encodeURIComponent(value);
   });

@@ -47,7 +47,7 @@ export async function request(url: URL, init: RequestInit = {}): Promise<Respons
 
 function silence(): ApiError {
   silentSince.value ??= now();
-  return new ApiError(NO_ANSWER, "The server does not answer");
+  return new ApiError(NO_ANSWER, "The server is not responding");
 }
 
 interface ErrorBody {

@@ -26,7 +26,7 @@ export function App() {
   return (
     <div class={silentSince.value === undefined ? "app" : "app stale"}>
       <a class="skip" href="#main" onClick={skip}>
-        To the content
+        Skip to content
       </a>
       <Menu />
       <Header />
@@ -78,8 +78,10 @@ function Content() {
         <Page />
       ) : (
         <>
-          <Head title={named?.title ?? "No such page"} />
-          <Empty>{named ? "You may not see this." : "Choose one from the menu."}</Empty>
+          <Head title={named?.title ?? "Page not found"} />
+          <Empty>
+            {named ? "You do not have permission to view this." : "Choose a page from the menu."}
+          </Empty>
         </>
       )}
     </main>

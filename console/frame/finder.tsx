@@ -43,7 +43,7 @@ export function Finder() {
         onInput={onInput}
         onKeyDown={onKeyDown}
       />
-      <ul id="found" class="found" role="listbox" aria-label="Places">
+      <ul id="found" class="found" role="listbox" aria-label="Results">
         {found.map((each, at) => (
           <li
             id={`found-${at}`}
@@ -85,7 +85,7 @@ function useFound(text: string): Found[] {
   const searches: readonly (Found | false)[] = [
     may("searchEvents") && ["event with this id", text, link("search", { id: text })],
     may("searchEvents") && [
-      "events whose ids begin so",
+      "events with this id prefix",
       text,
       link("search", { filter: filterLine({ prefix: text }) }),
     ],

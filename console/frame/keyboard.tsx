@@ -10,7 +10,7 @@ import { allowedScreens } from "./screens.ts";
 export function Keyboard() {
   const help = (): void =>
     open(
-      <Dialog title="Keys">
+      <Dialog title="Keyboard shortcuts">
         <ul class="all-keys">{named(shortcuts.value)}</ul>
       </Dialog>,
     );
@@ -19,7 +19,7 @@ export function Keyboard() {
     { key: "k", label: "previous row", run: () => moveFocus(-1) },
     { key: "x", label: "select the row", run: tickFocused },
     { key: "Escape", label: "back", run: goBack },
-    { key: "?", label: "all keys", run: help },
+    { key: "?", label: "shortcuts", run: help },
     ...allowedScreens().map(([name, { key, title }]) => ({
       key: `g ${key}`,
       label: title,
@@ -34,7 +34,7 @@ export function Keyboard() {
     <footer>
       <ul>{named(shortcuts.value.filter(({ isQuiet }) => !isQuiet))}</ul>
       <Button kind="link" onClick={help}>
-        <kbd>?</kbd> all keys
+        <kbd>?</kbd> shortcuts
       </Button>
     </footer>
   );

@@ -24,7 +24,7 @@ export function Login() {
           label="User"
           name="user"
           text={user}
-          hint="Empty for default, whose password --requirepass sets"
+          hint="Leave empty for the default user, whose password is set by --requirepass"
         />
         <Field label="Password" name="password" text={password} password="current-password" />
         {error.value && <Problem error={error.value} />}

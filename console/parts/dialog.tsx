@@ -49,7 +49,7 @@ export function Dialog({ title, children, action, isDanger, confirm, onSubmit }:
     try {
       const typed =
         typeof confirm === "number" ? form("confirm").replaceAll(/\s/g, "") : form("confirm");
-      if (word !== undefined && typed !== word) throw new ApiError("", `Type ${word} to go on`);
+      if (word !== undefined && typed !== word) throw new ApiError("", `Type ${word} to confirm`);
       tell(await onSubmit(form));
       if (dialog.peek() === shown) close();
       changed();

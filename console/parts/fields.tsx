@@ -91,7 +91,7 @@ export function TimeField(props: FieldProps & { readonly side?: "last" }) {
 /** Of a TimeField. Throws what is wrong with it. */
 export function typedTime(text: string, side?: "last"): number {
   const time = parseTime(text, now(), side);
-  if (time === undefined) throw new Error(`"${text}" is no time: expected ${timeForms}`);
+  if (time === undefined) throw new Error(`"${text}" is not a valid time: expected ${timeForms}`);
   return time;
 }
 

@@ -115,7 +115,7 @@ interface LoadedProps<T> {
 /** Old data stays while the server is silent; the head of the page says how old it is. */
 export function Loaded<T>({ poll, children }: LoadedProps<T>) {
   const { value, error, load, refresh } = poll;
-  if (load === undefined) return <Empty>You may not see this.</Empty>;
+  if (load === undefined) return <Empty>You do not have permission to view this.</Empty>;
   if (error !== undefined && (value === undefined || error.code !== NO_ANSWER)) {
     return <Problem error={error} retry={refresh} />;
   }

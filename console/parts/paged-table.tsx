@@ -46,8 +46,8 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
           rows.length === 0 && <Empty>{empty}</Empty>
         ) : (
           <p class="more" aria-busy={phase === "loading"}>
-            {scanned > items.length && `Looked at ${count(scanned)} so far. `}
-            <Button onClick={pages.more}>Go on</Button>
+            {scanned > items.length && `Scanned ${count(scanned)} so far. `}
+            <Button onClick={pages.more}>Continue</Button>
           </p>
         )}
       </div>
@@ -78,7 +78,7 @@ function NewRows<Row>({
     <div class="new-rows">
       {(added > 0 || isOutdated) && items.length > 0 && (
         <Button onClick={pages.restart}>
-          {added > 0 ? `${count(added)}${added === 100 ? "+" : ""} new` : "Has changed"}
+          {added > 0 ? `${count(added)}${added === 100 ? "+" : ""} new` : "List changed"}
         </Button>
       )}
     </div>

@@ -63,7 +63,7 @@ export function Value({ title, value, name, whole }: ValueProps) {
             ? indented(text)
             : text}
       </Code>
-      {isCut && <p class="dim">These are the first {size(SHOWN_BYTES)}. Download has all of it.</p>}
+      {isCut && <p class="dim">These are the first {size(SHOWN_BYTES)}. Download for the rest.</p>}
     </Section>
   );
 }

@@ -32,7 +32,7 @@ export function filterLine({ prefix, meta = {}, text }: LineFilter): string {
 /** Of a field that takes only tags. Throws what is wrong with it. */
 export function parseTags(line: string): Readonly<Record<string, string>> {
   const { prefix, text = prefix, meta = {} } = parseFilterLine(line);
-  if (text !== undefined) throw new Error(`Tags have "${text}": expected name=value`);
+  if (text !== undefined) throw new Error(`Invalid tag "${text}": expected name=value`);
   return meta;
 }
 

@@ -79,8 +79,8 @@ describe("the console and data", { skip }, () => {
       .getByRole("row", { name: /SELECT mean/ })
       .getByRole("checkbox")
       .check();
-    await visitor.key("Delete", "end");
-    await visitor.sees("Ended 1 query");
+    await visitor.key("Delete", "kill");
+    await visitor.sees("Killed 1 query");
     assert.match((await response.text()).slice(-300), /interrupted/);
   });
 
@@ -179,26 +179,26 @@ describe("the console and data", { skip }, () => {
     await visitor.open("users?db=home");
     await visitor.sees("This server has no password");
     await visitor.press("New user");
-    await visitor.complete("Make the user", { Name: "ann", Password: "first" });
+    await visitor.complete("Create the user", { Name: "ann", Password: "first" });
     await visitor.follow("ann");
-    await visitor.page.getByLabel("Which").fill("mail");
+    await visitor.page.getByLabel("Target").fill("mail");
     await visitor.sees("No.");
     await visitor.press("Edit rules…");
     await visitor.complete("Save rules", { Rules: "+@event ~mail ns:global" });
     await visitor.sees("Yes.");
     const old = await ann();
     await visitor.press("New password…");
-    await visitor.complete("Set the password", { Password: "second", "Once more": "second" });
+    await visitor.complete("Set the password", { Password: "second", "Repeat password": "second" });
     assert.notDeepEqual((await ann())?.["passwords"], old?.["passwords"]);
-    await visitor.press("Switch off");
+    await visitor.press("Turn off");
     await untilEqual(async () => (await ann())?.["flags"], ["off"]);
     await visitor.press("Delete…");
     await visitor.complete("Delete the user", { "Type ann": "ann" });
     assert.equal(await ann(), null);
 
     await visitor.press("New API key");
-    await visitor.submit("Make the key", { Name: "sensor" });
-    await visitor.sees("It is shown only now");
+    await visitor.submit("Create the key", { Name: "sensor" });
+    await visitor.sees("It will not be shown again");
     const keys = async () => (await db.series("home").keys.list()).map(({ name }) => name);
     assert.deepEqual(await keys(), ["sensor"]);
     await visitor.press("Close");

@@ -42,7 +42,7 @@ describe("the console and events", { skip }, () => {
       Payload: "hello",
       Tags: "to=ann",
     });
-    await visitor.sees('"soon" is no time');
+    await visitor.sees('"soon" is not a valid time');
     assert.deepEqual(await visitor.barriers(), []);
     await visitor.complete("Publish", { Due: "in 2 s" });
     await visitor.sees(/^Fired at/);
@@ -125,7 +125,7 @@ describe("the console and events", { skip }, () => {
     );
     await visitor.press("Cancel events…");
     await visitor.submit("Cancel 200 events", { "Type 200": "20" });
-    await visitor.sees("Type 200 to go on");
+    await visitor.sees("Type 200 to confirm");
     await visitor.complete("Cancel 200 events", { "Type 200": "200" });
     await untilEqual(
       async () => [...new Set((await pending("bulk")).map(({ meta }) => meta["region"]))],
@@ -171,7 +171,7 @@ describe("the console and events", { skip }, () => {
     await visitor.press("Resume delivery");
     await untilEqual(async () => (await topic())?.paused, false);
     await visitor.press("Edit…");
-    await visitor.complete("Save settings", { Attempts: "2", "Time to answer": "1 min 30 s" });
+    await visitor.complete("Save settings", { Attempts: "2", "Ack timeout": "1 min 30 s" });
     assert.deepEqual([(await topic())?.maxAttempts, (await topic())?.ackTimeoutMs], [2, 90_000]);
     await visitor.sees(/paused the topic/);
     await visitor.press("Delete topic…");
@@ -192,12 +192,12 @@ describe("the console and events", { skip }, () => {
     await visitor.press("Resume delivery");
     await untilEqual(async () => (await group())?.paused, false);
     await visitor.press("Move position…");
-    await visitor.page.getByLabel("Go on from").fill("now");
+    await visitor.page.getByLabel("Continue from").fill("now");
     await visitor.sees("5 events will be skipped");
     await visitor.complete("Move the position");
     assert.equal(await lag(), 0);
-    await visitor.press("Forget group…");
-    await visitor.complete("Forget the group", { "Type g": "g" });
+    await visitor.press("Delete group…");
+    await visitor.complete("Delete the group", { "Type g": "g" });
     assert.equal(await group(), undefined);
   });
 
@@ -221,7 +221,7 @@ describe("the console and events", { skip }, () => {
     await visitor.open("dead-letters");
     await visitor.press("Deliver again…");
     await visitor.complete("Deliver 8 events", { Start: "in 2 h", "Per second": "3" });
-    await visitor.sees(/0 of 8 events of fail, from .* on, 3 per second/);
+    await visitor.sees(/0 of 8 events of fail, starting .*, 3 per second/);
     for (const button of ["Pause job", "Resume job", "Stop job"]) await visitor.press(button);
     await visitor.sees("The job is stopped");
     assert.equal(await dead(), 10);
@@ -241,12 +241,12 @@ describe("the console and events", { skip }, () => {
     const schedule = async () => (await db.events.listSchedules("cron"))[0];
     await visitor.open("schedules");
     await visitor.press("New schedule");
-    await visitor.page.getByLabel("Cron line").fill("61 * * * *");
+    await visitor.page.getByLabel("Cron expression").fill("61 * * * *");
     await visitor.page.getByRole("alert").filter({ hasText: "61" }).waitFor();
     await visitor.complete("Save schedule", {
       Topic: "cron",
       Name: "leap",
-      "Cron line": "0 3 29 2 *",
+      "Cron expression": "0 3 29 2 *",
       Starts: "2030-01-31 12:00",
       Ends: "2090-01-01T00:00:00.250Z",
       "Random delay": "90 s",
@@ -270,7 +270,7 @@ describe("the console and events", { skip }, () => {
     await visitor.press("Resume");
     await untilEqual(async () => (await schedule())?.paused, false);
     await visitor.press("Edit…");
-    await visitor.complete("Save schedule", { Zone: "Asia/Tokyo" });
+    await visitor.complete("Save schedule", { "Time zone": "Asia/Tokyo" });
     const { timeZone, payload, startAt, endAt, jitterMs } = (await schedule()) ?? {};
     assert.deepEqual(
       [timeZone, String(payload), startAt, endAt, jitterMs],

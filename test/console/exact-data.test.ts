@@ -127,7 +127,7 @@ async function followsSchedules(): Promise<void> {
   await visitor.sees("149-job");
   await visitor.press("New schedule");
   await visitor.submit("Save schedule", { Topic: "cron", Name: "job" });
-  await visitor.sees("cron has a schedule job");
+  await visitor.sees("cron already has a schedule job");
 }
 
 async function drawsRates(): Promise<void> {

@@ -21,7 +21,7 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     { path: "topic?topic=emails", shows: /user-\d+@example/, picture: "topic" },
     { path: "topic?topic=emails&tab=waiting&axis=linear", shows: "to be retried" },
     { path: "topic?topic=emails&tab=live", shows: /Fell due|Attempt \d/ },
-    { path: "topic?topic=emails&tab=settings", shows: "Time to answer" },
+    { path: "topic?topic=emails&tab=settings", shows: "Ack timeout" },
     { path: "search?filter=region%3Deu", shows: /user-\d+@example/ },
     { path: `event?topic=emails&id=${deadId}`, shows: /^Dead letter in mailer/, picture: "event" },
     { path: `event?topic=exports&id=${named}`, shows: `${markup}=${markup}` },
@@ -29,7 +29,7 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     { path: "groups", shows: "billing" },
     {
       path: "group?topic=emails&group=mailer",
-      shows: /Every answer is an error|wait for the next attempt/,
+      shows: /Every attempt fails|wait for the next attempt/,
     },
     { path: "dead-letters", shows: /user-\d+@example/ },
     {
@@ -44,7 +44,7 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     { path: "maps", shows: markup },
     { path: "documents?bucket=customers&id=3", shows: '"name": "Customer 3"' },
     { path: "documents?bucket=notes", shows: markup },
-    { path: "activity", shows: "Who did what" },
+    { path: "activity", shows: "Audit log" },
     { path: "queries", shows: "There are none." },
     { path: "users?user=default", shows: "May do everything" },
     { path: "nodes", shows: "Event loop delay" },

@@ -118,7 +118,7 @@ const letterColumns: readonly Column<Letter>[] = [
       </a>
     ),
   },
-  { title: "Died", cell: ({ deadAt }) => <Time at={deadAt} /> },
+  { title: "Failed at", cell: ({ deadAt }) => <Time at={deadAt} /> },
   { title: "Attempts", kind: "number", isSpare: true, cell: ({ attempts }) => count(attempts) },
   payloadColumn,
 ];
@@ -164,7 +164,7 @@ function Letters({ error }: { readonly error: DeadLetterError }) {
         columns={letterColumns}
         keyOf={({ id }) => id}
         watched={filter}
-        empty="They are gone."
+        empty="No dead letters are left."
       />
     </Section>
   );
@@ -176,5 +176,5 @@ function NoneLeft({ topic }: { readonly topic: string | undefined }) {
   // A bin is more than an hour, so only whole days are told.
   const days = rates && Math.floor(((rates.died.length - 1 - bin) * rates.stepMs) / 86_400_000);
   const last = days ? `${plural(days, "day")} ago` : "within the last day";
-  return <Empty>No dead letters.{bin >= 0 && ` The last one came ${last}.`}</Empty>;
+  return <Empty>No dead letters.{bin >= 0 && ` The last one occurred ${last}.`}</Empty>;
 }

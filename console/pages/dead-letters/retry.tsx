@@ -27,7 +27,7 @@ export function Retry({ error: { topic, group, pattern, lastAt } }: Props) {
     close();
     await act(
       call("redriveDeadLetters", { topic, body: { group, ids: [one] } }),
-      `${one} goes to ${group} again`,
+      `${one} will be delivered to ${group} again`,
     );
     go(link("event", { topic, id: one }));
   };
@@ -42,8 +42,8 @@ export function Retry({ error: { topic, group, pattern, lastAt } }: Props) {
     >
       {now() - lastAt < STILL_MS && (
         <p class="problem">
-          {group} failed with this error {distance(lastAt, now())}. They would probably come back
-          here.
+          {group} failed with this error {distance(lastAt, now())}. The events will probably fail
+          again.
         </p>
       )}
       {id !== undefined && (
@@ -65,7 +65,7 @@ export function Purge({ error: { topic, group, pattern } }: Props) {
       job={{ action: "purge", filter: { topic, group, pattern } }}
       isDanger
     >
-      <p>They count as done, and cannot be delivered again.</p>
+      <p>Purged events count as done and cannot be delivered again.</p>
     </JobDialog>
   );
 }

@@ -137,7 +137,7 @@ export function Insert({ bucket }: { readonly bucket: string | undefined }) {
         name="bucket"
         initial={bucket}
         isRequired
-        hint="A new name makes a new bucket"
+        hint="The bucket is created if it does not exist"
       />
       <Field
         label="Document"

@@ -13,5 +13,5 @@ test("the filter line becomes a filter, in which values are never operators", ()
     shownValue(JSON.stringify(JSON.parse(filterOf(`_id=${"a".repeat(24)}`))._id.$eq)),
     "a".repeat(24),
   );
-  assert.throws(() => filterOf("Rome"), /"Rome": expected such as city=Rome/);
+  assert.throws(() => filterOf("Rome"), /"Rome": expected JSON or city=Rome/);
 });

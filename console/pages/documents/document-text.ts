@@ -22,7 +22,7 @@ export function filterOf(line: string): string {
     },
   );
   if (rest.trim() !== "")
-    throw new Error(`The filter has "${rest.trim()}": expected such as city=Rome age>30, or JSON`);
+    throw new Error(`Invalid filter "${rest.trim()}": expected JSON or city=Rome age>30`);
   return conditions.length < 2 ? (conditions[0] ?? "{}") : `{"$and":[${conditions.join(",")}]}`;
 }
 

@@ -47,7 +47,7 @@ export function Documents() {
         {() =>
           bucket === undefined ? (
             <Empty>
-              A bucket begins with its first document. Insert one here, or with any MongoDB client.
+              No buckets yet. To create one, insert a document here or with any MongoDB client.
             </Empty>
           ) : (
             <Bucket key={bucket} bucket={bucket} />

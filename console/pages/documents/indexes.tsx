@@ -105,13 +105,13 @@ function NewIndex({ bucket }: { readonly bucket: string }) {
         label="Fields"
         name="fields"
         isRequired
-        hint="Such as city -age; the minus is descending"
+        hint="For example: city -age. A minus sign means descending order"
       />
       <Field
         label="Kind"
         name="kind"
         options={[
-          ["", "Values may repeat"],
+          ["", "Non-unique"],
           ["unique", "Unique"],
         ]}
       />

@@ -48,7 +48,7 @@ function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) 
     const filter = { ...chosen.filter, topic: chosen.topic };
     return (
       <JobDialog
-        title="Move all that match"
+        title="Move all matching events"
         verb="Move"
         noun="event"
         job={{ action: "move", filter }}
@@ -79,12 +79,12 @@ function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) 
 }
 
 function Cancel({ chosen }: { readonly chosen: Chosen }) {
-  const warning = <p>What is cancelled is not delivered. That cannot be undone.</p>;
+  const warning = <p>Cancelled events are not delivered. This cannot be undone.</p>;
   if ("filter" in chosen) {
     const filter = { ...chosen.filter, topic: chosen.topic };
     return (
       <JobDialog
-        title="Cancel all that match"
+        title="Cancel all matching events"
         verb="Cancel"
         noun="event"
         job={{ action: "cancel", filter }}

@@ -50,7 +50,7 @@ export function DownloadButton({ name, load }: Props) {
   };
   return (
     <Button onClick={toggle}>
-      {rows.value === undefined ? "Download" : `Stop, at ${count(rows.value)}`}
+      {rows.value === undefined ? "Download" : `Stop (${count(rows.value)} rows)`}
     </Button>
   );
 }

@@ -14,8 +14,8 @@ import type { Stretch } from "./life.ts";
 
 const marks = {
   waiting: "waited for a worker",
-  due: "with a worker",
-  done: "pause",
+  due: "running",
+  done: "retry delay",
   dead: "failed",
 };
 
@@ -100,7 +100,7 @@ const noteColumns: readonly Column<Note>[] = [
   { title: "Time", cell: ({ time }) => <Time at={time} /> },
   { title: "Group", cell: ({ group }) => group },
   {
-    title: "What",
+    title: "Details",
     kind: "wide",
     cell: (note) => (
       <div class={note.error ? "bad wraps" : "wraps"} title={note.error}>

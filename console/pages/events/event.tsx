@@ -74,7 +74,7 @@ function Actions({ life }: { readonly life: Life }) {
   const again = (group: string): Promise<void> =>
     act(
       call("redriveDeadLetters", { topic, body: { group, ids: [id] } }),
-      `${id} goes to ${group} again`,
+      `${id} will be delivered to ${group} again`,
     );
   const isUnfinished = [state, ...groups.map((each) => each.state)].some((each) =>
     /^(?:pending|ready|retrying|running)$/.test(each),
@@ -177,7 +177,7 @@ function About({ life }: { readonly life: EventLife }) {
     );
   });
   return (
-    <Section title="Facts">
+    <Section title="Details">
       <Facts
         facts={[
           ["Due", <Time at={life.dueAt ?? life.at} />],

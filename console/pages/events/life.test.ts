@@ -37,7 +37,10 @@ test("a life is waiting, work and pauses, one behind the other", () => {
 });
 
 test("the group in which it is worst off is told first", () => {
-  assert.deepEqual(sentences(life, 12_000), ["With a worker of mailer for 3 s.", "Done in audit."]);
+  assert.deepEqual(sentences(life, 12_000), [
+    "Running on a worker of mailer for 3 s.",
+    "Done in audit.",
+  ]);
   assert.deepEqual(life.history.map(noteText), [
     "Attempt 1 acknowledged after 0 ms",
     "Attempt 1 failed after 1.5 s: No",

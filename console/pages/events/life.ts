@@ -7,7 +7,7 @@ export const stateNames = {
   pending: "due later",
   ready: "waiting",
   retrying: "to be retried",
-  running: "with a worker",
+  running: "running",
   acknowledged: "done",
   dead: "dead letter",
   cancelled: "cancelled",
@@ -57,12 +57,12 @@ function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
     return `Dead letter in ${group} since ${moment(deadAt, now)}, after ${attempts}.`;
   if (state === "acknowledged") return `Done in ${group}.`;
   const time = startedAt === undefined ? "" : ` for ${duration(now - startedAt)}`;
-  if (state === "running") return `With a worker of ${group}${time}.`;
+  if (state === "running") return `Running on a worker of ${group}${time}.`;
   if (state !== "retrying")
-    return `Fired at ${moment(dueAt, now)}, and waits for a worker of ${group}.`;
-  const next = nextAt > now ? `is tried again ${distance(nextAt, now)}` : "waits for a worker";
-  if (failures === 0) return `Goes out again in ${group}, and ${next}.`;
-  return `Has failed in ${group} (${attempts}), and ${next}.`;
+    return `Fired at ${moment(dueAt, now)}; waiting for a worker of ${group}.`;
+  const next = nextAt > now ? `next attempt ${distance(nextAt, now)}` : "waiting for a worker";
+  if (failures === 0) return `Queued for redelivery to ${group}; ${next}.`;
+  return `Failed in ${group} (${attempts}); ${next}.`;
 }
 
 export function noteText(note: Note | Notice): string {
@@ -77,7 +77,7 @@ export function noteText(note: Note | Notice): string {
     dead: `Dead letter; attempt ${attempt} failed${took}${why}`,
     moved: `Moved from ${moment(from, time)} to ${moment(to, time)}`,
     cancelled: "Cancelled",
-    redriven: "Sent out again",
+    redriven: "Queued for redelivery",
     purged: "Purged",
   };
   return texts[kind];

@@ -14,7 +14,7 @@ export function MissingEvent({ topic, id }: EventName) {
       { topic, prefix, order: "any", limit: 10, payloadBytesMax: 0 },
       Infinity,
     ).value?.items ?? [];
-  const elsewhere = <a href={link("search", { id })}>Look in all topics</a>;
+  const elsewhere = <a href={link("search", { id })}>Search all topics</a>;
   if (error !== undefined)
     return (
       <Empty>
@@ -25,12 +25,12 @@ export function MissingEvent({ topic, id }: EventName) {
   return (
     <Empty>
       <p>
-        {topic} has no event with this id, and does not remember one: it was never published, or
+        {topic} has no event with this id. Either it was never published, or it finished
         more than {duration(settings.dedupTtlMs)} ago. {elsewhere}
       </p>
       {alike.length > 0 && (
         <p class="tags">
-          Ids that begin like it:{" "}
+          Ids with a similar prefix:{" "}
           {alike.map((each) => (
             <a class="mono" href={link("event", { topic, id: each.id })}>
               {each.id}

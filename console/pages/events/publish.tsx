@@ -39,7 +39,7 @@ export function TopicField({ topic }: Props) {
       initial={topic}
       isRequired
       suggestions={names ?? []}
-      hint="A new name makes a new topic"
+      hint="The topic is created if it does not exist"
     />
   );
 }
@@ -68,7 +68,7 @@ async function publish(form: Form): Promise<string> {
   const { duplicate } = await call("publishEvent", { topic, body });
   if (duplicate)
     throw new Error(
-      `${topic} has had an event ${id} before, so nothing was stored: choose another id`,
+      `The id ${id} was already used in ${topic}, so nothing was stored: choose another id`,
     );
   go(link("event", { topic, id }));
   return `Published ${id}`;

@@ -12,7 +12,7 @@ export function Search() {
       "No event is stored."
     ) : (
       <>
-        No event has this id. <a href={alike}>Find ids that begin like it</a>
+        No event has this id. <a href={alike}>Search by id prefix</a>
       </>
     );
   return (

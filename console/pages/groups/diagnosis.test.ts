@@ -21,7 +21,7 @@ test("the outlook is the backlog by what the group gains", () => {
   const paces = [pace, { ...pace, fired: 25 }, { ...pace, fired: 10 }];
   assert.deepEqual(
     paces.map((each) => outlook(group, each, now)),
-    ["2 min", "grows by 15/s", "stands still"],
+    ["2 min", "grows by 15/s", "no progress"],
   );
   assert.equal(outlook({ ...group, oldestDueAt: now - 50 }, undefined, now), "now");
 });
@@ -32,7 +32,7 @@ test("each cause of a backlog has its sentence", () => {
     [{}, /catching up/],
     [{ isTopicPaused: true }, /paused for the whole topic/],
     [{ group: { ...group, memberCount: 0 } }, /^No worker/],
-    [{ pace: failing }, /^Every answer is an error, 1.4 per second/],
+    [{ pace: failing }, /^Every attempt fails, 1.4 per second/],
     [{ pace: failing, error: "Not acknowledged within 30000 ms" }, /too late/],
     [{ group: { ...group, retrying: 599 } }, /next attempt/],
     [{ group: { ...group, limits: { concurrency: 1 } } }, /limits/],
@@ -81,7 +81,7 @@ test("the overview names what is late, fails or is full, and nothing that is ove
     all[4]?.text,
     "g on t is 1 min 30 s behind. 599 events wait, 1 worker is connected.",
   );
-  assert.deepEqual([all, []].map(headline), ["7 things need attention", "All is on time"]);
+  assert.deepEqual([all, []].map(headline), ["7 things need attention", "Everything is on time"]);
   assert.equal(
     headline(concerns({ now, notReady: "Disk is full", groups: [], errors: [], schedules: [] })),
     "Disk is full",
@@ -104,7 +104,7 @@ test("the overview names a topic without a group, and the group that stops a sch
     errors: [],
     schedules: [{ topic: "t", name: "s", lastRun: { at: now, outcome: "skipped" } }],
   });
-  const remedy = "Start one, or forget the group if it is no longer used.";
+  const remedy = "Start one, or delete the group if it is no longer used.";
   assert.deepEqual(all.map(({ text, params }) => [text, params]), [
     ["500 due events wait on unserved, which has no group. Start a worker.", { topic: "unserved" }],
     [`s on t skips runs: group old has no worker. ${remedy}`, { topic: "t", group: "old" }],

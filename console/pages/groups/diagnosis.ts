@@ -36,7 +36,7 @@ export function outlook(
   if (pace === undefined) return "…";
   const gain = pace.acknowledged + pace.died - pace.fired;
   if (gain < 0) return `grows by ${about(-gain)}/s`;
-  return gain === 0 ? "stands still" : duration(((waiting + out) / gain) * 1000);
+  return gain === 0 ? "no progress" : duration(((waiting + out) / gain) * 1000);
 }
 
 export function reason({ group, pace, now, isTopicPaused, error }: Case): string {
@@ -51,28 +51,28 @@ export function reason({ group, pace, now, isTopicPaused, error }: Case): string
     oldestDueAt = now,
   } = group;
   if (paused || isTopicPaused)
-    return `Delivery is paused for ${paused ? "this group" : "the whole topic"}. Its events wait.`;
+    return `Delivery is paused for ${paused ? "this group" : "the whole topic"}. Events are held.`;
   if (memberCount === 0) return "No worker is connected. Events wait until one subscribes.";
   if (pace !== undefined && pace.failed > 0 && pace.failed >= pace.acknowledged) {
     if (error?.startsWith("Not acknowledged"))
-      return "Answers come too late, or not at all. Give the topic more time to answer.";
-    const share = pace.acknowledged === 0 ? "Every answer is an error" : "Most answers are errors";
+      return "Acknowledgements arrive too late or not at all. Increase the topic's ack timeout.";
+    const share = pace.acknowledged === 0 ? "Every attempt fails" : "Most attempts fail";
     return `${share}, ${about(pace.failed)} per second.`;
   }
-  if (now - oldestDueAt < 3000) return "It keeps up.";
+  if (now - oldestDueAt < 3000) return "The group keeps up.";
   if (waiting > 0 && retrying === waiting)
     return `${plural(retrying, "failed event waits", "failed events wait")} for the next attempt.`;
   if (waiting === 0)
-    return `Nothing waits, but workers have not answered for ${plural(out, "event")} yet.`;
-  if (Object.keys(limits).length > 0) return "The limits of the group hold events back.";
+    return `No events are waiting, but workers have not acknowledged ${plural(out, "event")} yet.`;
+  if (Object.keys(limits).length > 0) return "The group's limits are throttling delivery.";
   if (members.every(({ credits }) => credits === 0)) {
     const next =
       pace?.acknowledged === 0
-        ? "and do not answer. They may hang"
-        : "and are too slow for more. Add workers, or let each take more";
-    return `The workers have all the events that they asked for, ${next}.`;
+        ? "and acknowledge none. They may be stuck"
+        : "and are too slow for more. Add workers, or increase their concurrency";
+    return `The workers hold as many events as they requested, ${next}.`;
   }
   return pace !== undefined && pace.acknowledged < pace.fired
     ? "Events fall due faster than the workers finish them. Add workers."
-    : "It is catching up.";
+    : "The group is catching up.";
 }

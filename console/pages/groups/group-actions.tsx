@@ -21,8 +21,8 @@ export function GroupActions({ group }: Props) {
   const name = { topic: group.topic, group: group.group };
   const pause = (): Promise<void> =>
     group.paused
-      ? act(call("resumeGroup", name), `${name.group} gets events again`)
-      : act(call("pauseGroup", name), `Events wait for ${name.group} until you resume`);
+      ? act(call("resumeGroup", name), `Resumed delivery to ${name.group}`)
+      : act(call("pauseGroup", name), `Paused delivery to ${name.group}`);
   return (
     <>
       {may("pauseGroup") && (
@@ -35,7 +35,7 @@ export function GroupActions({ group }: Props) {
       )}
       {may("deleteGroup") && (
         <Button kind="danger" onClick={() => open(<Forget group={group} />)}>
-          Forget group…
+          Delete group…
         </Button>
       )}
     </>
@@ -69,7 +69,7 @@ function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
     change === undefined
       ? "…"
       : `About ${plural(Math.abs(change), "event")} will ` +
-        (change < 0 ? "be skipped." : "come again.");
+        (change < 0 ? "be skipped." : "be delivered again.");
   return (
     <Dialog
       title={`Move the position of ${group}`}
@@ -79,7 +79,7 @@ function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
       onSubmit={seek}
     >
       <TimeField
-        label="Go on from"
+        label="Continue from"
         name="from"
         text={text}
         side="last"
@@ -96,19 +96,19 @@ function Forget({ group: { topic, group, waiting = 0, dead = 0 } }: Props) {
   const forget = async (): Promise<string> => {
     await call("deleteGroup", { topic, group });
     go(link("groups"));
-    return `Forgot ${group}`;
+    return `Deleted ${group}`;
   };
   return (
     <Dialog
-      title={`Forget ${group}`}
-      action="Forget the group"
+      title={`Delete ${group}`}
+      action="Delete the group"
       isDanger
       confirm={group}
       onSubmit={forget}
     >
       <p>
         Its position, {plural(waiting, "waiting event")} and {plural(dead, "dead letter")} are
-        forgotten. A worker that subscribes under this name begins at the oldest stored event.
+        discarded. A worker that subscribes under this name starts at the oldest stored event.
       </p>
     </Dialog>
   );

@@ -86,7 +86,7 @@ function Details({ group }: Props) {
             {members.length > 0 ? (
               <Table label="Workers" columns={memberColumns} rows={members} />
             ) : (
-              <Empty>None is connected.</Empty>
+              <Empty>No workers are connected.</Empty>
             )}
           </Section>
           <Changes topic={group.topic} group={group.group} />
@@ -107,13 +107,13 @@ function AgeChart({ topic, group }: Pick<Group, "topic" | "group">) {
     ["1d", "Day"],
     ["7d", "Week"],
   ] as const;
-  const title = "How old the oldest waiting event is";
+  const title = "Age of the oldest waiting event";
   return (
     <Section
       title={title}
       aside={
         <Choice<string>
-          label="The last"
+          label="Period"
           options={options}
           value={span}
           onChange={(last) => replace(here({ last }))}
@@ -163,7 +163,7 @@ function Why({ group }: Props) {
       .filter(Boolean)
       .join(", ");
   return (
-    <Section title="Why">
+    <Section title="Diagnosis">
       <p class="state">
         {webhook !== undefined && webhook.status !== "running"
           ? `Its webhook is ${webhook.status}.`
@@ -172,8 +172,8 @@ function Why({ group }: Props) {
       {error !== undefined && !!pace?.failed && <Code kind="error">{error}</Code>}
       <Facts
         facts={[
-          ["Last done", <Distance at={group.lastAckAt} />],
-          ["With workers", count(group.out ?? 0)],
+          ["Last ack", <Distance at={group.lastAckAt} />],
+          ["Running", count(group.out ?? 0)],
           ["To be retried", count(group.retrying ?? 0)],
           ["Limits", told(limits)],
           [`For each ${limits.perKey?.tag}`, limits.perKey && told(limits.perKey)],
@@ -214,11 +214,11 @@ const memberColumns: readonly Column<NonNullable<Group["members"]>[number]>[] = 
   { title: "Connection", kind: "wide", cell: ({ address, id }) => <code>{address ?? id}</code> },
   { title: "Protocol", cell: ({ protocol }) => protocol },
   {
-    title: "With it now",
+    title: "In flight",
     kind: "number",
     cell: ({ out, credits }) => `${count(out)} of ${count(out + credits)}`,
   },
-  { title: "Last done", kind: "number", cell: ({ lastAckAt }) => <Distance at={lastAckAt} /> },
+  { title: "Last ack", kind: "number", cell: ({ lastAckAt }) => <Distance at={lastAckAt} /> },
 ];
 
 function Partitions({ group: { lag, oldestDueAts } }: Props) {

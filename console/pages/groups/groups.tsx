@@ -22,14 +22,18 @@ function isLate({ oldestDueAt = Infinity }: PacedGroup): boolean {
 export const groupColumns: readonly Column<PacedGroup>[] = [
   { title: "Waiting", kind: "number", cell: ({ waiting = 0 }) => count(waiting) },
   { title: "Oldest", kind: "number", cell: ({ oldestDueAt }) => <Age at={oldestDueAt} /> },
-  { title: "In", kind: "number", cell: ({ pace }) => (pace ? `${about(pace.fired)}/s` : "…") },
+  {
+    title: "Incoming",
+    kind: "number",
+    cell: ({ pace }) => (pace ? `${about(pace.fired)}/s` : "…"),
+  },
   {
     title: "Done",
     kind: "number",
     cell: ({ pace }) => (pace ? `${about(pace.acknowledged)}/s` : "…"),
   },
   {
-    title: "Caught up in",
+    title: "Catch-up time",
     kind: "number",
     cell: (group) => (
       <span class={isLate(group) ? "bad" : "dim"}>{outlook(group, group.pace, now())}</span>
@@ -97,7 +101,7 @@ export function GroupTable({ topic }: { readonly topic: string | undefined }) {
           .filter((each) => isFound(param("name"), each.group, each.topic))
           .sort((a, b) => Number(isLate(b)) - Number(isLate(a)));
         return rows.length === 0 ? (
-          <Empty>No group has this in its name.</Empty>
+          <Empty>No group name matches.</Empty>
         ) : (
           <Table label="Groups" columns={columns} rows={rows} keyOf={keyOf} />
         );
@@ -142,7 +146,7 @@ function FirstWorker({ topic }: { readonly topic: string }) {
   const { href } = serverUrl(`/api/v1/topics/${encodeURIComponent(topic)}/subscribe?group=workers`);
   return (
     <Empty>
-      <p>A group begins with its first worker. In TypeScript, or over HTTP:</p>
+      <p>A group is created when its first worker subscribes, in TypeScript or over HTTP:</p>
       <Code>{program.join("\n")}</Code>
       <Code>{`curl -N ${shellWord(href)}`}</Code>
     </Empty>

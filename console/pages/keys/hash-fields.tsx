@@ -38,7 +38,7 @@ export function HashFields({ of }: { readonly of: Bytes }) {
         pages={pages}
         columns={pairColumns(pairs)}
         keyOf={([name]) => escaped(name)}
-        empty="It has none."
+        empty="The hash has no fields."
       />
     </Section>
   );

@@ -132,7 +132,7 @@ export function SetKey({
       ...(name === undefined ? ["NX"] : ["XX", "KEEPTTL"]),
     ]);
     if (reply === null)
-      throw new Error(name === undefined ? `There is a key ${key} already` : "The key is gone");
+      throw new Error(name === undefined ? `Key ${key} already exists` : "The key was deleted");
     replace(here({ key }));
     return `Saved ${key}`;
   };
@@ -148,7 +148,7 @@ function Expire({ name }: { readonly name: string }) {
   const save = async (form: Form): Promise<string> => {
     const at = form("at").trim() === "" ? undefined : typedTime(form("at"));
     if (at !== undefined && at <= now())
-      throw new Error("That time has come, so the key would be deleted: expected a later one");
+      throw new Error("That time is in the past and would delete the key: expected a future time");
     await command(
       at === undefined ? ["PERSIST", unescaped(name)] : ["PEXPIREAT", unescaped(name), at],
     );
@@ -156,7 +156,7 @@ function Expire({ name }: { readonly name: string }) {
   };
   return (
     <Dialog title={`Expiry of ${name}`} action="Set expiry" onSubmit={save}>
-      <TimeField label="Expires" name="at" initial="in 1 h" hint="Empty: never" />
+      <TimeField label="Expires" name="at" initial="in 1 h" hint="Leave empty for no expiry" />
     </Dialog>
   );
 }

@@ -81,7 +81,7 @@ export function Keys() {
     pages.state.value.items.find(({ item }) => prefix !== "" && item?.key === prefix)?.name;
   const remove = (
     <JobDialog
-      title={`Delete all that begin with ${prefix}`}
+      title={`Delete all keys that begin with ${prefix}`}
       verb="Delete"
       noun="key"
       job={{ action: "delete-keys", filter: { prefix } }}
@@ -151,7 +151,7 @@ function Neighbours({ prefix }: { readonly prefix: string }) {
   const near = [before, behind].filter((name) => name !== undefined);
   return (
     <>
-      No key begins with <code>{prefix}</code>. {near.length > 0 && "Next to it: "}
+      No key begins with <code>{prefix}</code>. {near.length > 0 && "Nearest keys: "}
       <span class="tags">
         {near.map((name) => (
           <a class="mono" href={link("keys", { prefix: name })}>

@@ -41,8 +41,8 @@ export function Maps() {
         )}
       </Head>
       <div class="toolbar">
-        <Filter label="From this key on" name="from" />
-        <Filter label="As far as this key" name="to" isSecond />
+        <Filter label="Start key" name="from" />
+        <Filter label="End key" name="to" isSecond />
         <Choice<string>
           label="Order"
           options={[

@@ -105,7 +105,7 @@ export function EditPair({ pairs, old }: { readonly pairs: Pairs; readonly old?:
           label={pairs.noun}
           name="name"
           isRequired
-          hint="If it is there, its value is replaced"
+          hint="If it already exists, its value is replaced"
         />
       )}
       {field}

@@ -62,7 +62,7 @@ export function concerns(signs: Signs): Concern[] {
   if (backupFailure !== undefined)
     ofServer.push({ kind: "Backup", text: backupFailure, page: "nodes" });
   for (const { name } of nodes.filter(({ role }) => role === "gone")) {
-    ofServer.push({ kind: "Node", text: `${name} is gone.`, page: "nodes" });
+    ofServer.push({ kind: "Node", text: `${name} is unreachable.`, page: "nodes" });
   }
   for (const { topic, group, status } of webhooks.filter((each) => each.status !== "running")) {
     const text = `${group} on ${topic} is ${status}.`;
@@ -74,7 +74,8 @@ export function concerns(signs: Signs): Concern[] {
 
 export function headline(all: readonly Concern[]): string {
   if (all[0]?.kind === "Not ready") return all[0].text;
-  if (all.length < 2) return all.length === 0 ? "All is on time" : "One thing needs attention";
+  if (all.length < 2)
+    return all.length === 0 ? "Everything is on time" : "One thing needs attention";
   return `${["Two", "Three", "Four", "Five"][all.length - 2] ?? all.length} things need attention`;
 }
 
@@ -126,7 +127,7 @@ function failing({ errors, now }: Signs): Concern[] {
 const troubles: Readonly<Record<string, string>> = {
   late: "was late with",
   missed: "has missed",
-  skipped: "is not done with an earlier run, and has skipped",
+  skipped: "had an unfinished run and skipped",
 };
 
 function lateSchedules({ schedules, groups, now }: Signs): Concern[] {
@@ -139,7 +140,7 @@ function lateSchedules({ schedules, groups, now }: Signs): Concern[] {
     if (blocking.length > 0) return blocking.map((group) => blockedSchedule(name, group));
     const what = troubles[lastRun?.outcome ?? ""];
     if (lastRun === undefined || what === undefined || now - lastRun.at > 24 * HOUR_MS) return [];
-    const text = `${name} on ${topic} ${what} its run of ${moment(lastRun.at, now)}.`;
+    const text = `${name} on ${topic} ${what} its run at ${moment(lastRun.at, now)}.`;
     return [
       { kind: "Schedule", text, page: "schedules", params: { search: name, of: topic, name } },
     ];
@@ -149,7 +150,7 @@ function lateSchedules({ schedules, groups, now }: Signs): Concern[] {
 function blockedSchedule(name: string, { topic, group, paused }: Signs["groups"][number]): Concern {
   const why = paused
     ? "is paused. Resume it."
-    : "has no worker. Start one, or forget the group if it is no longer used.";
+    : "has no worker. Start one, or delete the group if it is no longer used.";
   const text = `${name} on ${topic} skips runs: group ${group} ${why}`;
   return { kind: "Schedule", text, page: "group", params: { topic, group } };
 }

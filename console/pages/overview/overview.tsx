@@ -157,8 +157,8 @@ function FirstSteps() {
   return (
     <Empty>
       <p>
-        An event is a message with a time. Publish one here or from a terminal, and watch it fall
-        due.
+        An event is a message with a due time. Publish one here or from a terminal, and watch it
+        fall due.
       </p>
       <Code>{lines.join("\n")}</Code>
     </Empty>

@@ -36,13 +36,13 @@ const columns: readonly Column<Peak>[] = [
     ),
   },
   {
-    title: "Most in",
+    title: "Busiest topic",
     kind: "wide",
     cell: ({ topic, from, to }) => <a href={link("topic", { topic, from, to })}>{topic}</a>,
   },
   { title: "In 15 min", kind: "number", cell: ({ due }) => plural(due, "event") },
   {
-    title: "Of the mean",
+    title: "vs. average",
     kind: "number",
     isSpare: true,
     cell: ({ factor }) => <span class="dim">{about(factor)} ×</span>,
@@ -85,6 +85,6 @@ async function loadPeaks(signal: AbortSignal): Promise<{ peaks: Peak[]; note: st
     .sort((a, b) => b.due - a.due)
     .slice(0, SHOWN)
     .sort((a, b) => a.from - b.from);
-  if (next !== undefined) return { peaks, note: `Only of the first ${topics.length} topics.` };
+  if (next !== undefined) return { peaks, note: `First ${topics.length} topics only.` };
   return { peaks, note: complete ? "" : "The server is still counting." };
 }

@@ -21,7 +21,7 @@ export function NextRuns(line: Given<"previewSchedule"> & { readonly timeZone: s
   return (
     <Loaded poll={poll}>
       {({ instants }) => {
-        if (instants.length === 0) return <Empty>It does not run again.</Empty>;
+        if (instants.length === 0) return <Empty>No more runs are scheduled.</Empty>;
         const change = nextClockChange(now(), line.timeZone);
         return (
           <>

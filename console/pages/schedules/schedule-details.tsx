@@ -55,14 +55,14 @@ export function ScheduleDetails({ schedule, runs }: Props & { readonly runs: rea
         <Facts
           facts={[
             [
-              "Line",
+              "Cron expression",
               <>
                 <code>{cron}</code> {inWords(cron)}
               </>,
             ],
-            ["Zone", timeZone],
+            ["Time zone", timeZone],
             ["Missed runs", missedNames[missed]],
-            ["Overlap", overlap === "skip" && "No run while the last one is unfinished"],
+            ["Overlap", overlap === "skip" && "Skipped while the previous run is unfinished"],
             ["Jitter", jitterMs > 0 && `Up to ${duration(jitterMs)}`],
             ["From", startAt && <Time at={startAt} />],
             ["Until", endAt && <Time at={endAt} />],
@@ -104,7 +104,7 @@ function Actions({ schedule }: Props) {
       `${paused ? "Resumed" : "Paused"} ${name}`,
     );
   const remove = (): void => {
-    const text = "The events that it has published stay.";
+    const text = "Events that the schedule has already published are kept.";
     askFirst({ title: `Delete ${name}`, action: "Delete the schedule", text }, async () => {
       await call("deleteSchedule", { topic, name });
       return `Deleted ${name}`;

@@ -15,17 +15,17 @@ import { inWords } from "./cron-words.ts";
 import { NextRuns } from "./next-runs.tsx";
 
 export const missedNames = {
-  "fire-once": "One run for all that were missed",
-  "fire-all": "Each is made up for",
-  skip: "They are left out",
+  "fire-once": "Run once for all missed runs",
+  "fire-all": "Run every missed run",
+  skip: "Skip missed runs",
 } as const;
 
 const overlaps = [
-  ["allow", "The next one comes"],
-  ["skip", "The next one is skipped"],
+  ["allow", "Start the next run anyway"],
+  ["skip", "Skip the next run"],
 ] as const;
 
-const HIDDEN_PAYLOAD = "You may not see the stored payload. Saving replaces it with this text";
+const HIDDEN_PAYLOAD = "You may not view the stored payload. Saving replaces it with this text";
 
 interface Props {
   readonly topic: string | undefined;
@@ -36,7 +36,7 @@ async function save(form: Form, { old }: Props): Promise<string> {
   const where = { topic: old?.topic ?? form("topic"), name: old?.name ?? form("name") };
   if (!old && (await findSchedule(where)) !== undefined) {
     throw new Error(
-      `${where.topic} has a schedule ${where.name}: edit that one, or choose another name`,
+      `${where.topic} already has a schedule ${where.name}: edit it, or choose another name`,
     );
   }
   const { payloadBase64, priority } = old ?? {};
@@ -86,9 +86,15 @@ export function ScheduleForm({ topic, old }: Props) {
           <Field label="Name" name="name" isRequired />
         </>
       )}
-      <Field label="Cron line" name="cron" text={cron} isRequired hint={inWords(cron.value)} />
       <Field
-        label="Zone"
+        label="Cron expression"
+        name="cron"
+        text={cron}
+        isRequired
+        hint={inWords(cron.value)}
+      />
+      <Field
+        label="Time zone"
         name="zone"
         text={zone}
         isRequired
@@ -103,7 +109,7 @@ export function ScheduleForm({ topic, old }: Props) {
         label="Random delay"
         name="jitter"
         initial={jitterMs ? exactDuration(jitterMs) : ""}
-        hint="Of each run, at most; such as 30 s"
+        hint="Maximum delay added to each run, such as 30 s"
       />
       <Field
         label="Missed runs"
@@ -111,7 +117,7 @@ export function ScheduleForm({ topic, old }: Props) {
         initial={old?.missed}
         options={Object.entries(missedNames)}
       />
-      <Field label="While a run is not done" name="overlap" initial={overlap} options={overlaps} />
+      <Field label="If a run is unfinished" name="overlap" initial={overlap} options={overlaps} />
       {payloadBase64 === undefined && (
         <Field label="Payload" name="payload" rows={3} initial={old?.payload} hint={hidden} />
       )}

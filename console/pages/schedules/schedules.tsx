@@ -120,8 +120,8 @@ export function ScheduleList({ topic }: { readonly topic: string | undefined }) 
           rows.length === 0 && !param("after") ? (
             <Empty>
               {param("search")
-                ? "No schedule has this in its name."
-                : "No schedule yet. One publishes an event at each time of a cron line."}
+                ? "No schedule name matches."
+                : "No schedules yet. A schedule publishes recurring events from a cron expression."}
             </Empty>
           ) : (
             <>

@@ -77,7 +77,7 @@ function AnswerChart({ lines, outcome, liveEnds }: Omit<Props, "answer"> & { lin
     () => liveEnds?.() ?? outcome.ends ?? [],
     [outcome, liveEnds && tick.value],
   );
-  const label = "The answer as lines; Table has the exact values";
+  const label = "Line chart of the result; the Table view has the exact values";
   return <Chart label={label} lines={lines} includes={ends} height={340} />;
 }
 
@@ -88,7 +88,7 @@ function jsonOf(series: readonly Rows[], lengthMax: number): string {
     return `  ${JSON.stringify(head).slice(0, -1)},"values":[\n${lines.join(",\n")}\n  ]}`;
   });
   const text = `[\n${parts.join(",\n")}\n]`;
-  return text.length > lengthMax ? `${text.slice(0, lengthMax)}\n… Download has all of it.` : text;
+  return text.length > lengthMax ? `${text.slice(0, lengthMax)}\n… Download for the rest.` : text;
 }
 
 type Row = readonly [Rows, readonly Value[]];
@@ -107,7 +107,7 @@ function AnswerTable({ series }: { readonly series: readonly Rows[] }) {
   });
   return (
     <Table
-      label="Answer"
+      label="Result"
       kind="data"
       columns={[
         series.length > 1 && { title: "series", cell: ([of]: Row) => nameOf(of) },

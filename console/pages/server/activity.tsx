@@ -19,7 +19,7 @@ const JOBS_SHOWN = 10;
 const jobColumns: readonly Column<Job>[] = [
   { title: "Ended", cell: ({ endedAt }) => <Time at={endedAt} /> },
   { title: "User", cell: ({ user }) => user || "default" },
-  { title: "What", kind: "wide", cell: jobText },
+  { title: "Action", kind: "wide", cell: jobText },
   {
     title: "State",
     cell: ({ state }) => <span class={state === "failed" ? "bad" : undefined}>{state}</span>,
@@ -37,7 +37,7 @@ export function Activity() {
       <Head title="Activity" />
       <OpenJobs />
       {ended.length > 0 && (
-        <Section title="The last jobs">
+        <Section title="Recent jobs">
           <Table label="Jobs" columns={jobColumns} rows={ended} />
         </Section>
       )}
@@ -51,16 +51,16 @@ function AllChanges() {
     const { changes, next } = await call("listChanges", { after, limit: 100 }, signal);
     return { items: changes, next };
   });
-  const columns = [...changeColumns, { title: "Where", cell: place }];
+  const columns = [...changeColumns, { title: "Target", cell: place }];
   return (
-    <Section title="Who did what">
+    <Section title="Audit log">
       <PagedTable
         label="Changes"
         pages={pages}
         columns={columns}
         keyOf={(change) => JSON.stringify(change)}
         watched="changes"
-        empty="Nobody has paused, moved, deleted or set anything yet."
+        empty="No changes have been recorded yet."
       />
     </Section>
   );

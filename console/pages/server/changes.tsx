@@ -12,7 +12,7 @@ export const changeColumns: readonly Column<Change>[] = [
   { title: "Time", cell: ({ time }) => <Time at={time} /> },
   { title: "User", cell: ({ user }) => user },
   {
-    title: "What",
+    title: "Action",
     kind: "wide",
     cell: ({ operation, detail }) => (
       <span title={detail}>

@@ -49,7 +49,7 @@ export function JobDialog({ title, verb, noun, job, more, isDanger = false, chil
   const hint =
     Number(pace.value) > 0
       ? `Takes about ${duration((matched / Number(pace.value)) * 1000)}`
-      : "Empty: as fast as possible";
+      : "Leave empty for no rate limit";
   const action = state === "done" && matched > 0 ? `${verb} ${plural(matched, noun)}` : undefined;
   return (
     <Dialog

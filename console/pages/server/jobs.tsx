@@ -32,7 +32,7 @@ export function jobText(job: Job): string {
     return `${done} ${plural(matched, noun)} ${where}${error === undefined ? "" : `: ${error}`}`;
   const share =
     limit === undefined ? plural(matched, noun) : `${count(matched)} of ${plural(limit, noun)}`;
-  const begin = action !== "move" && at > now() ? `, from ${moment(at, now())} on` : "";
+  const begin = action !== "move" && at > now() ? `, starting ${moment(at, now())}` : "";
   const pace = perSecond === undefined ? "" : `, ${about(perSecond)} per second`;
   return `${doing} ${share} ${where}${begin}${pace}`;
 }
@@ -85,7 +85,7 @@ function Controls({ job }: { readonly job: Job }) {
   return (
     <div class="actions">
       {job.state === "paused" ? (
-        <Button onClick={() => act(call("resumeJob", { id }), "The job goes on")}>
+        <Button onClick={() => act(call("resumeJob", { id }), "The job is resumed")}>
           Resume job
         </Button>
       ) : (

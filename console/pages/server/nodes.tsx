@@ -30,11 +30,11 @@ export function Nodes() {
       {nodes.length > 1 && <NodeTable nodes={nodes} />}
       <ShardTable />
       <div class="columns">
-        <ServerFacts title="The machine" />
+        <ServerFacts title="Machine" />
         <Loaded poll={poll}>
           {({ version, node, dataDir, addresses, settings }) => (
             <div>
-              <Section title="The server">
+              <Section title="Server">
                 <Facts
                   facts={[
                     ["Node", node],
@@ -46,7 +46,7 @@ export function Nodes() {
                   ]}
                 />
               </Section>
-              <Section title="Settings that are not the default">
+              <Section title="Non-default settings">
                 {Object.keys(settings).length === 0 ? (
                   <Empty>None.</Empty>
                 ) : (
@@ -88,7 +88,7 @@ function NodeTable({ nodes }: { readonly nodes: readonly Node[] }) {
       cell: ({ name, role }) =>
         role === "following" && (
           <Button kind="link" onClick={() => open(<Transfer to={name} />)}>
-            Let it lead…
+            Make leader…
           </Button>
         ),
     },
@@ -105,10 +105,10 @@ function NodeTable({ nodes }: { readonly nodes: readonly Node[] }) {
 
 function Transfer({ to }: { readonly to: string }) {
   const transfer = async (): Promise<string> =>
-    `${(await call("transferLeadership", { body: { to } })).leader} leads`;
+    `${(await call("transferLeadership", { body: { to } })).leader} is now the leader`;
   return (
-    <Dialog title={`Let ${to} lead`} action="Hand over" onSubmit={transfer}>
-      <p>Writes wait for a moment, and workers connect again.</p>
+    <Dialog title={`Make ${to} the leader`} action="Transfer leadership" onSubmit={transfer}>
+      <p>Writes are blocked briefly, and workers reconnect.</p>
     </Dialog>
   );
 }

@@ -36,7 +36,7 @@ const standingColumns: readonly Column<Standing>[] = [
       <Time at={run === null ? undefined : new Date(run as string | number).getTime()} />
     ),
   },
-  { title: "Behind", kind: "number", cell: ({ lag }) => lag },
+  { title: "Lag", kind: "number", cell: ({ lag }) => lag },
   {
     title: "Error",
     kind: "wide",
@@ -58,7 +58,7 @@ export function Queries() {
   const chosen = queries.filter(({ id }) => selection.value.has(`${id}`));
   const end = (): Promise<void> => {
     const work = Promise.all(chosen.map(({ id }) => rows({ text: `KILL QUERY ${id}` })));
-    return act(work, `Ended ${plural(chosen.length, "query", "queries")}`);
+    return act(work, `Killed ${plural(chosen.length, "query", "queries")}`);
   };
   return (
     <>
@@ -71,15 +71,15 @@ export function Queries() {
         name="Queries"
       >
         {chosen.length > 0 && (
-          <Button kind="danger" shortcut={["Delete", "end"]} onClick={end}>
-            End {plural(chosen.length, "query", "queries")}
+          <Button kind="danger" shortcut={["Delete", "kill"]} onClick={end}>
+            Kill {plural(chosen.length, "query", "queries")}
           </Button>
         )}
       </Head>
       <Loaded poll={poll}>
         {() =>
           queries.length === 0 ? (
-            <Empty>No query of time series is running.</Empty>
+            <Empty>No time series queries are running.</Empty>
           ) : (
             <Table
               label="Running queries"
@@ -103,7 +103,7 @@ function StandingQueries() {
     5000,
   );
   return (
-    <Section title="Standing queries of time series">
+    <Section title="Standing queries (time series)">
       <Loaded poll={poll}>
         {(all) =>
           all.length === 0 ? (

@@ -43,8 +43,8 @@ export function ServerFacts({ title }: { readonly title: string }) {
                     .join(", "),
                 ],
                 ["Last backup", backups.lastBackupAt && <Distance at={backups.lastBackupAt} />],
-                ["Backups fail", backups.backupFailure],
-                ["Up for", duration(uptimeMs)],
+                ["Backup error", backups.backupFailure],
+                ["Uptime", duration(uptimeMs)],
               ]}
             />
           );

@@ -42,7 +42,7 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
     },
     { title: "Group", cell: ({ group }) => group },
     {
-      title: "What",
+      title: "Details",
       kind: "wide",
       cell: (notice) => (
         <span class={notice.error && "bad"} title={notice.error}>
@@ -55,17 +55,17 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
     <>
       <div class="toolbar">
         <Button onClick={() => (isHeld.value = !isHeld.value)} shortcut={["p", "hold"]}>
-          {isHeld.value ? "Go on" : "Hold"}
+          {isHeld.value ? "Unfreeze" : "Freeze"}
         </Button>
         {skipped.value > 0 && (
           <span class="dim">
-            The topic is too busy to show all: {plural(skipped.value, "line")} left out.
+            The topic is too busy to show everything: {plural(skipped.value, "line")} skipped.
           </span>
         )}
       </div>
       {error && <Problem error={error} />}
       {rows.value.length > 0 ? (
-        <Table label="What happens" columns={columns} rows={rows.value} />
+        <Table label="Live activity" columns={columns} rows={rows.value} />
       ) : (
         <Empty>{isOpen ? "Watching. Nothing has happened yet." : "Not watching."}</Empty>
       )}

@@ -14,10 +14,10 @@ import { exactDuration } from "../../text/typed-times.ts";
 import { Changes } from "../server/changes.tsx";
 
 const durations = [
-  ["ackTimeoutMs", "Time to answer", "Then the event is delivered again"],
-  ["retryBackoffMs", "First pause", "Before the first retry; it doubles with each one"],
-  ["retentionMs", "Keep finished", "0 keeps them for ever"],
-  ["dedupTtlMs", "Remember ids", "An id that is published again in this time is a duplicate"],
+  ["ackTimeoutMs", "Ack timeout", "An event that is not acknowledged in time is delivered again"],
+  ["retryBackoffMs", "Retry backoff", "Delay before the first retry; doubles with each retry"],
+  ["retentionMs", "Retention", "How long finished events are kept; 0 keeps them forever"],
+  ["dedupTtlMs", "Deduplication window", "An id published again within this time is a duplicate"],
 ] as const;
 
 interface Props {
@@ -50,11 +50,11 @@ export function Settings({ topic }: Props) {
                 [
                   label,
                   topic[name] === 0 && name === "retentionMs"
-                    ? "for ever"
+                    ? "forever"
                     : exactDuration(topic[name]),
                 ] as const,
             ),
-            ["Keep at most", topic.retentionBytes === 0 ? "no limit" : size(topic.retentionBytes)],
+            ["Size limit", topic.retentionBytes === 0 ? "no limit" : size(topic.retentionBytes)],
             ["Partitions", count(topic.partitions)],
             ["Created", <Time at={topic.createdAt} />],
           ]}
@@ -83,16 +83,16 @@ function Edit({ topic }: Props) {
         label="Attempts"
         name="attempts"
         initial={`${topic.maxAttempts}`}
-        hint="Then the event is a dead letter"
+        hint="After this many failed attempts, an event becomes a dead letter"
       />
       {durations.map(([name, label, hint]) => (
         <Field label={label} name={name} initial={exactDuration(topic[name])} hint={hint} />
       ))}
       <Field
-        label="Keep at most"
+        label="Size limit"
         name="bytes"
         initial={`${topic.retentionBytes}`}
-        hint="Bytes of finished events; 0 is no limit"
+        hint="Bytes of finished events to keep; 0 means no limit"
       />
     </Dialog>
   );
@@ -113,8 +113,8 @@ function Delete({ topic: { topic, pending, waiting = 0 } }: Props) {
       onSubmit={remove}
     >
       <p>
-        Its groups, schedules and dead letters go with it. {plural(pending + waiting, "event")} will
-        never be delivered.
+        Its groups, schedules and dead letters are deleted too.{" "}
+        {plural(pending + waiting, "event")} will never be delivered.
       </p>
     </Dialog>
   );

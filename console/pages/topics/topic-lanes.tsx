@@ -59,7 +59,7 @@ export function TopicLanes({
     ...standingColumns,
   ];
   return (
-    <Section title="What is due when" aside={<AxisLegend />}>
+    <Section title="Timeline" aside={<AxisLegend />}>
       {error && error.code !== NO_ANSWER && <Problem error={error} retry={refresh} />}
       <Table
         label="Topics"

@@ -29,8 +29,8 @@ export function TopicPage() {
   const paused = poll.value?.paused;
   const pause = (): Promise<void> =>
     paused
-      ? act(call("resumeTopic", { topic: name }), `Events of ${name} are delivered again`)
-      : act(call("pauseTopic", { topic: name }), `Events of ${name} wait until you resume`);
+      ? act(call("resumeTopic", { topic: name }), `Resumed delivery of ${name}`)
+      : act(call("pauseTopic", { topic: name }), `Paused delivery of ${name}`);
   return (
     <>
       <Head
@@ -68,8 +68,8 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
   );
   const tabs = [
     ["due", "Due later", pending, events("pending", <LastEvent topic={name} />)],
-    ["waiting", "Waiting", waiting, events("waiting", <>No event waits for a worker.{next}</>)],
-    ["out", "With workers", out, events("running", "No worker has an event now.")],
+    ["waiting", "Waiting", waiting, events("waiting", <>No events are waiting.{next}</>)],
+    ["out", "Running", out, events("running", "No events are running.")],
     ["dead", "Dead letters", dead, () => <DeadErrors topic={name} />],
     ["all", "History", undefined, events(undefined, "No event is stored.")],
     ["live", "Live", undefined, () => <LiveFeed topic={name} />],
@@ -112,7 +112,7 @@ function TopicAxis({ topic }: { readonly topic: string }) {
     replace(here({ ...span, tab: isPast ? "all" : param("tab") }));
   };
   return (
-    <section aria-label="What is due when">
+    <section aria-label="Timeline">
       <Ticks axis={axis} hasScale />
       <Lane
         axis={axis}

@@ -46,8 +46,8 @@ export function Topics() {
           return (
             <Empty>
               {topics.length > 0
-                ? "No topic has this in its name."
-                : "A topic begins with its first event. Publish one."}
+                ? "No topic name matches."
+                : "No topics yet. Publish an event to create one."}
             </Empty>
           );
         }}

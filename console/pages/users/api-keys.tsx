@@ -37,11 +37,11 @@ export function ApiKeys() {
     </>
   );
   return (
-    <Section title="API keys of time series" aside={aside}>
+    <Section title="Time series API keys" aside={aside}>
       <Loaded poll={poll}>
         {() =>
           database === undefined ? (
-            <Empty>There is no database of time series yet.</Empty>
+            <Empty>There is no time series database yet.</Empty>
           ) : (
             <KeyTable database={database} />
           )
@@ -54,7 +54,7 @@ export function ApiKeys() {
 function KeyTable({ database }: Props) {
   const poll = useAnswer("listSeriesKeys", { database }, 10_000);
   const revoke = (name: string): void => {
-    const text = "Programs that use it are shut out at once.";
+    const text = "Clients that use this key lose access immediately.";
     askFirst({ title: `Revoke ${name}`, action: "Revoke the key", text }, async () => {
       await call("revokeSeriesKey", { database, name });
       return `Revoked ${name}`;
@@ -63,7 +63,7 @@ function KeyTable({ database }: Props) {
   const columns: readonly (Column<ApiKey> | false)[] = [
     { title: "Name", cell: ({ name }) => <b>{name}</b> },
     {
-      title: "May",
+      title: "Access",
       kind: "wide",
       cell: ({ access, pattern }) => (
         <>
@@ -71,7 +71,7 @@ function KeyTable({ database }: Props) {
         </>
       ),
     },
-    { title: "Made", cell: ({ createdAt }) => <Time at={createdAt} /> },
+    { title: "Created", cell: ({ createdAt }) => <Time at={createdAt} /> },
     may("revokeSeriesKey") && {
       title: "Actions",
       kind: "action",
@@ -86,7 +86,7 @@ function KeyTable({ database }: Props) {
     <Loaded poll={poll}>
       {({ keys }) =>
         keys.length === 0 ? (
-          <Empty>{database} has none.</Empty>
+          <Empty>{database} has no API keys.</Empty>
         ) : (
           <Table label="API keys" columns={columns} rows={keys} />
         )
@@ -104,8 +104,8 @@ function NewKey({ database }: Props) {
     };
     const { name, key } = await call("createSeriesKey", { database, body });
     open(
-      <Dialog title={`The key ${name}`}>
-        <p>It is shown only now.</p>
+      <Dialog title={`API key ${name}`}>
+        <p>Copy the key now. It will not be shown again.</p>
         <Code>{key}</Code>
         <p>
           <Button onClick={() => copy(key, "Key")}>Copy</Button>
@@ -115,10 +115,10 @@ function NewKey({ database }: Props) {
     return "";
   };
   return (
-    <Dialog title={`New API key of ${database}`} action="Make the key" onSubmit={create}>
+    <Dialog title={`New API key for ${database}`} action="Create the key" onSubmit={create}>
       <Field label="Name" name="name" isRequired />
       <Field
-        label="May"
+        label="Access"
         name="access"
         options={[
           ["write", "write"],

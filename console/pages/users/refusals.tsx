@@ -23,7 +23,7 @@ const columns: readonly Column<Refusal>[] = [
   { title: "Last", cell: (each) => <Time at={each["timestamp-last-updated"]} /> },
   { title: "User", cell: ({ username }) => escaped(username) },
   {
-    title: "What",
+    title: "Denied",
     kind: "wide",
     cell: ({ reason, object }) =>
       reason === "auth" ? (
@@ -35,11 +35,11 @@ const columns: readonly Column<Refusal>[] = [
       ),
   },
   {
-    title: "From",
+    title: "Client",
     isSpare: true,
     cell: (each) => <code>{/\baddr=(\S+)/.exec(escaped(each["client-info"]))?.[1]}</code>,
   },
-  { title: "Times", kind: "number", cell: (each) => count(each.count) },
+  { title: "Count", kind: "number", cell: (each) => count(each.count) },
 ];
 
 export function Refusals() {
@@ -49,13 +49,13 @@ export function Refusals() {
     10_000,
   );
   return (
-    <Section title="Refused lately">
+    <Section title="Recently denied requests">
       <Loaded poll={poll}>
         {(all) =>
           all.length === 0 ? (
-            <Empty>Nothing, since the server started.</Empty>
+            <Empty>None since the server started.</Empty>
           ) : (
-            <Table label="Refusals" columns={columns} rows={all} />
+            <Table label="Denied requests" columns={columns} rows={all} />
           )
         }
       </Loaded>

@@ -13,7 +13,7 @@ const categories: Readonly<Record<string, string>> = {
   read: "read",
   write: "write",
   event: "work with events",
-  observe: "see figures and lists",
+  observe: "see statistics and lists",
   payloads: "see payloads",
   pubsub: "use channels",
   admin: "administer",

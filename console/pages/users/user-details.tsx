@@ -20,9 +20,9 @@ export interface User extends UserRules {
 }
 
 const roles = [
-  ["+@observe ~*", "Look, without payloads"],
+  ["+@observe ~*", "Monitor, without payloads"],
   ["+@observe +@payloads +@read ~*", "Read events, keys and documents"],
-  ["+@all -@dangerous +@observe ~* &*", "Read and write them"],
+  ["+@all -@dangerous +@observe ~* &*", "Read and write events, keys and documents"],
   ["+@all ~* &* allnamespaces", "Everything"],
 ] as const;
 
@@ -57,7 +57,7 @@ export function UserDetails({ user }: { readonly user: User }) {
       <Section title={name} aside={mayRun("acl|setuser") && <Actions user={user} />}>
         <Facts
           facts={[
-            ["In words", inWords(rules)],
+            ["Permissions", inWords(rules)],
             ["Rules", rules.length > 0 && <code>{rules.join(" ")}</code>],
             [
               "Time series",
@@ -90,7 +90,7 @@ function Actions({ user }: { readonly user: User }) {
       {isOther && <Button onClick={() => open(<EditRules user={user} />)}>Edit rules…</Button>}
       {isOther && (
         <Button onClick={() => act(setUser(name, [state]), `${name} is ${state}`)}>
-          Switch {state}
+          Turn {state}
         </Button>
       )}
       {isOther && name !== "default" && mayRun("acl|deluser") && (
@@ -110,15 +110,15 @@ function NewPassword({ name }: { readonly name: string }) {
     return `${name} has a new password`;
   };
   return (
-    <Dialog title={`New password of ${name}`} action="Set the password" onSubmit={save}>
+    <Dialog title={`New password for ${name}`} action="Set the password" onSubmit={save}>
       <Field
         label="Password"
         name="password"
         password="new-password"
         isRequired
-        hint={`Programs that use the old one are shut out${isOwn ? ", and you log in again" : ""}`}
+        hint={`Clients with the old password lose access${isOwn ? "; you must log in again" : ""}`}
       />
-      <Field label="Once more" name="again" password="new-password" isRequired />
+      <Field label="Repeat password" name="again" password="new-password" isRequired />
     </Dialog>
   );
 }
@@ -137,7 +137,7 @@ function EditRules({ user: { name, rules } }: { readonly user: User }) {
         name="rules"
         rows={3}
         initial={rules.join(" ")}
-        hint="As ACL SETUSER takes them"
+        hint="In the syntax of ACL SETUSER"
       />
     </Dialog>
   );
@@ -149,14 +149,14 @@ function Question({ name }: { readonly name: string }) {
   const load = (signal: AbortSignal) => command<string>(["ACL", "DRYRUN", name, ...words], signal);
   const poll = usePoll(["dry run", name, words], object.value === "" ? undefined : load, Infinity);
   return (
-    <Section title={`May ${name}…`}>
+    <Section title={`Check a permission of ${name}`}>
       <Field
-        label="What"
+        label="Action"
         name="what"
         text={what}
         options={Object.keys(questions).map((each) => [each, each] as const)}
       />
-      <Field label="Which" name="which" text={object} />
+      <Field label="Target" name="which" text={object} />
       <div role="status">
         {poll.load && (
           <Loaded poll={poll}>
@@ -181,12 +181,12 @@ export function NewUser() {
   const create = async (form: Form): Promise<string> => {
     const name = form("name");
     if ((await command(["ACL", "GETUSER", name])) !== null)
-      throw new Error(`There is a user ${name} already`);
+      throw new Error(`User ${name} already exists`);
     await setUser(name, ["on", `>${form("password")}`, ...wordsOf(rules.value)]);
-    return `Made ${name}`;
+    return `Created ${name}`;
   };
   return (
-    <Dialog title="New user" action="Make the user" onSubmit={create}>
+    <Dialog title="New user" action="Create the user" onSubmit={create}>
       <Field label="Name" name="name" isRequired />
       <Field label="Password" name="password" password="new-password" isRequired />
       <Field
@@ -194,13 +194,13 @@ export function NewUser() {
         name="role"
         text={rules}
         options={roles}
-        hint="Time series have grants: GRANT READ ON db TO name"
+        hint="Time series access is granted separately: GRANT READ ON db TO name"
       />
       <Field
         label="Rules"
         name="rules"
         text={rules}
-        hint="~* is all keys, topics and buckets; ~shop:* only those"
+        hint="~* matches all keys, topics and buckets; ~shop:* only names with that prefix"
       />
     </Dialog>
   );

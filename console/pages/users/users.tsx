@@ -80,8 +80,8 @@ export function Users() {
       {!session.value?.isProtected && (
         <div class="note">
           <p>
-            This server has no password: whoever reaches it may do everything. Give the user default
-            a new password here, or start it like this:
+            This server has no password: anyone who can connect has full access. Set a password for
+            the default user here, or start the server like this:
           </p>
           <Code>CRONOS_REQUIREPASS=a-long-password npx cronosdb serve</Code>
         </div>
