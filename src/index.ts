@@ -150,15 +150,15 @@ export type { SeriesResult, SeriesRow, SeriesTimes } from "./engine/series/resul
 export type { OpenOptions } from "./engine/open/open.ts";
 export type { EngineSettings } from "./engine/common/settings.ts";
 
-/** Opens a database in memory with the machine's clock. */
+/** Opens an in-memory database that uses the system clock. */
 export function open(path: ":memory:", options: InRealTime): Promise<Database>;
-/** Opens a database in memory, for tests: its clock moves when you move it. */
+/** Opens an in-memory database for tests. Its clock is simulated: see `db.clock.advance()`. */
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
-/** Opens the database in the directory `path`, with a clock that moves when you move it. */
+/** Opens the database in the directory `path` with a simulated clock. */
 export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
 /**
  * Opens the database in the directory `path`, which is created if it is missing. If a server has
- * spread it over several shards, they are made one first.
+ * split the database into several shards, they are merged first.
  */
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
@@ -168,7 +168,7 @@ export async function open(path: string, options?: OpenOptions): Promise<Databas
 
 /**
  * Connects to the server at "host:port" (gRPC), or to a cluster, given the addresses of all nodes:
- * ["a:9000", "b:9000"] or "a:9000,b:9000". UNAVAILABLE when none answers in time.
+ * ["a:9000", "b:9000"] or "a:9000,b:9000". Rejects with UNAVAILABLE if no server responds in time.
  */
 export async function connect(
   address: string | readonly string[],

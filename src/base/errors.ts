@@ -11,9 +11,9 @@ import { isError } from "./any-realm.ts";
 export type ErrorKind =
   | "request" // fix the request; repeating it as it is fails again
   | "conflict" // run the transaction again
-  | "retry" // the state of the system is in the way; try again later
+  | "retry" // a temporary condition; try again later
   | "data" // stored bytes failed a check
-  | "closed" // the thing was closed
+  | "closed" // the database or handle was closed
   | "internal"; // a bug or an unclassified fault of the machine
 
 export const errorCodes = {
@@ -42,10 +42,12 @@ export const errorCodes = {
 /** The values of CronosError.code; docs/reference/errors.md has a section for each. */
 export type ErrorCode = keyof typeof errorCodes;
 
-/** The error type of every public function. `details` hold the named values of the message. */
+/** The error type of every public function. */
 export class CronosError extends Error {
   override readonly name = "CronosError";
+  /** Identifies the error, such as NOT_FOUND. */
   readonly code: ErrorCode;
+  /** The values that the message mentions, by name. */
   readonly details: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -58,11 +60,12 @@ export class CronosError extends Error {
     this.details = options.details ?? {};
   }
 
+  /** The category of the code, which indicates whether a retry can succeed. */
   get kind(): ErrorKind {
     return errorCodes[this.code];
   }
 
-  /** Of LIMIT_EXCEEDED: how long to wait before the next try. */
+  /** For LIMIT_EXCEEDED: how long to wait before retrying. */
   get retryAfterMs(): number | undefined {
     if (this.code !== "LIMIT_EXCEEDED") return undefined;
     // The message has it for answers that carry only a code and a text.

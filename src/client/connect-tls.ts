@@ -1,12 +1,13 @@
 /** What users of the library see of TLS: its types must not need a package. */
 
-/** TLS of connect(). Certificates and keys are PEM: the content of the files. */
+/** TLS options of connect(). Certificates and keys are PEM contents, not file paths. */
 export interface ConnectTls {
-  /** The authorities that may sign the server's certificate. Default: those of Node. */
+  /** Trusted certificate authorities. Default: Node's built-in list. */
   readonly ca?: string | Uint8Array;
-  /** The client's certificate and key, for servers with --tls-ca. */
+  /** The client certificate, for servers started with --tls-ca. */
   readonly cert?: string | Uint8Array;
+  /** The private key of the client certificate. */
   readonly key?: string | Uint8Array;
-  /** The host name in the server's certificate, if it is not that of the address. */
+  /** The host name in the server's certificate, if it differs from the host in the address. */
   readonly servername?: string;
 }

@@ -50,14 +50,16 @@ export interface ConnectOptions extends Credentials {
    */
   readonly timeoutMs?: number;
   /**
-   * How long calls are made again while no server answers, if that is safe: those that were not
-   * run, reads, and publishing. Default 30,000; with one address that holds only for publishing,
-   * and other calls fail at once. It counts from the loss of the connection: one that is silent
-   * is given up within 30 s, and an attempt to connect after 10 s.
+   * How long calls are retried while no server responds. Only safe calls are retried: calls that
+   * were not executed, reads, and publishing. Default 30,000; with a single address the default
+   * applies only to publishing, and other calls fail immediately. The time counts from the loss of
+   * the connection. A silent connection is dropped within 30 s, and a connection attempt times out
+   * after 10 s.
    */
   readonly retryMs?: number;
   /** Whether to use TLS, and how. Default false. */
   readonly tls?: boolean | ConnectTls;
+  /** The clock for timeouts and retries. Default: the system clock. */
   readonly clock?: Clock;
 }
 
@@ -73,11 +75,11 @@ const connectOptions = fields<ConnectOptions>({
 /** Transactions over the network. */
 export interface RemoteTransactions {
   /**
-   * Runs an asynchronous function as one serializable transaction, and resolves with what it
-   * returned once everything is durable. It must await every call of `tx`. It may run several
-   * times: when another client has changed something that it read, and when the connection is lost.
-   * Its writes are still applied exactly once, or not at all. An error that it throws rolls the
-   * transaction back, and is rethrown unchanged.
+   * Runs an asynchronous function as one serializable transaction, and resolves with its result
+   * once the transaction is durable. The function must await every call on `tx`. It runs again if
+   * another client has changed data that it read, or if the connection is lost. Its writes are
+   * still applied exactly once, or not at all. An error that it throws rolls the transaction back,
+   * and is rethrown unchanged.
    */
   transact<T>(
     operation: (tx: RemoteTransaction) => Promise<T>,
@@ -86,9 +88,10 @@ export interface RemoteTransactions {
 }
 
 /**
- * A server as a database. close() ends the subscriptions, waits for calls and acknowledgements in
- * progress, and disconnects. transact() rejects a function that is not asynchronous. `clock` is
- * this machine's. The default namespace is the user's home, which is "global" by default.
+ * A connection to a server or cluster, as connect() returns it. close() ends the subscriptions,
+ * waits for calls and acknowledgements in progress, and disconnects. transact() rejects a function
+ * that is not asynchronous. `clock` is the client's system clock. The default namespace is the
+ * user's home, which is "global" by default.
  */
 export type RemoteDatabase = RemoteTransactions & Database;
 

@@ -1,7 +1,7 @@
 /** The credentials for a server. */
 /** Without a password the client does not authenticate. */
 export interface Credentials {
-  /** Default "default". */
+  /** The user to authenticate as. Default: "default". */
   readonly username?: string;
   readonly password?: string;
 }

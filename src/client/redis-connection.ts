@@ -17,32 +17,42 @@ const ANSWER_MS_MAX = 60_000;
 /** How long a connection to one of several servers may take. */
 const CONNECT_MS_MAX = 5_000;
 
-/** What transact() uses of a client of ioredis (4 or newer). */
+/** The members of an ioredis client (version 4 or newer) that transact() uses. */
 export interface IoredisClient {
   readonly status: string;
   readonly isCluster?: boolean;
+  /** Creates a client with the same options and its own connection. */
   duplicate(override?: object): unknown;
+  /** Opens the connection. */
   connect(): Promise<unknown>;
+  /** Sends a command and resolves with its reply. */
   call(command: string, args: string[]): Promise<unknown>;
+  /** Closes the connection immediately. */
   disconnect(): void;
+  /** Adds an event listener. */
   on(event: "error" | "end", listener: (error: unknown) => void): unknown;
 }
 
-/** What transact() uses of a client of node-redis (the package "redis", 4 or newer). */
+/** The members of a node-redis client (package "redis", 4 or newer) that transact() uses. */
 export interface NodeRedisClient {
   readonly isOpen: boolean;
   readonly isReady: boolean;
   readonly options?: { readonly socket?: object | undefined } | undefined;
+  /** Creates a client with the same options and its own connection. */
   duplicate(overrides?: object): unknown;
+  /** Opens the connection. */
   connect(): Promise<unknown>;
+  /** Sends a command and resolves with its reply. */
   sendCommand(args: readonly string[]): Promise<unknown>;
-  /** Version 4 has disconnect() instead. */
+  /** Closes the connection immediately (version 5 or newer). */
   destroy?(): void;
+  /** Closes the connection immediately (version 4). */
   disconnect?(): unknown;
+  /** Adds an event listener. */
   on(event: "error" | "end", listener: (error: unknown) => void): unknown;
 }
 
-/** A client of ioredis or node-redis, for one server. */
+/** An ioredis or node-redis client for a single server, not a cluster client. */
 export type RedisClient = IoredisClient | NodeRedisClient;
 
 /** A server that a connection goes to instead of that of the user's client. */

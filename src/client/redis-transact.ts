@@ -14,28 +14,28 @@ const clock = new RealClock();
 const connectionsOf = new WeakMap<RedisClient, RedisConnections<RedisClient>>();
 
 /**
- * Runs a function as one transaction on a CronosDB server, through a client of ioredis or
- * node-redis. Its writes are applied exactly once, or not at all.
+ * Runs a function as one transaction on a CronosDB server, through an ioredis or node-redis
+ * client. Its writes are applied exactly once, or not at all.
  *
- * The function gets a client of the same type with its own connection, and must await every call of
- * it. It may run several times: when another client has changed something that it read, and when
- * the connection is lost. An error that it throws rolls the transaction back, and is rethrown.
+ * The function gets a client of the same type with its own connection, and must await every call on
+ * that client. It runs again if another client has changed data that it read, or if the connection
+ * is lost. An error that it throws rolls the transaction back, and is rethrown.
  *
  * ```ts
  * const left = await transact(redis, async (tx) => {
  *   const credit = await tx.decrby("credit:ann", 30);
- *   if (credit < 0) throw new Error("Ann has not enough");
+ *   if (credit < 0) throw new Error("Insufficient credit");
  *   await tx.incrby("credit:bob", 30);
  *   return credit;
  * });
  * ```
  *
- * @param client Has the server's address. It need not be connected, but connections are kept for
- * the next transactions only while it is; they are closed with it.
- * @param run The function. It begins in the namespace `global`.
- * @returns What the function returned, once everything is durable.
- * @throws What the function threw; the server's last NOT_COMMITTED, or the client's last error,
- * when the tries are used up; a CronosError UNAVAILABLE with the `token` in its details when the
+ * @param client Provides the server's address. It need not be connected, but connections are reused
+ * between transactions only while it is, and are closed with it.
+ * @param run The transaction function. It starts in the namespace `global`.
+ * @returns The function's result, once the transaction is durable.
+ * @throws The function's error; the server's last NOT_COMMITTED, or the client's last error,
+ * after the last attempt; a CronosError UNAVAILABLE with the `token` in its details when the
  * connection was lost during COMMIT and the outcome is still unknown.
  */
 export function transact<Client extends RedisClient, Result>(

@@ -12,22 +12,24 @@ import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 
 /**
- * Events in a remote transaction. They are checked at once, and changed at commit: the result is
- * known only then.
+ * Event operations in a remote transaction. They are validated immediately but applied at commit,
+ * so they return no result.
  */
 export interface RemoteTransactionEvents {
-  /** An event whose id was published before is not stored, unless the options say otherwise. */
+  /** Publishes an event. By default, an event with a duplicate id is not stored. */
   publish(event: AnyEventInput, options?: PublishOptions): Promise<void>;
+  /** Cancels the selected unfinished events. */
   cancel(selector: EventSelector): Promise<void>;
+  /** Moves the selected unfinished events to the due time `at`. */
   reschedule(selector: EventSelector, at: number): Promise<void>;
   /**
-   * The event is acknowledged if the transaction commits, and only then: so its writes happen
+   * Acknowledges the event only if the transaction commits, so the transaction's writes happen
    * exactly once. If the delivery was revoked, the transaction fails with NOT_FOUND.
    */
   ack(delivery: DeliveryRef): Promise<void>;
-  /** EventDelivery.nack(), likewise. */
+  /** Like EventDelivery.nack(), but takes effect only if the transaction commits. */
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): Promise<void>;
-  /** EventDelivery.postpone(), likewise. */
+  /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */
   postpone(delivery: DeliveryRef, delayMs: number): Promise<void>;
 }
 
@@ -35,6 +37,7 @@ export interface RemoteTransactionEvents {
 export interface RemoteTransaction {
   /** Events in the user's home namespace, "global" by default. */
   readonly events: RemoteTransactionEvents;
+  /** Returns the event operations of a namespace. */
   eventsIn(namespace: string): RemoteTransactionEvents;
   /** The keys of a namespace; default: the user's home. */
   keys(namespace?: string): KeysApi;

@@ -35,17 +35,17 @@ const random = new RealRandom();
 /** Options for the retries of transact(). */
 export interface TransactOptions {
   /**
-   * The most runs of the function, after conflicts or lost connections. Default 20.
+   * Maximum number of attempts, including retries after conflicts or lost connections. Default 20.
    */
   readonly tries?: number;
   /**
-   * All other writes to the database wait while the function runs, for at most 1 s without a call
-   * and 10 s in all. For a transaction that always conflicts with others. Default false.
+   * Blocks all other writes while the function runs, for at most 1 s between calls and 10 s in
+   * total. Use it for a transaction that keeps conflicting with others. Default false.
    */
   readonly exclusive?: boolean;
   /**
-   * How long it waits while no server answers. The outcome of a commit whose answer was lost is
-   * queried for at least half a minute in any case. Default 30,000.
+   * How long to keep retrying while no server responds. If the reply to a commit is lost, its
+   * outcome is queried for at least 30 s regardless. Default 30,000.
    */
   readonly retryMs?: number;
 }
@@ -53,8 +53,8 @@ export interface TransactOptions {
 /** Options of transact() with a Redis client. */
 export interface RedisTransactOptions extends TransactOptions {
   /**
-   * "host:port" of the Redis protocol of all nodes of a cluster. The transaction runs on the one
-   * that leads, whichever the client is connected to. Default: the client's server.
+   * The Redis protocol addresses ("host:port") of all nodes of a cluster. The transaction runs on
+   * the leader, whichever node the client is connected to. Default: the client's server.
    */
   readonly addresses?: readonly string[];
 }

@@ -29,16 +29,17 @@ export interface EngineSettings {
   readonly segmentBytes: number;
   /** Log: bytes of records between two entries of a segment's sparse index. */
   readonly indexIntervalBytes: number;
+  /** Log: when writes are synced to disk. Default: "batch". */
   readonly fsyncMode: FsyncMode;
   /** Log: longest time between two syncs in fsync-mode periodic. The other modes do not use it. */
   readonly flushIntervalMs: number;
 
-  /** Log: how much of it stays for backups though it is not needed any more. */
+  /** Log: bytes retained for backups after recovery no longer needs them. */
   readonly logKeptBytes: number;
 
   /** Scheduler: resolution of due times, ms. An event is late by at most one step. */
   readonly tickMs: number;
-  /** Scheduler: steps of the timing wheel; what is due later than tickMs × wheelSize overflows. */
+  /** Scheduler: slots of the timing wheel. Events due after tickMs × wheelSize overflow it. */
   readonly wheelSize: number;
 
   /** Partitions of a topic that is created by its first event. */
@@ -52,7 +53,7 @@ export interface EngineSettings {
   readonly maxRetries: number;
   /** Topic default: wait before the first retry; doubles with each one, at most 1 h. */
   readonly retryBackoffMs: number;
-  /** Maximum number of unacknowledged events of a subscription; higher requests are cut to it. */
+  /** Maximum number of unacknowledged events of a subscription; higher requests are capped. */
   readonly maxCredits: number;
   /** Topic default: how long a published id is remembered. */
   readonly dedupTtlMs: number;
@@ -63,25 +64,25 @@ export interface EngineSettings {
   readonly diskReserveBytes: number;
   /** Time series: memory of points above which they are sealed into blocks. */
   readonly seriesHeadBytes: number;
-  /** Time series: series of a database; 0: no limit. */
+  /** Time series: maximum number of series per database; 0: no limit. */
   readonly seriesPerDatabaseMax: number;
-  /** Time series: values of a tag of a measurement; 0: no limit. */
+  /** Time series: maximum number of values per tag of a measurement; 0: no limit. */
   readonly valuesPerTagMax: number;
-  /** Queries: a query ends after this time; 0: never. */
+  /** Query timeout; 0: none. */
   readonly queryTimeoutMs: number;
-  /** Queries at once; 0: no limit, as for the limits below. */
+  /** Maximum number of concurrent queries. Here and in the limits below, 0 means no limit. */
   readonly queryConcurrentMax: number;
-  /** Series that a query may read. */
+  /** Maximum number of series that a query may read. */
   readonly querySeriesMax: number;
-  /** Points that a query may read. */
+  /** Maximum number of points that a query may read. */
   readonly queryPointsMax: number;
-  /** Groups of time of one series of a result. */
+  /** Maximum number of GROUP BY time() windows per result series. */
   readonly queryBucketsMax: number;
-  /** Values that a function may hold in memory: median() and others need all of a window. */
+  /** Maximum number of values that a function such as median() may hold in memory. */
   readonly queryHeldMax: number;
-  /** Memory that all queries together may hold. */
+  /** Maximum memory of all queries together. */
   readonly queryMemoryBytes: number;
-  /** Rows of a query's answer. */
+  /** Maximum number of rows in a query result. */
   readonly queryRowsMax: number;
 }
 

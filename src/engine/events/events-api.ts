@@ -14,7 +14,7 @@ export interface EventInput {
   readonly topic: string;
   /** Identity for deduplication within the topic; 1 to 128 characters. */
   readonly id: string;
-  /** When it is due, Unix ms, 1 or more. In the past: due at once. In seconds: rejected. */
+  /** Due time in Unix ms, 1 or more. A past time is due at once; Unix seconds are rejected. */
   readonly at: number;
   /** 1 byte to 4 MB. A string is stored as UTF-8, a number as its decimal text. */
   readonly payload: Uint8Array | string | number | bigint;
@@ -24,21 +24,21 @@ export interface EventInput {
   readonly priority?: number;
 }
 
-/** An event that is due so many milliseconds after it is published, or at once. */
+/** An event that is due after a delay, or immediately. */
 export interface DelayedEventInput extends Omit<EventInput, "at"> {
-  /** By the clock of the database; over `connect()` by that of this machine. Default 0. */
+  /** Delay in ms, by the database's clock (with `connect()`, the client's). Default 0. */
   readonly in?: number | undefined;
   readonly at?: undefined;
 }
 
-/** An event with the time when it is due, with a delay, or with neither: then it is due now. */
+/** An event with a due time (`at`), a delay (`in`), or neither, in which case it is due now. */
 export type AnyEventInput = EventInput | DelayedEventInput;
 
 /** An event as it is stored and delivered. */
 export interface StoredEvent {
   readonly topic: string;
   readonly id: string;
-  /** The current schedule time. */
+  /** The current due time, in Unix ms. */
   readonly at: number;
   readonly payload: Uint8Array;
   readonly meta: Readonly<Record<string, string>>;
@@ -49,7 +49,7 @@ export interface StoredEvent {
   readonly offset: number;
 }
 
-/** How to publish an event whose id may be known already. */
+/** How publish() handles an event whose id was published before. */
 export interface PublishOptions {
   /** Store the event even if its id was published before. */
   readonly allowDuplicate?: boolean;
@@ -58,20 +58,20 @@ export interface PublishOptions {
 }
 
 /**
- * The state of an event. If it differs between groups, the one closest to a handler counts.
+ * The state of an event. If groups differ, this is the state closest to running.
  *
  *   pending       not due yet
- *   ready         due; no handler has it yet, or nobody ever subscribed
+ *   ready         due; not delivered yet, or the topic has no group
  *   retrying      it failed, and waits for its next attempt
- *   running       a handler has it
+ *   running       a handler is processing it
  *   acknowledged  every group is done with it
- *   dead          a group gave it up, the others are done
+ *   dead          a dead letter in at least one group; the other groups are done
  */
 export type EventState = "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
 
 /** How many events were changed, and their states before. */
 export interface ChangedEvents {
-  /** The sum of the next four. */
+  /** The sum of `pending`, `ready`, `retrying` and `running`. */
   readonly changed: number;
   readonly pending: number;
   readonly ready: number;
@@ -80,18 +80,18 @@ export interface ChangedEvents {
   readonly running: number;
   /** Acknowledged or dead, so not changed. Counted when events are selected by ids. */
   readonly finished: number;
-  /** Ids without an event. */
+  /** Ids that matched no event. */
   readonly unknown: number;
 }
 
-/** The place of a published event. */
+/** The result of publish(): where the event is stored, and whether it was a duplicate. */
 export interface PublishReceipt {
   readonly partition: number;
-  /** Offset of the event; of the first one with this id if it is a duplicate. */
+  /** Offset of the event, or of the original event if this one is a duplicate. */
   readonly offset: number;
-  /** The schedule time that the event now has; of the first one with this id if a duplicate. */
+  /** Due time of the event, or of the original event if this one is a duplicate. */
   readonly at: number;
-  /** The id is known: nothing was stored. */
+  /** True if the id was already published, so nothing was stored. */
   readonly duplicate: boolean;
   /** The state of the event that this one replaced; absent: there was none, or it was finished. */
   readonly replaced?: EventState;
@@ -134,9 +134,7 @@ export type StartPosition = "earliest" | "latest" | number;
 /** Which events a subscription gets, and how many at once. */
 export interface SubscribeOptions {
   readonly topic: string;
-  /**
-   * Members of a group share deliveries. Absent: a private group that ends with the subscription.
-   */
+  /** Members of a group share deliveries. Default: a private group for this subscription only. */
   readonly group?: string;
   /** One partition, or all of them (the default). */
   readonly partition?: number;
@@ -149,7 +147,7 @@ export interface SubscribeOptions {
    * only as many are fetched ahead as the loop can handle quickly.
    */
   readonly credits?: number;
-  /** Name of this member. A member that reconnects under its name replaces its earlier self. */
+  /** Name of this member. Reconnecting with the same name replaces the previous subscription. */
   readonly subscriptionId?: string;
 }
 
@@ -163,25 +161,24 @@ export interface NackOptions {
 
 /**
  * An event being processed by a consumer. It is delivered again unless it is acknowledged within
- * `ackTimeoutMs` from the moment in which the consumer got it.
+ * `ackTimeoutMs` after the consumer received it.
  */
 export interface EventDelivery extends StoredEvent {
   readonly deliveryId: string;
-  /** 1 the first time. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
   readonly ackTimeoutMs: number;
   /**
-   * Aborted when the consumer loses the event: it was cancelled, its time ran out, or its group was
-   * moved.
+   * Aborted when the event is cancelled, the delivery times out, or seekGroup() moves the group.
    */
   readonly signal: AbortSignal;
-  /** Resolves when the acknowledgement is durable. */
+  /** Acknowledges the event, and resolves when the acknowledgement is durable. */
   ack(): Promise<void>;
   /** Rejects the event: it is tried again after the backoff, or becomes a dead letter. */
   nack(error?: string, options?: NackOptions): Promise<void>;
-  /** Postpones the event: it is delivered again after so many ms, as the same attempt. */
+  /** Postpones the event: it is delivered again after `delayMs`, as the same attempt. */
   postpone(delayMs: number): Promise<void>;
-  /** Extends the time to acknowledge to `ms` from now; default: ackTimeoutMs. */
+  /** Extends the acknowledgement deadline to `ms` from now; default: ackTimeoutMs. */
   extend(ms?: number): Promise<void>;
 }
 
@@ -191,6 +188,7 @@ export interface EventDelivery extends StoredEvent {
  * acknowledged.
  */
 export interface Subscription extends AsyncIterable<EventDelivery> {
+  /** Ends the subscription after the current event. */
   close(): Promise<void>;
 }
 
@@ -198,12 +196,9 @@ export interface Subscription extends AsyncIterable<EventDelivery> {
 export interface WorkOptions extends Pick<SubscribeOptions, "topic" | "partition" | "from"> {
   /** Workers of a group share the events. Default "workers". */
   readonly group?: string;
-  /** Events in work at the same time. Default 1. */
+  /** Maximum number of handlers that run at the same time. Default 1. */
   readonly concurrency?: number;
-  /**
-   * Time limit of a handler: after it the attempt has failed, and its signal is aborted. Default:
-   * none.
-   */
+  /** Handler timeout: the attempt then fails and its signal is aborted. Default: none. */
   readonly timeoutMs?: number;
   /** Called for each attempt that failed. Default: a warning on standard error. */
   readonly onFailure?: (failure: WorkFailure) => void;
@@ -226,12 +221,12 @@ export type WorkHandler = (
 
 /** A worker: runs handlers for the events of a topic. */
 export interface EventWorker extends AsyncDisposable {
-  /** Events in work now. */
+  /** The number of events being processed now. */
   readonly running: number;
-  /** Resolves after close(); rejects when the worker cannot continue: wrong options, no rights. */
+  /** Resolves after close(). Rejects on a fatal error, such as bad options or no permission. */
   readonly done: Promise<void>;
   /**
-   * Accepts no more events and resolves when those in work are done. After `timeoutMs` their
+   * Accepts no more events and resolves when the running handlers finish. After `timeoutMs` their
    * signals are aborted, and they are delivered again as the same attempt.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
@@ -254,7 +249,7 @@ export interface EventSelector {
 /** Which events that are not yet due to list. */
 export interface PendingQuery {
   readonly topic: string;
-  /** Due at or after / before; default: everything pending. */
+  /** Range of due times: `from` is inclusive, `to` exclusive. Default: all pending events. */
   readonly from?: number;
   readonly to?: number;
   /** Maximum number of items, 1 to 10,000. Default 100. */
@@ -277,14 +272,14 @@ export interface ReplayOptions {
   readonly topic: string;
   /** One partition, or all of them (the default). */
   readonly partition?: number;
-  /** Schedule time at or after / before. */
+  /** Range of due times: `from` is inclusive, `to` exclusive. */
   readonly from?: number;
   readonly to?: number;
-  /** Offset at or after. */
+  /** Lowest offset to read. */
   readonly startOffset?: number;
   /** Maximum number of events. */
   readonly count?: number;
-  /** 1 = the pace of the schedule times, 2 = twice as fast; 0 or absent = as fast as possible. */
+  /** 1 = the pace of the due times, 2 = twice as fast; 0 or absent = as fast as possible. */
   readonly speed?: number;
 }
 
@@ -299,13 +294,13 @@ export interface ScheduleInput {
   readonly topic: string;
   /** Name, unique within the topic; 1 to 100 characters. */
   readonly name: string;
-  /** A cron line of five fields, or of six with seconds first; or a fixed pace, as @every 90m. */
+  /** A cron expression of five fields (six with seconds first), or an interval: "@every 90m". */
   readonly cron: string;
   /** IANA time zone; default UTC. */
   readonly timeZone?: string;
   readonly payload: Uint8Array | string | number | bigint;
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
-  /** First time, and end (exclusive), of its occurrences. */
+  /** Occurrences fall between `startAt` (inclusive) and `endAt` (exclusive). */
   readonly startAt?: number;
   readonly endAt?: number;
   /** Each event is delayed by a random 0 … jitterMs. */
@@ -341,17 +336,17 @@ export interface Schedule {
   readonly runs: number;
 }
 
-/** An event that failed for good in a group. */
+/** An event that a group gave up on after its last failed attempt. */
 export interface DeadLetter extends StoredEvent {
   readonly group: string;
   readonly attempts: number;
   readonly lastError: string;
-  /** Of the last error and its causes, if the consumer sent one. */
+  /** Stack trace of the last error and its causes, if the consumer sent one. */
   readonly stack?: string;
   readonly deadAt: number;
 }
 
-/** Which dead letters: all of a topic, of a group, or those of some ids. */
+/** Selects the dead letters of a topic, optionally by group or by event ids. */
 export interface DeadLetterSelector {
   readonly topic: string;
   readonly group?: string;
@@ -362,7 +357,7 @@ export interface DeadLetterSelector {
 export interface DeadLetterQuery {
   readonly topic: string;
   readonly group?: string;
-  /** At most so many, 1 to 10,000. Default 100. */
+  /** Maximum number of items, 1 to 10,000. Default 100. */
   readonly limit?: number;
   readonly after?: string;
 }
@@ -375,7 +370,7 @@ export interface TopicSettings {
   readonly retentionMs: number;
   /** Oldest fired and acknowledged events are removed above this size; 0 = no bound. */
   readonly retentionBytes: number;
-  /** An id is known while its event is unfinished, and for so long after that; 0 = never. */
+  /** Deduplication window: how long an id is remembered after its event finishes; 0 = off. */
   readonly dedupTtlMs: number;
   /** Deliveries of an event to a group before it is a dead letter. */
   readonly maxAttempts: number;
@@ -402,12 +397,12 @@ export interface RateLimit {
 
 /** Limits of a group, for all of its members together. Absent: no limit. */
 export interface GroupLimits {
-  /** Events in work at the same time. */
+  /** Maximum number of events being processed at the same time. */
   readonly concurrency?: number;
   readonly rate?: RateLimit;
   /**
-   * The same limits for events that share the value of a meta tag. Events whose value is at its
-   * limit wait, and the others continue. Events without the tag only count for the group.
+   * The same limits for events that share the value of a meta tag. A value that reaches its limit
+   * does not block events with other values. Events without the tag only count for the group.
    */
   readonly perKey?: {
     readonly tag: string;
@@ -421,7 +416,9 @@ export interface GroupInfo {
   readonly group: string;
   readonly topic: string;
   readonly partitions: readonly number[];
-  /** Per partition: after the last event, in the order of firing, up to which all are settled. */
+  /**
+   * Per partition: the offset after the last event, in firing order, with all earlier ones done.
+   */
   readonly committedOffsets: ReadonlyMap<number, number>;
   /** Per member (subscription id): one past the highest offset delivered to it. */
   readonly memberOffsets: ReadonlyMap<string, number>;
@@ -437,7 +434,7 @@ export interface GroupInfo {
 /** A partition of a topic, and its size. */
 export interface PartitionInfo {
   readonly topic: string;
-  /** Events with a priority have partitions of their own, after those of the topic's setting. */
+  /** Partition number. Events with a priority use extra partitions after the configured ones. */
   readonly partition: number;
   /** Events with a smaller offset are durable. */
   readonly highWatermark: number;
@@ -455,13 +452,13 @@ export interface SchedulerStatus {
   readonly pending: number;
   /** Events due and waiting for a consumer. */
   readonly ready: number;
-  /** Lateness of first deliveries since the start. */
+  /** Average delay of first deliveries after their due time, since the database started. */
   readonly delayMsAverage: number;
   readonly delayMsMax: number;
 }
 
 /**
- * The new position of a group: an end, an offset (lower ones count as acknowledged; see
+ * A group's new position: either end, an offset (lower ones count as acknowledged; see
  * StartPosition) or a due time (stored events that are due earlier count as acknowledged).
  */
 export type SeekPosition =
@@ -472,71 +469,73 @@ export type SeekPosition =
 
 /** Events that fire on time: publishing, delivery and administration. */
 export interface EventsApi {
+  /** Publishes an event, and resolves when it is durable. By default, a duplicate is not stored. */
   publish(event: AnyEventInput, options?: PublishOptions): Promise<PublishReceipt>;
   /**
-   * Stores the valid and new events, and reports the others one by one. When a batch of more than
-   * 5000 events or 2 MB rejects, a part of it may be stored: publish it again. At most 100,000
-   * events.
+   * Publishes up to 100,000 events, skips duplicates and reports invalid events individually. If a
+   * batch of more than 5000 events or 2 MB fails, part of it may be stored: publish it again.
    */
   publishBatch(events: readonly AnyEventInput[], options?: PublishOptions): Promise<BatchReceipt>;
   /**
    * Runs `handler` for each due event, `concurrency` at a time. An event is acknowledged when its
-   * handler is done, and held for it as long as that takes.
+   * handler finishes; until then its deadline is extended automatically.
    */
   work(options: WorkOptions, handler: WorkHandler): EventWorker;
   /** Returns due events one by one. The caller acknowledges them. */
   subscribe(options: SubscribeOptions): Subscription;
   /**
-   * Reads the events that are stored when it begins, fired or not, each once, in order of (schedule
-   * time, partition, offset). Events that are cancelled or removed before their turn are left out.
-   * One that is moved to a later time comes at its new time; one that is moved to an earlier time
-   * may be left out.
+   * Reads the events stored at the time of the call, fired or not, once each, ordered by due time,
+   * partition and offset. Events that are cancelled or removed before they are reached are skipped.
+   * An event rescheduled to a later time appears at its new time; one rescheduled to an earlier
+   * time may be skipped.
    */
   replay(options: ReplayOptions): AsyncIterable<StoredEvent>;
   /**
-   * Cancels unfinished events, whatever their state, and returns how many. The signals of handlers
-   * that have one are aborted. Their ids may be published again.
+   * Cancels unfinished events, whatever their state, and returns how many. The signals of their
+   * running handlers are aborted. The ids may be published again.
    */
   cancel(selector: EventSelector): Promise<number>;
-  /** The same, and returns where they were. */
+  /** Like cancel(), but returns the counts by previous state. */
   cancelEvents(selector: EventSelector): Promise<ChangedEvents>;
   /**
    * Moves unfinished events to another time (in the past: now), and returns how many. An event that
    * was already due becomes a new event, from attempt 1.
    */
   reschedule(selector: EventSelector, at: number): Promise<number>;
-  /** The same, and returns where they were. */
+  /** Like reschedule(), but returns the counts by previous state. */
   rescheduleEvents(selector: EventSelector, at: number): Promise<ChangedEvents>;
-  /** The state of the event with this id; undefined if there is none. */
+  /** Returns the state of the event with this id, or undefined if there is none. */
   eventState(topic: string, id: string): Promise<EventState | undefined>;
-  /** Events not yet due, in order of due time. */
+  /** Lists the events that are not yet due, ordered by due time. */
   listPending(query: PendingQuery): Promise<Page<StoredEvent>>;
   /**
-   * The stored event with this id, fired or not; the newest if there are several. Found while
-   * it is unfinished, and for the topic's dedupTtlMs after that unless retention removes it.
+   * Returns the event with this id, fired or not; the newest if there are several. An event is
+   * found while it is unfinished, and for dedupTtlMs after that unless retention removes it.
    */
   get(topic: string, id: string): Promise<StoredEvent | undefined>;
 
   /** Creates or replaces a recurring schedule. Its events have the ids `<name>@<instant>`. */
   schedule(input: ScheduleInput): Promise<Schedule>;
+  /** Lists the schedules of a topic, or of all topics. */
   listSchedules(topic?: string): Promise<readonly Schedule[]>;
   /** Pauses a schedule, or resumes it with paused = false. NOT_FOUND if there is none. */
   pauseSchedule(topic: string, name: string, paused: boolean): Promise<Schedule>;
   /**
-   * Publishes an event of the schedule now, also while it is paused; its next occurrence stays. The
-   * event has the id `<name>@<time>-<number>`. NOT_FOUND if there is no such schedule.
+   * Publishes an event of the schedule now, even if it is paused, with the id
+   * `<name>@<time>-<number>`. The next occurrence is unchanged. NOT_FOUND for an unknown schedule.
    */
   runSchedule(topic: string, name: string): Promise<RunReceipt>;
-  /** Returns whether it existed. */
+  /** Deletes a schedule and returns whether it existed. */
   deleteSchedule(topic: string, name: string): Promise<boolean>;
-  /** The next `count` (1 to 1000, default 10) instants of a cron line after `from` (or now). */
+  /** Returns the next `count` (1 to 1000, default 10) run times after `from` (default: now). */
   previewSchedule(
     input: Pick<ScheduleInput, "cron" | "timeZone" | "startAt" | "endAt">,
     options?: { readonly count?: number; readonly from?: number },
   ): Promise<readonly number[]>;
 
+  /** Lists the dead letters of a topic, one page at a time. */
   listDeadLetters(query: DeadLetterQuery): Promise<Page<DeadLetter>>;
-  /** Delivers dead letters again, from attempt 1, to the group they died in; returns how many. */
+  /** Delivers dead letters again, from attempt 1, to the group they failed in; returns how many. */
   redriveDeadLetters(selector: DeadLetterSelector): Promise<number>;
   /** Deletes dead letters; returns how many. */
   purgeDeadLetters(selector: DeadLetterSelector): Promise<number>;
@@ -544,39 +543,43 @@ export interface EventsApi {
   /** Creates the topic, or changes its settings (not its partitions). */
   configureTopic(topic: string, settings: Partial<TopicSettings>): Promise<TopicInfo>;
   /**
-   * Pauses or resumes deliveries of the topic. Events in work are not affected, and events still
-   * fall due. Creates the topic if there is none; NOT_FOUND if the name looks like a typing error
-   * of an existing one.
+   * Pauses or resumes deliveries of the topic. Running handlers continue, and events still fall
+   * due. Creates a missing topic; NOT_FOUND if the name looks like a typo of an existing one.
    */
   pauseTopic(topic: string, paused: boolean): Promise<TopicInfo>;
+  /** Lists the topics with their settings. */
   listTopics(): Promise<readonly TopicInfo[]>;
   /**
-   * Deletes the topic with its events, groups, schedules and dead letters; returns whether it
-   * existed.
+   * Deletes a topic, its events, groups, schedules and dead letters; returns whether it existed.
    */
   deleteTopic(topic: string): Promise<boolean>;
 
   /** Creates the group at the oldest event. A no-op if it exists. */
   createGroup(group: string, topic: string): Promise<GroupInfo>;
-  /** One entry for every topic the group has a position in. */
+  /** Returns the state of a group, with one entry for each topic in which it has a position. */
   getGroup(group: string): Promise<readonly GroupInfo[]>;
+  /** Lists the consumer groups of a topic, or of all topics. */
   listGroups(topic?: string): Promise<readonly GroupInfo[]>;
+  /** Deletes a consumer group from a topic and returns whether it existed. */
   deleteGroup(group: string, topic: string): Promise<boolean>;
   /**
    * Pauses or resumes deliveries to the group. Creates the group if there is none; NOT_FOUND if the
-   * name of the group or topic looks like a typing error of an existing one.
+   * name of the group or topic looks like a typo of an existing one.
    */
   pauseGroup(group: string, topic: string, paused: boolean): Promise<GroupInfo>;
   /** Sets all limits of the group; {} removes them. Creates the group as pauseGroup() does. */
   limitGroup(group: string, topic: string, limits: GroupLimits): Promise<GroupInfo>;
-  /** Moves the group's position in one partition or all. Deliveries in progress become void. */
+  /** Moves the group's position in one partition or all. Deliveries in progress are revoked. */
   seekGroup(
     group: string,
     topic: string,
     to: { readonly partition?: number; readonly position: SeekPosition },
   ): Promise<GroupInfo>;
 
+  /** Lists the partitions of a topic, or of all topics, with their offsets and sizes. */
   listPartitions(topic?: string): Promise<readonly PartitionInfo[]>;
+  /** Returns the numbers of pending and ready events, and the delivery delay. */
   schedulerStatus(partition?: number): Promise<SchedulerStatus>;
+  /** Applies the retention limits now, and returns what was removed. */
   runRetention(options?: RetentionOptions): Promise<RetentionResult>;
 }

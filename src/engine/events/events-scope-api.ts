@@ -7,22 +7,24 @@ export type DeliveryRef = string | Pick<EventDelivery, "deliveryId">;
 
 /** Events in a running transaction. */
 export interface EventsScope {
-  /** Throws INVALID_ARGUMENT for a bad event. A duplicate is reported in the receipt. */
+  /** Publishes an event. The receipt reports a duplicate; a bad event throws INVALID_ARGUMENT. */
   publish(event: AnyEventInput, options?: PublishOptions): PublishReceipt;
-  /** EventsApi.cancel() in one operation: TOO_LARGE if these are too many events for that. */
+  /** Like EventsApi.cancel(), but atomic. Throws TOO_LARGE if too many events are selected. */
   cancel(selector: EventSelector): number;
+  /** Like cancel(), but returns the counts by previous state. */
   cancelEvents(selector: EventSelector): ChangedEvents;
-  /** EventsApi.reschedule() in one operation. */
+  /** Like EventsApi.reschedule(), but atomic. */
   reschedule(selector: EventSelector, at: number): number;
+  /** Like reschedule(), but returns the counts by previous state. */
   rescheduleEvents(selector: EventSelector, at: number): ChangedEvents;
   /**
-   * Acknowledges the event if the transaction succeeds, and only then: so the transaction's writes
-   * happen exactly once. NOT_FOUND when the consumer no longer has the event; then nothing is
+   * Acknowledges the event only if the transaction commits, so the transaction's writes happen
+   * exactly once. Throws NOT_FOUND if the consumer no longer holds the event; then nothing is
    * written.
    */
   ack(delivery: DeliveryRef): void;
-  /** EventDelivery.nack(), likewise. */
+  /** Like EventDelivery.nack(), but takes effect only if the transaction commits. */
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): void;
-  /** EventDelivery.postpone(), likewise. */
+  /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */
   postpone(delivery: DeliveryRef, delayMs: number): void;
 }

@@ -7,7 +7,7 @@ export interface RetentionOptions {
   /** Override the topic's settings for this run. */
   readonly maxAgeMs?: number;
   readonly maxBytes?: number;
-  /** Nothing at or above this offset. */
+  /** Events at or above this offset are kept. */
   readonly minOffset?: number;
 }
 

@@ -6,9 +6,9 @@ import type { Bytes, Promised, Value } from "./zmap-api.ts";
 
 /** Conditions and expiry of set(). */
 export interface KeySetOptions {
-  /** Expires after so many seconds; at most one of `ex`, `px`, `keepTtl`. */
+  /** Expires after this many seconds; at most one of `ex`, `px`, `keepTtl`. */
   readonly ex?: number;
-  /** Expires after so many milliseconds. */
+  /** Expires after this many milliseconds. */
   readonly px?: number;
   /** Keeps the present expiry of the key; otherwise set() removes it. */
   readonly keepTtl?: boolean;
@@ -16,15 +16,15 @@ export interface KeySetOptions {
   readonly nx?: boolean;
   /** Only if the key exists. */
   readonly xx?: boolean;
-  /** Returns the value that was there; an error if that is not a string. */
+  /** Returns the previous value. Fails if the key does not hold a string. */
   readonly get?: boolean;
 }
 
-/** Whether a key was set, and what it had before. */
+/** The result of set(). */
 export interface KeySetResult {
   /** False when `nx` or `xx` prevented it. */
   readonly stored: boolean;
-  /** With `get`: the value that was there. */
+  /** The previous value, if `get` was set. */
   readonly old: Buffer | undefined;
 }
 
@@ -34,61 +34,68 @@ export interface HashEntry {
   readonly value: Buffer;
 }
 
-/** Which keys a listing gives. */
+/** Options of scan(). */
 export interface KeyScanOptions {
-  /** A pattern as Redis matches it: * ? [a-z] \x. */
+  /** A glob pattern, as in Redis: * ? [a-z] \x. */
   readonly match?: string;
   readonly type?: "string" | "hash";
   /** Only keys after this one. */
   readonly after?: Bytes;
 }
 
-/** Hashes. Deleting the last field deletes the key. */
+/** Operations on hashes. Deleting the last field deletes the key. */
 export interface HashScope {
+  /** Returns the value of a field, or undefined if it does not exist. */
   get(key: Bytes, field: Bytes): Buffer | undefined;
-  /** Returns how many of the fields are new. */
+  /** Sets fields and returns how many of them are new. */
   set(key: Bytes, fields: Readonly<Record<string, Value>>): number;
-  /** Returns how many were there. */
+  /** Deletes fields and returns how many of them existed. */
   delete(key: Bytes, ...fields: Bytes[]): number;
-  /** Ordered by the fields' bytes; empty when there is no such key. */
+  /** Returns all fields and values in byte order of the fields; empty if the key does not exist. */
   getAll(key: Bytes): HashEntry[];
-  /** Adds to a 64-bit integer, 1 by default; a missing field counts as zero. The new value. */
+  /** Adds `by` (default 1) to a 64-bit integer and returns the result. A missing field is 0. */
   increment(key: Bytes, field: Bytes, by?: bigint | number): bigint;
 }
 
-/** The operations that are the same in all interfaces: everything except listings. */
+/** The key operations that are available both inside and outside a transaction. */
 export interface KeyOperations {
+  /** Returns the string value of a key, or undefined if the key does not exist. */
   get(key: Bytes): Buffer | undefined;
+  /** Sets a key to a string value, optionally with a condition or an expiry. */
   set(key: Bytes, value: Value, options?: KeySetOptions): KeySetResult;
-  /** Returns how many were there. */
+  /** Deletes keys and returns how many of them existed. */
   delete(...keys: Bytes[]): number;
-  /** Returns how many are there; one that is named twice counts twice. */
+  /** Returns how many of the keys exist. A key that is given twice counts twice. */
   exists(...keys: Bytes[]): number;
-  /** The key expires after so many milliseconds. Returns whether it exists. */
+  /** Sets the key to expire after `ms` milliseconds. Returns whether the key exists. */
   expire(key: Bytes, ms: number): boolean;
-  /** Milliseconds left; Infinity for a key that stays, undefined when there is none. */
+  /** Returns the time to live in ms: Infinity without an expiry, undefined for a missing key. */
   ttl(key: Bytes): number | undefined;
   /** Removes the expiry of the key. Returns whether it had one. */
   persist(key: Bytes): boolean;
-  /** Adds to a 64-bit integer, 1 by default; a missing key counts as zero. The new value. */
+  /** Adds `by` (default 1) to a 64-bit integer and returns the result. A missing key is 0. */
   increment(key: Bytes, by?: bigint | number): bigint;
+  /** Returns the type of a key, or undefined if the key does not exist. */
   type(key: Bytes): "string" | "hash" | undefined;
   readonly hash: HashScope;
 }
 
-/** Keys in a running transaction: they show the transaction's own writes. */
+/** Keys in a running transaction: reads see the transaction's own writes. */
 export interface KeysScope extends KeyOperations {
-  /** Ordered by the keys' bytes. Read it before the transaction's function returns. */
+  /**
+   * Iterates over keys in byte order. Read the result before the transaction's function returns.
+   */
   scan(options?: KeyScanOptions): Iterable<Buffer>;
 }
 
 /**
- * Each call is a transaction of its own. It resolves when everything it wrote or read is durable.
+ * The keys of a namespace. Each call is a separate transaction, and resolves when everything it
+ * wrote or read is durable.
  */
 export interface KeysApi extends Promised<KeyOperations> {
   /**
-   * Ordered by the keys' bytes, read in steps: a key that exists all the time is among them, one
-   * that comes or goes meanwhile may be.
+   * Iterates over keys in byte order, reading them in batches. A key that exists during the whole
+   * scan is returned; a key that is created or deleted during the scan may or may not be.
    */
   scan(options?: KeyScanOptions): AsyncIterable<Buffer>;
 }

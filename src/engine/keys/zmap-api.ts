@@ -5,10 +5,10 @@
 import type { MutationKind } from "../../models/zmap/mutations.ts";
 import type { KeySelector } from "../../models/zmap/scan.ts";
 
-/** Keys and values: a text is taken as UTF-8. */
+/** A key or value. A string is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
-/** What can be stored: a number is its decimal text. */
+/** A value to store. A number is stored as its decimal string. */
 export type Value = Bytes | number | bigint;
 
 /** A key of an ordered map and its value. */
@@ -17,7 +17,7 @@ export interface ZMapEntry {
   readonly value: Buffer;
 }
 
-/** From `begin`, which is in the range, to `end`, which is not; default: all. */
+/** A key range from `begin` (inclusive) to `end` (exclusive). Default: all keys. */
 export interface ZMapBounds {
   readonly begin?: Bytes;
   readonly end?: Bytes;
@@ -25,36 +25,44 @@ export interface ZMapBounds {
 
 /** Which entries of an ordered map are read, and in which order. */
 export interface ZMapRange extends ZMapBounds {
-  /** Default 100. */
+  /** Maximum number of entries. Default 100. */
   readonly limit?: number;
-  /** From the end to the begin. */
+  /** Reads in descending key order. */
   readonly reverse?: boolean;
 }
 
 /**
- * A number type: I64 as bigint, F64 as number, D128 as decimal text. `Taken` is what it takes
- * besides.
+ * Operations on numeric values. `T` is the result type: bigint for I64, number for F64, a decimal
+ * string for D128. `Taken` is the additional type accepted as input.
  */
 export interface ZMapNumbers<T, Taken = T> {
+  /** Returns the number stored at a key, or undefined if the key does not exist. */
   get(key: Bytes): T | undefined;
+  /** Stores a number at a key. */
   set(key: Bytes, value: T | Taken): void;
-  /** Adds; a missing value counts as zero. */
+  /** Adds `delta` to the number stored at a key. A missing value counts as zero. */
   increment(key: Bytes, delta: T | Taken): void;
 }
 
-/** A map in a running transaction: it shows the transaction's own writes. */
+/** An ordered map in a running transaction: reads see the transaction's own writes. */
 export interface ZMapScope {
+  /** Returns the value of a key, or undefined if the key does not exist. */
   get(key: Bytes): Buffer | undefined;
+  /** Sets the value of a key. */
   set(key: Bytes, value: Value): void;
+  /** Deletes a key. */
   delete(key: Bytes): void;
+  /** Deletes all keys in a range. */
   deleteRange(bounds: ZMapBounds): void;
+  /** Returns the entries of a range in key order, at most 100 by default. */
   range(range: ZMapRange): ZMapEntry[];
-  /** The key beside another one: "first_greater_than" and so on. */
+  /** Returns the key at or next to `key`, chosen by a selector such as "first_greater_than". */
   key(key: Bytes, selector: KeySelector): Buffer | undefined;
+  /** Applies an atomic operation, such as "ADD" or "BIT_OR", with `param` to the value of a key. */
   mutate(key: Bytes, kind: MutationKind, param: Bytes): void;
-  /** 64-bit integers; a sum beyond them is rejected. */
+  /** 64-bit integers. An increment that overflows is rejected. */
   readonly i64: ZMapNumbers<bigint, number>;
-  /** Doubles; only finite ones. */
+  /** Finite double-precision numbers. */
   readonly f64: ZMapNumbers<number>;
   /** Decimals of up to 34 digits. */
   readonly d128: ZMapNumbers<string, number | bigint>;
@@ -68,7 +76,8 @@ export type Promised<T> = {
 };
 
 /**
- * Each call is a transaction of its own. It resolves when everything it wrote or read is durable.
+ * The ordered map of a namespace. Each call is a separate transaction, and resolves when everything
+ * it wrote or read is durable.
  */
 export interface ZMapApi extends Promised<ZMapScope> {
   /** Resolves when the durable value of the key changes. Rejects when `signal` aborts. */

@@ -11,23 +11,28 @@ import type { SeriesApi, SeriesScope } from "../series/statements/series-api.ts"
 import type { ZMapApi, ZMapScope } from "../keys/zmap-api.ts";
 
 /**
- * The operations of a transact() function. They see the transaction's own writes, and take effect
- * all together or not at all.
+ * The operations of a transact() function. They see the transaction's own writes, and are applied
+ * atomically.
  */
 export interface TransactionScope {
-  /** When the transaction runs, by the machine's clock, Unix ms. */
+  /** The time of the transaction, in Unix ms. */
   readonly now: number;
   /** The events of the namespace "global". */
   readonly events: EventsScope;
-  /** The events of a namespace. Throws NOT_FOUND. */
+  /** The events of a namespace. Throws NOT_FOUND for an unknown namespace. */
   eventsIn(namespace: string): EventsScope;
-  /** The keys of a namespace; default: "global". Throws NOT_FOUND. */
+  /** The keys of a namespace; default: "global". Throws NOT_FOUND for an unknown namespace. */
   keys(namespace?: string): KeysScope;
-  /** The ordered map of a namespace; default: "global". Throws NOT_FOUND. */
+  /**
+   * The ordered map of a namespace; default: "global". Throws NOT_FOUND for an unknown namespace.
+   */
   zmap(namespace?: string): ZMapScope;
-  /** A bucket of documents in a namespace; default: "global". Throws NOT_FOUND. */
+  /**
+   * A bucket of documents in a namespace; default: "global". Throws NOT_FOUND for an unknown
+   * namespace.
+   */
   bucket<T extends object = AnyDocument>(name: string, namespace?: string): BucketScope<T>;
-  /** A database of time series. */
+  /** The time series database with this name. */
   series(database: string): SeriesScope;
 }
 
@@ -37,7 +42,7 @@ export interface Namespace {
   readonly events: EventsApi;
   readonly keys: KeysApi;
   readonly zmap: ZMapApi;
-  /** A bucket of documents, which the first write creates. */
+  /** Returns a bucket of documents. The first write creates it. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
 }
 
@@ -49,69 +54,69 @@ export interface Database {
   readonly events: EventsApi;
   /** The keys of the namespace "global". */
   readonly keys: KeysApi;
+  /** Creates, lists, moves and removes namespaces. */
   readonly namespaces: NamespacesApi;
-  /** The data in a namespace, which may be created later. */
+  /** Returns a namespace, which need not exist yet. */
   namespace(name: string): Namespace;
   /** The ordered map of a namespace; default: "global". */
   zmap(namespace?: string): ZMapApi;
-  /** A bucket of documents of the namespace "global", which the first write creates. */
+  /** Returns a bucket of documents in the namespace "global". The first write creates it. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
-  /** A database of time series, which may be created later. */
+  /** Returns a time series database, which need not exist yet. */
   series(database: string): SeriesApi;
   /**
    * Runs a synchronous function as one atomic, serializable transaction, and resolves with its
-   * result once that is durable. If the function throws, everything is undone and the promise
-   * rejects with the error.
+   * result once that is durable. If the function throws, the transaction is rolled back and the
+   * promise rejects with the error.
    */
   transact<T>(operation: (tx: TransactionScope) => T): Promise<T>;
-  /** close(), at the end of the block of `await using db = await open(path)`. */
+  /** Calls close() at the end of a block with `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */
   close(options: CloseOptions | undefined): Promise<void>;
-  /** With the default timeout. As a signature of its own, it can be passed as any listener. */
+  /** Closes the database with the default timeout. This overload can be passed as a listener. */
   close(): Promise<void>;
 }
 
 /** Options of db.close(). */
 export interface CloseOptions {
   /**
-   * How long running handlers may take before their events are returned. Over connect(), a server
-   * that does not answer is given up one second later. Default 30,000.
+   * How long running handlers may take before their events are released for redelivery. With
+   * connect(), the client disconnects one second later if the server does not respond. Default
+   * 30,000.
    */
   readonly timeoutMs?: number;
 }
 
 /** The clock of a database. */
 export interface DatabaseClock {
-  /** Milliseconds since 1970. */
+  /** Returns the current time in Unix ms. */
   now(): number;
-  /** Calls the function after so many milliseconds. */
+  /** Calls `fire` after `ms` milliseconds, unless the returned timer is cancelled. */
   after(ms: number, fire: () => void): { cancel(): void };
 }
 
 /** Options of advance(). */
 export interface AdvanceOptions {
   /**
-   * How long to wait, in real time, while none of the running handlers ends; then time continues
-   * without them. Default: 1000.
+   * How long to wait, in real time, for any running handler to finish. After that, the clock
+   * advances without waiting for the handlers. Default: 1000.
    */
   readonly patienceMs?: number;
 }
 
-/** A clock that stands still until it is moved. */
+/** A simulated clock, which moves only when advance() or step() is called. */
 export interface MovableClock extends DatabaseClock {
   /**
-   * Moves the clock forward. At each instant at which something falls due it waits until the
-   * handlers of `work()` are done, or wait for the clock themselves. Resolves at the new time.
+   * Moves the clock forward by `ms`. Whenever something falls due, it waits until the handlers of
+   * `work()` have finished or are waiting for the clock themselves. Resolves at the new time.
    */
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
-  /** Sets the time of day forward or back, as NTP does. Timeouts are not affected. */
+  /** Steps the wall-clock time forward or back, as NTP does. Timers are not affected. */
   step(ms: number): void;
 }
 
-/**
- * A database whose time is simulated: that of ":memory:", or of a path with `clock: "simulated"`.
- */
+/** A database with a simulated clock: ":memory:", or a path opened with `clock: "simulated"`. */
 export interface MemoryDatabase extends Database {
   readonly clock: MovableClock;
 }

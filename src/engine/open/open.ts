@@ -38,23 +38,24 @@ import { engineSettings } from "../common/settings.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { checkWhole, readIdentity, storedShards } from "../layout/rows.ts";
 
-/** How open() opens a database. */
+/** Options of open(). */
 export interface OpenOptions {
   /**
-   * Which clock to use: the machine's, or one that stands still until `db.clock.advance()` moves
-   * it. Default: "simulated" in memory, "real" in a directory.
+   * The system clock ("real"), or a clock that moves only through `db.clock.advance()`. Default:
+   * "simulated" in memory, "real" in a directory.
    */
   readonly clock?: "real" | "simulated";
+  /** Overrides of the default settings. */
   readonly settings?: Partial<EngineSettings>;
   readonly metrics?: EngineMetrics;
   /** Receives warnings for the operator; default: standard error. */
   readonly warn?: (message: string) => void;
   /**
-   * Receives a report of the recovery: where the log ends, what was replayed and cut. Default:
+   * Receives the recovery report: where the log ends, and what was replayed or truncated. Default:
    * none.
    */
   readonly info?: (message: string) => void;
-  /** Sends points of subscriptions (CREATE SUBSCRIPTION); without it they wait. */
+  /** Sends the points of subscriptions (CREATE SUBSCRIPTION). Without it, they are not sent. */
   readonly sendPoints?: SendPoints;
 }
 

@@ -6,73 +6,73 @@ import type { Promised } from "../../keys/zmap-api.ts";
 import type { Filter, IdOf, NewDocument, Projection, Sort, Stored } from "./document-types.ts";
 import type { Replacement, Update } from "./document-types.ts";
 
-/** What all searches may have. */
+/** Options common to all queries. */
 export interface SearchOptions {
-  /** How texts are compared: { locale: "en", strength: 2 } ignores case. */
+  /** How strings are compared: { locale: "en", strength: 2 } ignores case. */
   readonly collation?: object;
   /** Values of `$$name` in expressions. */
   readonly let?: object;
   /** The index to use, by its name or its key. */
   readonly hint?: string | object;
-  /** Fails with INVALID_ARGUMENT after so long. */
+  /** Time limit, after which the operation fails with INVALID_ARGUMENT. */
   readonly maxTimeMs?: number;
 }
 
-/** Which document is the first, and what is returned of it. */
+/** Options of findOne(). */
 export interface FindOneOptions<T> extends SearchOptions {
   readonly sort?: Sort<T>;
   readonly projection?: Projection<T>;
   readonly skip?: number;
 }
 
-/** Which documents are returned, in which order, and what of them. */
+/** Options of find(). */
 export interface FindOptions<T> extends FindOneOptions<T> {
-  /** Default: all. */
+  /** Maximum number of documents. Default: no limit. */
   readonly limit?: number;
 }
 
-/** How documents are counted. */
+/** Options of count(). */
 export interface CountOptions extends SearchOptions {
   readonly skip?: number;
   readonly limit?: number;
 }
 
-/** How a document is replaced. */
+/** Options of replaceOne(). */
 export interface ReplaceOptions<T> extends SearchOptions {
   /** Inserts a document if none matches. */
   readonly upsert?: boolean;
-  /** Which one, if several match. */
+  /** Selects the first document in this order if several match. */
   readonly sort?: Sort<T>;
 }
 
-/** How documents are updated. */
+/** Options of updateMany(). */
 export interface UpdateOptions extends SearchOptions {
   /** Inserts a document if none matches. */
   readonly upsert?: boolean;
-  /** Which elements `$[name]` in paths stands for. */
+  /** Filters that select the array elements for `$[name]` in update paths. */
   readonly arrayFilters?: readonly object[];
 }
 
-/** How one document is updated. */
+/** Options of updateOne(). */
 export interface UpdateOneOptions<T> extends UpdateOptions {
-  /** Which one, if several match. */
+  /** Selects the first document in this order if several match. */
   readonly sort?: Sort<T>;
 }
 
-/** Which document is deleted, and what is returned of it. */
+/** Options of findOneAndDelete(). */
 export interface FindOneAndDeleteOptions<T> extends SearchOptions {
   readonly sort?: Sort<T>;
   readonly projection?: Projection<T>;
 }
 
-/** Which document is replaced, and what is returned of it. */
+/** Options of findOneAndReplace(). */
 export interface FindOneAndReplaceOptions<T> extends FindOneAndDeleteOptions<T> {
   readonly upsert?: boolean;
-  /** Default: "before". */
+  /** Whether to return the document from before or after the change. Default: "before". */
   readonly returnDocument?: "before" | "after";
 }
 
-/** Which document is updated, and what is returned of it. */
+/** Options of findOneAndUpdate(). */
 export interface FindOneAndUpdateOptions<T> extends FindOneAndReplaceOptions<T> {
   readonly arrayFilters?: readonly object[];
 }
@@ -80,24 +80,24 @@ export interface FindOneAndUpdateOptions<T> extends FindOneAndReplaceOptions<T> 
 /** How many documents an update found and changed. */
 export interface UpdateOutcome<T> {
   readonly matched: number;
-  /** Without those that were already as the update wants them. */
+  /** Excludes matched documents that the update left unchanged. */
   readonly modified: number;
-  /** The _id of a document that was inserted. */
+  /** The _id of the document that an upsert inserted. */
   readonly upsertedId: IdOf<T> | undefined;
 }
 
 /** Properties of an index. */
 export interface IndexOptions {
-  /** Default: made of the key: "customer_1_total_-1". */
+  /** Default: derived from the key, such as "customer_1_total_-1". */
   readonly name?: string;
   readonly unique?: boolean;
-  /** Leaves out documents without the fields. */
+  /** Omits documents that lack the indexed fields. */
   readonly sparse?: boolean;
   readonly partialFilterExpression?: object;
-  /** Documents are deleted so long after the date in the field. */
+  /** Documents are deleted this many seconds after the date in the indexed field. */
   readonly expireAfterSeconds?: number;
   readonly collation?: object;
-  /** Kept up to date, but not used. */
+  /** The index is maintained, but queries do not use it. */
   readonly hidden?: boolean;
 }
 
@@ -110,82 +110,95 @@ export interface BucketIndex extends IndexOptions {
 /** Fields of an index. A Map keeps the order of fields whose names are numbers. */
 export type IndexKey<T> = Sort<T>;
 
-/** The operations that are the same in all interfaces: everything except listings. */
+/** The bucket operations that are available both inside and outside a transaction. */
 export interface BucketOperations<T extends object> {
-  /** Returns the _id. ALREADY_EXISTS if a unique index has its values already. */
+  /** Inserts a document and returns its _id. Fails with ALREADY_EXISTS for a duplicate key. */
   insert(document: NewDocument<T>): IdOf<T>;
   /** The same as insert(). */
   insertOne(document: NewDocument<T>): IdOf<T>;
-  /** Inserts all, or none. */
+  /** Inserts all documents atomically and returns their _ids. */
   insertMany(documents: readonly NewDocument<T>[]): IdOf<T>[];
+  /** Returns the first matching document, or undefined if none matches. */
   findOne(filter?: Filter<T>, options?: FindOneOptions<T>): Stored<T> | undefined;
+  /** Returns the number of matching documents. */
   count(filter?: Filter<T>, options?: CountOptions): number;
   /** The same as count(). */
   countDocuments(filter?: Filter<T>, options?: CountOptions): number;
+  /** Updates the first matching document. */
   updateOne(
     filter: Filter<T>,
     update: Update<T>,
     options?: UpdateOneOptions<T>,
   ): UpdateOutcome<T>;
+  /** Updates all matching documents. */
   updateMany(filter: Filter<T>, update: Update<T>, options?: UpdateOptions): UpdateOutcome<T>;
-  /** Replaces all of the document except its _id. */
+  /** Replaces the first matching document, keeping its _id. */
   replaceOne(
     filter: Filter<T>,
     document: Replacement<T>,
     options?: ReplaceOptions<T>,
   ): UpdateOutcome<T>;
-  /** Returns how many were deleted. */
+  /** Deletes the first matching document and returns the number deleted: 0 or 1. */
   deleteOne(filter: Filter<T>, options?: SearchOptions): number;
+  /** Deletes all matching documents and returns the number deleted. */
   deleteMany(filter: Filter<T>, options?: SearchOptions): number;
-  /** Returns the document as it was before, or as the options say; undefined: none matches. */
+  /**
+   * Updates the first matching document and returns it, by default as it was before the update.
+   * Returns undefined if none matches.
+   */
   findOneAndUpdate(
     filter: Filter<T>,
     update: Update<T>,
     options?: FindOneAndUpdateOptions<T>,
   ): Stored<T> | undefined;
+  /** Like findOneAndUpdate(), but replaces the document. */
   findOneAndReplace(
     filter: Filter<T>,
     document: Replacement<T>,
     options?: FindOneAndReplaceOptions<T>,
   ): Stored<T> | undefined;
+  /** Deletes the first matching document and returns it, or undefined if none matches. */
   findOneAndDelete(
     filter: Filter<T>,
     options?: FindOneAndDeleteOptions<T>,
   ): Stored<T> | undefined;
-  /** Returns its name when it is built. An equal one is kept. */
+  /** Builds an index and returns its name. An identical existing index is kept. */
   createIndex(key: IndexKey<T>, options?: IndexOptions): string;
-  /** Without that of _id. */
+  /** Lists the indexes, except the index on _id. */
   listIndexes(): BucketIndex[];
-  /** By its name or its key. NOT_FOUND if there is none. */
+  /** Drops an index, given its name or key. Fails with NOT_FOUND if it does not exist. */
   dropIndex(index: string | IndexKey<T>): void;
-  /** Deletes the bucket with its documents and indexes. Returns whether there was one. */
+  /** Deletes the bucket with its documents and indexes. Returns whether it existed. */
   drop(): boolean;
 }
 
-/** Documents in a running transaction. Read them before its function returns. */
+/** A cursor in a transaction. Read it before the transaction's function returns. */
 export interface FoundInTransaction<Row> extends Iterable<Row> {
+  /** Returns the documents as an array. */
   toArray(): Row[];
 }
 
-/** A bucket in a running transaction: it shows the transaction's own writes. */
+/** A bucket in a running transaction: reads see the transaction's own writes. */
 export interface BucketScope<T extends object = Record<string, unknown>>
   extends BucketOperations<T> {
-  /** The different values of a field, elements of arrays one by one. */
+  /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(field: string, filter?: Filter<T>, options?: SearchOptions): Value[];
+  /** Returns a cursor over the matching documents. */
   find(filter?: Filter<T>, options?: FindOptions<T>): FoundInTransaction<Stored<T>>;
+  /** Runs a MongoDB aggregation pipeline. */
   aggregate<Row = Record<string, unknown>>(
     pipeline: readonly object[],
     options?: SearchOptions,
   ): FoundInTransaction<Row>;
 }
 
-/** Documents that are read while they are used. Leave the loop to end that. */
+/** A cursor that reads documents on demand. Breaking out of the loop closes it. */
 export interface Found<Row> extends AsyncIterableIterator<Row, undefined> {
-  /** All that are left. */
+  /** Reads all remaining documents into an array. */
   toArray(): Promise<Row[]>;
 }
 
-/** What happened to a document, or to the bucket. */
+/** A change to a document or to the bucket, as watch() reports it. */
 export interface Change<T extends object = Record<string, unknown>> {
   /** After "drop", "rename" and "dropDatabase" the last change is "invalidate". */
   readonly kind:
@@ -197,53 +210,53 @@ export interface Change<T extends object = Record<string, unknown>> {
     | "rename"
     | "dropDatabase"
     | "invalidate";
-  /** watch() can go on after it. */
+  /** Resume token: pass it to watch() as `after`. */
   readonly token: string;
   readonly time: Date;
   /** The _id of the document. */
   readonly id: IdOf<T> | undefined;
-  /** As it was after the change. */
+  /** The document after the change. */
   readonly document: Stored<T> | undefined;
-  /** As it was before. */
+  /** The document before the change. */
   readonly before: Stored<T> | undefined;
-  /** Of "update": new values by dotted path. */
+  /** For "update": new values by dotted path. */
   readonly updated: Readonly<Record<string, unknown>> | undefined;
-  /** Of "update": paths of fields that were removed. */
+  /** For "update": paths of fields that were removed. */
   readonly removed: readonly string[] | undefined;
 }
 
-/** Where a watch begins. */
+/** Options of watch(). */
 export interface WatchOptions {
-  /** Goes on behind the change with this token. OUT_OF_RANGE if that was too long ago. */
+  /** Resumes after the change with this token. Fails with OUT_OF_RANGE if it is too old. */
   readonly after?: string;
 }
 
-/** Changes in the order in which they happened. Leave the loop to end them. */
+/** A stream of changes in the order in which they happened. Breaking out of the loop closes it. */
 export interface Changes<T extends object> extends AsyncIterableIterator<Change<T>, undefined> {
-  /** Resolves when all later changes will be seen. */
+  /** Resolves when the stream is open: it reports every change after that. */
   readonly opened: Promise<void>;
 }
 
 /**
  * A bucket of documents, which is created by the first write. Each call is a transaction of its
  * own, and resolves when everything it wrote or read is durable. An update or delete that takes
- * longer than a few milliseconds is done in parts.
+ * longer than a few milliseconds is split into several transactions.
  */
 export interface BucketApi<T extends object = Record<string, unknown>>
   extends Promised<BucketOperations<T>> {
-  /** The different values of a field, elements of arrays one by one. */
+  /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(
     field: string,
     filter?: Filter<T>,
     options?: SearchOptions,
   ): Promise<Value[]>;
-  /** One state of the bucket, whatever others write meanwhile. */
+  /** Returns a cursor over the matching documents. It reads a snapshot of the bucket. */
   find(filter?: Filter<T>, options?: FindOptions<T>): Found<Stored<T>>;
-  /** Runs a pipeline of MongoDB's stages. What ends in $out or $merge writes when it is read. */
+  /** Runs a MongoDB aggregation pipeline. $out and $merge write only when the cursor is read. */
   aggregate<Row = Record<string, unknown>>(
     pipeline: readonly object[],
     options?: SearchOptions,
   ): Found<Row>;
-  /** Changes from now on. */
+  /** Opens a stream of the changes to the bucket, by default from now on. */
   watch(options?: WatchOptions): Changes<T>;
 }

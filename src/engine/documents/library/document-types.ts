@@ -4,7 +4,7 @@
  */
 import type { Decimal128, ObjectId } from "./values.ts";
 
-/** A document of a bucket without a type of its own. */
+/** A document of an untyped bucket. */
 export type AnyDocument = Record<string, unknown>;
 
 /** The _id of documents: an ObjectId, unless their type says otherwise. */
@@ -20,7 +20,7 @@ export type NewDocument<T> = "_id" extends keyof T
     : T
   : T & { readonly _id?: unknown };
 
-/** A document in the place of another one, whose _id it keeps. */
+/** A replacement document. It keeps the _id of the document that it replaces. */
 export type Replacement<T> = "_id" extends keyof T
   ? Without<T, "_id"> & { readonly _id?: T["_id" & keyof T] }
   : NewDocument<T>;
@@ -65,7 +65,7 @@ export interface Operators<V> {
   readonly $exists?: boolean;
   readonly $type?: string | number | readonly (string | number)[];
   readonly $regex?: string | RegExp;
-  /** Of $regex. */
+  /** Flags of $regex, such as "i". */
   readonly $options?: string;
   readonly $mod?: readonly [divisor: number, remainder: number];
   readonly $size?: number;
@@ -79,7 +79,7 @@ export interface Operators<V> {
 
 type Bits = number | bigint | Uint8Array | readonly number[];
 
-/** A value, or conditions. */
+/** The condition on a field: a value to match, a regular expression, or operators. */
 export type Condition<V> = Matched<V> | Pattern<V> | Operators<V>;
 
 type FieldConditions<T> = { readonly [Name in keyof T]?: Condition<T[Name]> };
@@ -94,7 +94,7 @@ interface DocumentConditions<T> {
   readonly $comment?: string;
 }
 
-/** Which documents are meant, in MongoDB's query language. */
+/** A query filter in MongoDB's query language. */
 export type Filter<T> = FieldConditions<Stored<T>> & DocumentConditions<T> & Paths;
 
 type Fields<T> = { readonly [Name in keyof T]?: T[Name] } & Paths;
@@ -111,10 +111,10 @@ type ArrayFields<T> = {
     : unknown extends T[Name] ? Name : never]?: unknown;
 } & Paths;
 
-/** What changes in documents. */
+/** MongoDB's update operators. */
 export interface UpdateOperators<T> {
   readonly $set?: Fields<T>;
-  /** Only in a document that the update inserts. */
+  /** Sets fields only if the update inserts the document (upsert). */
   readonly $setOnInsert?: Fields<Stored<T>>;
   readonly $unset?: { readonly [Name in keyof T]?: unknown } & Paths;
   readonly $inc?: Numbers<T>;
@@ -133,7 +133,7 @@ export interface UpdateOperators<T> {
   readonly $bit?: Fields<Record<string, unknown>>;
 }
 
-/** Operators, or a pipeline that computes the new document: of $set, $unset, $replaceWith. */
+/** Update operators, or a pipeline of stages such as $set, $unset and $replaceWith. */
 export type Update<T> = UpdateOperators<T> | readonly object[];
 
 /** 1: ascending, -1: descending. A Map keeps the order of fields whose names are numbers. */
@@ -141,7 +141,7 @@ export type Sort<T> =
   | ({ readonly [Name in keyof Stored<T>]?: 1 | -1 } & { readonly [path: string]: 1 | -1 })
   | ReadonlyMap<string, 1 | -1>;
 
-/** Fields to return (1), or to leave out (0); others are computed. */
+/** Fields to include (1) or exclude (0). Any other value is an expression for a computed field. */
 export type Projection<T> = { readonly [Name in keyof Stored<T>]?: unknown } & {
   readonly [path: string]: unknown;
 };

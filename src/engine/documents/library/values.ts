@@ -12,14 +12,14 @@ const inspect = Symbol.for("nodejs.util.inspect.custom");
 const hexPattern = /^[0-9a-f]{24}$/;
 const DECIMAL_BYTES = 16;
 
-/** What the database makes for documents without an _id: 24 hexadecimal digits. */
+/** A 12-byte identifier, written as 24 hexadecimal digits. The default type of _id. */
 export class ObjectId extends BsonObjectId {
-  /** Throws INVALID_ARGUMENT unless it is 24 hexadecimal digits. */
+  /** Throws INVALID_ARGUMENT unless `hex` is 24 hexadecimal digits. */
   constructor(hex: string) {
     super(hexPattern.test(hex) ? hex : smallDigits(hex));
   }
 
-  /** Whether it is the same: another object, that of the `bson` package, or the digits. */
+  /** Compares with an ObjectId of this package or the `bson` package, or with a hex string. */
   equals(other: unknown): boolean {
     if (other instanceof BsonObjectId) return other.hex === this.hex;
     const isObject = typeof other === "object" && other !== null;
@@ -27,6 +27,7 @@ export class ObjectId extends BsonObjectId {
     return String(other).toLowerCase() === this.hex;
   }
 
+  /** Returns the 24 hexadecimal digits. */
   toHexString(): string {
     return this.hex;
   }
@@ -35,10 +36,12 @@ export class ObjectId extends BsonObjectId {
     return `new ObjectId("${this.hex}")`;
   }
 
+  /** Returns the 24 hexadecimal digits. */
   override toString(): string {
     return this.hex;
   }
 
+  /** Returns the 24 hexadecimal digits, for JSON.stringify(). */
   toJSON(): string {
     return this.hex;
   }
@@ -52,7 +55,7 @@ function smallDigits(given: unknown): string {
 
 /** A decimal number of up to 34 digits: new Decimal128("12.50"). */
 export class Decimal128 extends BsonDecimal128 {
-  /** Takes its text, or the 16 bytes that BSON has. Throws INVALID_ARGUMENT. */
+  /** Takes a decimal string or its 16-byte BSON encoding. Throws INVALID_ARGUMENT otherwise. */
   constructor(value: string | Uint8Array) {
     super(decimalBytes(value));
   }
@@ -61,10 +64,12 @@ export class Decimal128 extends BsonDecimal128 {
     return `new Decimal128("${printDecimal(this)}")`;
   }
 
+  /** Returns the number as a decimal string. */
   override toString(): string {
     return printDecimal(this);
   }
 
+  /** Returns the number as a decimal string, for JSON.stringify(). */
   toJSON(): string {
     return printDecimal(this);
   }

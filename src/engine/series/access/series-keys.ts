@@ -21,7 +21,7 @@ export interface NewApiKey {
   readonly name: string;
   readonly database: string;
   readonly access: "READ" | "WRITE";
-  /** Regular expression (RE2) of the measurements it is good for; absent: all. */
+  /** Regular expression (RE2) of the measurements that the key may access; absent: all. */
   readonly pattern?: string;
 }
 

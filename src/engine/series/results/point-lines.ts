@@ -20,10 +20,10 @@ export type PointValue =
 /** A point of a time series. */
 export interface Point {
   readonly measurement: string;
-  /** A tag without a value is left out; a number is its text. */
+  /** A tag with an empty value is omitted. A number is converted to a string. */
   readonly tags?: Readonly<Record<string, string | number | bigint>>;
   readonly fields: Readonly<Record<string, PointValue>>;
-  /** Unix ms, or as a bigint ns since 1970; absent: the time at which it is written. */
+  /** Unix ms as a number, or Unix ns as a bigint. Default: the time of the write. */
   readonly time?: number | bigint;
 }
 

@@ -13,16 +13,19 @@ const NS_PER_MS = 1_000_000n;
 /** The form of times in rows: Unix ms as numbers, or ns since 1970 as bigints. */
 export type SeriesTimes = "ms" | "ns";
 
-/** Integers are numbers while those hold them exactly, bigints beyond; null: there is no value. */
+/**
+ * A row, by column name. Integers are numbers if that is exact, otherwise bigints. A missing value
+ * is null.
+ */
 export type SeriesRow = Readonly<Record<string, Cell>>;
 
 /** One series of a result. */
 export interface SeriesResult<Row> {
-  /** Which of the statements gave it, from 0. */
+  /** Index of the statement that returned the series, from 0. */
   readonly statement: number;
-  /** Of the measurement; "" for a table without a name. */
+  /** Name of the measurement; "" for a result without a name. */
   readonly name: string;
-  /** Of GROUP BY. */
+  /** Values of the GROUP BY tags. */
   readonly tags: Readonly<Record<string, string>>;
   readonly columns: readonly string[];
   readonly rows: readonly Row[];

@@ -21,7 +21,7 @@ import type { SeriesWriteService, WriteLines } from "../results/write-service.ts
 export interface SeriesWriteOptions {
   /** Name of the retention policy; absent: the default one. */
   readonly policy?: string;
-  /** Unit of the timestamps of lines: n, u, ms, s, m or h; absent: n. */
+  /** Unit of the timestamps in line protocol: n, u, ms, s, m or h. Default: n. */
   readonly precision?: string;
 }
 
@@ -36,17 +36,19 @@ export type SeriesParameter =
   | boolean
   | Readonly<Record<string, string | number | bigint>>;
 
-/** How a query of time series runs. */
+/** Options common to time series queries and streams. */
 export interface SeriesQueryOptions {
-  /** Values of the `$name`s of the text, by name. */
+  /** Values of the `$name` parameters in the query, by name. */
   readonly params?: Readonly<Record<string, SeriesParameter>>;
-  /** Retention policy of measurements that name none; absent: the default one. */
+  /** Retention policy for measurements that do not specify one. Default: the default policy. */
   readonly policy?: string;
-  /** The form of times in rows: "ms" (default) numbers, Unix ms; "ns" bigints, ns since 1970. */
+  /**
+   * Format of times in rows: "ms" (default) for Unix ms as numbers, "ns" for Unix ns as bigints.
+   */
   readonly times?: SeriesTimes;
 }
 
-/** How statements on time series run. */
+/** Options of query() and rows(). */
 export interface SeriesRunOptions extends SeriesQueryOptions {
   /** Ends the query with CLOSED when it is aborted. */
   readonly signal?: AbortSignal;
@@ -58,42 +60,42 @@ export interface SeriesStreamOptions extends SeriesQueryOptions {
   readonly token?: string;
 }
 
-/** What a stream gives. */
+/** An item of a streaming query: new rows, or a gap. */
 export type StreamedRows<Row> =
   | {
       readonly kind: "rows";
-      /** Of the measurement. */
+      /** Name of the measurement. */
       readonly name: string;
-      /** Of GROUP BY. */
+      /** Values of the GROUP BY tags. */
       readonly tags: Readonly<Record<string, string>>;
       readonly rows: readonly Row[];
       readonly token: string;
     }
-  /** Some writes were missed: they had left the log before the stream read them. */
+  /** Some writes were missed: they were removed from the log before the stream read them. */
   | { readonly kind: "gap"; readonly token: string };
 
 /**
- * One database of time series. `Row` is the type of the rows: an object with a member for each
- * column. Errors have the words of InfluxQL. In errors of statements, `details.statement` is the
- * number of the failed one: those before it were run, those after it not.
+ * A time series database. `Row` is the type of the rows: an object with a property for each column.
+ * Error messages are those of InfluxQL. If a statement fails, `details.statement` is its index: the
+ * statements before it were executed, and the statements after it were not.
  */
 export interface SeriesApi {
   /**
    * Writes points; resolves once they are durable. Rejects with NOT_FOUND for an unknown database
-   * or policy, and with INVALID_ARGUMENT when some points were not stored; the others are.
+   * or policy, and with INVALID_ARGUMENT if some points were rejected; the other points are stored.
    */
   write(input: SeriesInput, options?: SeriesWriteOptions): Promise<void>;
   /**
-   * Runs statements of InfluxQL and resolves with all their series, in order. Rejects with
-   * TOO_LARGE for more than 1,000,000 rows: rows() returns them one by one.
+   * Runs InfluxQL statements and resolves with all their series, in order. Rejects with TOO_LARGE
+   * for more than 1,000,000 rows: rows() returns them one by one.
    */
   query<Row = SeriesRow>(
     text: string,
     options?: SeriesRunOptions,
   ): Promise<readonly SeriesResult<Row>[]>;
   /**
-   * As query(), but returns the rows of all series one by one while they are read. Leave the loop
-   * to end the query.
+   * As query(), but returns the rows of all series one by one while they are read. Breaking out of
+   * the loop ends the query.
    */
   rows<Row = SeriesRow>(
     text: string,
@@ -101,8 +103,8 @@ export interface SeriesApi {
   ): AsyncIterableIterator<Row, undefined>;
   /**
    * Opens a streaming query: it returns every new row as it is written or, with GROUP BY time(…),
-   * every window when it is over. It sees everything written after the promise has resolved. Leave
-   * the loop to end it; it ends automatically when the database closes.
+   * every window when it closes. It sees everything written after the promise has resolved. The
+   * stream ends when you break out of the loop or the database closes.
    */
   stream<Row = SeriesRow>(
     text: string,
@@ -117,16 +119,17 @@ export interface SeriesApi {
 /** API keys of one database. All reject with NOT_FOUND for an unknown database. */
 export interface SeriesKeysApi {
   /**
-   * Creates a key and resolves with it; it is shown only this once. ALREADY_EXISTS for a used name.
+   * Creates an API key and resolves with its secret, which cannot be retrieved later. Rejects with
+   * ALREADY_EXISTS if the name is in use.
    */
   create(key: Omit<NewApiKey, "database">): Promise<string>;
-  /** In the order in which they were made. */
+  /** Lists the API keys in order of creation, without their secrets. */
   list(): Promise<readonly ApiKeyInfo[]>;
-  /** From the next request on the key is rejected. NOT_FOUND for an unknown name. */
+  /** Revokes an API key, effective from the next request. NOT_FOUND for an unknown name. */
   revoke(name: string): Promise<void>;
 }
 
-/** One database of time series in a transaction. */
+/** A time series database in a transaction. */
 export interface SeriesScope {
   /** Writes points. Throws NOT_FOUND, and INVALID_ARGUMENT when one cannot be stored. */
   write(input: SeriesInput, options?: SeriesWriteOptions): void;
