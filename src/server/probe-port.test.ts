@@ -31,7 +31,8 @@ test("ProbePort answers during a slow start, and hands its port to the listener"
   await clock.advance(SLOW_MS);
   const port = await must(await probes.handOver())(address, acceptor);
   t.after(() => port.close());
-  assert.equal(await get("/db/health?x"), "200 starting\n");
+  assert.equal(await get("/db/health/live?x"), "200 starting\n");
+  assert.equal(await get("/health"), "503 starting\n");
   assert.equal(await get("/health/ready"), '503 {"ready":false,"reason":"The server is starting"}');
   assert.match(await get("/api/v1/topics"), /^503 .*UNAVAILABLE/);
   probes.ready();

@@ -20,7 +20,8 @@ for (const isOnly of [false, true]) {
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => void (responder.close(), server.close()));
     const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-    const ask = (socket: Socket) => (socket.write("GET /health HTTP/1.0\r\n\r\n"), text(socket));
+    const request = "GET /health/live HTTP/1.0\r\n\r\n";
+    const ask = (socket: Socket) => (socket.write(request), text(socket));
     assert.match(await ask(connectTls({ ...address, ca: authority.cert })), /200 OK.*starting/s);
     assert.match(await ask(connect(address)), isOnly ? /400 .*HTTPS only/s : /200 OK.*starting/s);
   });

@@ -1,4 +1,4 @@
-/** HTTP without a database: /health returns 200, and all other paths 503. See probe-port.ts. */
+/** HTTP without a database: /health/live returns 200, and other paths 503. See probe-port.ts. */
 import { createServer } from "node:http";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -64,8 +64,9 @@ function responseTo(
 ): [status: number, body: string | object] {
   const [path] = withoutPrefix(url, prefix).split("?", 1);
   const reason = `The server is ${phase}`;
-  // Not "OK": scripts wait for that before they connect.
-  if (path === "/health") return [200, `${phase}\n`];
+  if (path === "/health/live") return [200, `${phase}\n`];
+  // Scripts wait for a 200 from this path before they connect.
+  if (path === "/health") return [503, `${phase}\n`];
   if (path === "/health/ready") return [503, { ready: false, reason }];
   return [503, { error: { code: "UNAVAILABLE", message: reason } }];
 }

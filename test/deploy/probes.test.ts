@@ -27,7 +27,8 @@ for (const processes of ["1", "2"]) {
     const started = start(["--http-addr", address, "--processes", processes]);
     const pipe = await open(lock, "w");
     try {
-      await until(async () => (await get("/health").catch(String)) === "200 starting\n");
+      await until(async () => (await get("/health/live").catch(String)) === "200 starting\n");
+      assert.equal(await get("/health"), "503 starting\n");
       assert.match(await get("/health/ready"), /^503 .*starting/);
     } finally {
       rmSync(lock);
@@ -35,6 +36,7 @@ for (const processes of ["1", "2"]) {
       await started;
     }
     assert.equal(await get("/health"), "200 OK\n");
+    assert.equal(await get("/health/live"), "200 OK\n");
     const { code, stdout } = await (await started).stop();
     assert.deepEqual([code, stdout.trim().split("\n").length], [0, 1]);
   });

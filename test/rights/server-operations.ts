@@ -239,7 +239,7 @@ const server: readonly Operation[] = [
   {
     does: "ask whether the server is well",
     needs: "nothing",
-    http: ["GET /health", "GET /health/ready", "GET /metrics"],
+    http: ["GET /health", "GET /health/live", "GET /health/ready", "GET /metrics"],
     grpc: [
       "grpc.health.v1.Health.Check",
       "grpc.health.v1.Health.List",

@@ -10,7 +10,7 @@ import type { LeaderRoute } from "../leader-route.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { passRequests } from "./pass-requests.ts";
 
-const answeredHere = /^\/(?:health|health\/ready|metrics|ping|openapi\.json)$/;
+const answeredHere = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
 const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
 const ofConsole = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;

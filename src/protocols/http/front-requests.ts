@@ -24,7 +24,7 @@ export function frontRequests(server: Server, route: FrontRoute, web: OtherServe
   const to = { route, name: "The process of shard 0", web };
   passRequests(server, to, (request, url, { answer, pass }) => {
     const [path] = url.split("?", 1);
-    if (path === "/health" || path === "/ping") return answer();
+    if (path === "/health" || path === "/health/live" || path === "/ping") return answer();
     // Here the answer is no.
     if (path === "/health/ready")
       return void route.isAwake().then((is) => (is ? pass() : answer()));

@@ -93,6 +93,7 @@ const samples: Readonly<Record<string, Sample>> = {
   listWebhooks: {},
   runCommand: { body: { command: ["PING"] } },
   getHealth: {},
+  getLiveness: {},
   getReadiness: {},
   getMetrics: {},
   getStats: {},

@@ -105,7 +105,7 @@ const payloads = any(
 /** Routes that are not one operation, by their names with spaces between them. */
 const table: readonly (readonly [names: string, need: Need])[] = [
   ["getSession createSession deleteSession getOpenApi", nothing],
-  ["getHealth getReadiness getMetrics", nothing],
+  ["getHealth getLiveness getReadiness getMetrics", nothing],
   ["payloads", payloads],
   ["listJobs getJob", any(listed(eventOperations.replay), listing)],
   ["listKeys", listing],

@@ -35,7 +35,7 @@ const health = route({
   path: "/health",
   name: "getHealth",
   tag: "Operation",
-  summary: "OK as long as the process answers",
+  summary: "OK once the server has started",
   responses: {
     200: {
       description: "Text that starts with OK; for clients that accept JSON, as in InfluxDB 1.8",
@@ -47,6 +47,14 @@ const health = route({
     return { status: 200, body: "OK\n", contentType: "text/plain; charset=utf-8" };
   },
 });
+
+/** It differs from /health before the listener runs: see server/probe-responder.ts. */
+const liveness: Route = {
+  ...health,
+  path: "/health/live",
+  name: "getLiveness",
+  summary: "200 as long as the process responds, also during a slow start or stop",
+};
 
 const readiness = route({
   method: "GET",
@@ -363,10 +371,11 @@ const backup = route({
   },
 });
 
-export const probeRoutes: readonly Route[] = [health, readiness];
+export const probeRoutes: readonly Route[] = [health, liveness, readiness];
 
 export const operationRoutes: readonly Route[] = [
   health,
+  liveness,
   readiness,
   metrics,
   stats,
