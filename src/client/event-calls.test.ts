@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import { connect } from "./connect.ts";
+import { eventCalls } from "./event-calls.ts";
 import type { EventCalls } from "./event-calls.ts";
+import { RemoteCalls } from "./remote-calls.ts";
 
 const hello = { topic: "t", id: "a", at: 5, payload: Buffer.from("Hello"), meta: { k: "v" } };
 const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
@@ -75,6 +78,26 @@ for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
     if (!name.endsWith("chedule")) assert.deepEqual(askedOverTheNetwork, asked);
   });
 }
+
+test("eventCalls() without rpcs use DataService, with the same results and checks", async (t) => {
+  const { database, address } = await serveDatabase(t);
+  const names = { isCommand: () => true, isCategory: () => true };
+  await database.users.change("ann", ["on", ">p", "+@all", "~orders", "ns:shop"], names);
+  await database.namespaces.create("shop");
+  const connection = RemoteCalls.to(address, { username: "ann", password: "p" });
+  t.after(() => connection.close());
+  const remote = eventCalls(connection.inNamespace("shop"), {});
+  const local = database.namespace("shop").events;
+  await local.publishBatch([{ ...hello, topic: "orders" }, hello]);
+  await remote.pauseGroup("g", "orders", true);
+  assert.equal((await local.getGroup("g"))[0]?.paused, true);
+  assert.deepEqual(await remote.get("orders", "a"), await local.get("orders", "a"));
+  assert.deepEqual((await remote.listTopics()).map(({ topic }) => topic), ["orders"]);
+  await assert.rejects(remote.deleteTopic("t"), { code: "PERMISSION_DENIED" });
+  await assert.rejects(remote.listPending({ topic: "orders", limit: 0 }), /query.limit 0/);
+  const changes = await database.users.changes.list(() => true, { limit: 5 });
+  assert.deepEqual(changes.map(({ operation }) => operation), ["paused the group"]);
+});
 
 test("eventCalls() reject what the engine does not find", async (t) => {
   const { listener } = await serveFakeEvents(t);

@@ -1,5 +1,6 @@
 /**
- * The calls on events that are one request and one answer: a row for each function of the library.
+ * The calls on events that are one request and one answer. Those with an rpc of their own use it,
+ * since servers of every release have it. All others go through DataService.Call.
  * Which of them are made again when the server is lost is in retries.ts.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
@@ -13,6 +14,7 @@ import type {
   Page,
   SeekPosition,
 } from "../engine/events/events-api.ts";
+import { plainEventOperations } from "../engine/operations/event-operations.ts";
 import { checkLimits } from "../models/events/groups/group-limits.ts";
 import { groupInfo, groupLimitsMessage } from "../protocols/grpc/messages/convert-groups.ts";
 import {
@@ -50,6 +52,7 @@ import type {
 } from "../protocols/grpc/messages/messages.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
+import { remoteCall } from "./remote-data.ts";
 
 /** Functions that are more than a request and its answer, or are called for every event. */
 type WrittenOut = "publish" | "publishBatch" | "subscribe" | "work" | "replay" | "createGroup";
@@ -67,7 +70,7 @@ interface Row<Args extends readonly unknown[], Result> {
 }
 
 type Rows = {
-  readonly [Name in keyof EventCalls]: Row<
+  readonly [Name in keyof EventCalls]?: Row<
     Parameters<EventCalls[Name]>,
     Awaited<ReturnType<EventCalls[Name]>>
   >;
@@ -228,9 +231,15 @@ const rows: Rows = {
 };
 
 /** The functions of the table, on a server. */
-export function eventCalls(calls: RemoteCalls): EventCalls {
-  const functions = Object.entries(rows).map(([name, row]) => [name, callOf(calls, row)] as const);
-  // The type of the table has a row for each function, with its arguments and its result.
+export function eventCalls(calls: RemoteCalls, rpcs: Rows = rows): EventCalls {
+  const place = { calls, namespace: calls.namespace };
+  const functions = Object.entries(plainEventOperations).map(([name, operation]) => {
+    const row: Row<never, unknown> | undefined = rpcs[name as keyof Rows];
+    if (row !== undefined) return [name, callOf(calls, row)] as const;
+    const run = remoteCall(`events.${name}`, operation);
+    return [name, (...args: unknown[]) => run(place, args)] as const;
+  });
+  // The compiler checks that the table of operations has a row for each function.
   return Object.fromEntries(functions) as unknown as EventCalls;
 }
 

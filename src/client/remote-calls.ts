@@ -124,6 +124,11 @@ export class RemoteCalls {
     return new RemoteCalls(parts, authorization(options));
   }
 
+  /** The namespace of its calls; "" is the user's home. */
+  get namespace(): string {
+    return String(this.#metadata.get(namespaceMetadata)[0] ?? "");
+  }
+
   /** The same connection, for calls that work in this namespace. */
   inNamespace(name: string): RemoteCalls {
     const metadata = this.#metadata.clone();

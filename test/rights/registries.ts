@@ -40,11 +40,16 @@ export const registries: Readonly<Record<Kind, readonly string[]>> = {
   rpc: rpcsIn(JSON.parse(definitionsJson) as Definition, "").map((name) => {
     return name.replace("cronos_db.", "");
   }),
-  "operation of DataService": [...dataOperations.keys()],
+  "operation of DataService": [...dataOperations.keys()].filter(isNotOfEvents),
   "InfluxQL statement": statementKinds(),
   "MongoDB command": mongoCommands.all.map(({ name }) => name),
   "member of the API of events": membersOf(EventsService.prototype),
 };
+
+/** Those on events are the members of the API of events, which have rows by themselves. */
+function isNotOfEvents(name: string): boolean {
+  return !name.startsWith("events.");
+}
 
 /** Whether it is a command without a second word. */
 function standsAlone({ subcommands, arity }: CommandSpec): boolean {

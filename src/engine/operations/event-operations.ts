@@ -252,6 +252,13 @@ export const libraryEventOperations = {
   ...groups,
 } satisfies Record<keyof EventsApi, EventOperation>;
 
+const { publish: _one, publishBatch: _many, ...others } = libraryEventOperations;
+
+/** Those whose arguments and result are plain data: one request and one answer. */
+export const plainEventOperations: Readonly<Record<string, EventOperation>> = Object.fromEntries(
+  Object.entries(others).filter(([, { isAtOnce }]) => !isAtOnce),
+);
+
 /** Protocols check these arguments while they decode them. */
 const raw: EventFacts = { ...custom, takes: takes() };
 const take = { ...ruleOf("event.take event blocking slow"), ...consumption };

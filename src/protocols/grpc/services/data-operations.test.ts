@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { namedOperations } from "../../../engine/operations/event-operations.ts";
 import { categoriesOf } from "../../resp/categories.ts";
 import { commandTable } from "../../resp/commands.ts";
 import { asCommand } from "../../resp/subcommands.ts";
 import { dataOperations } from "./data-operations.ts";
 
-test("dataOperations: each names a RESP command, with that command's categories", () => {
+test("dataOperations: each names a RESP command, with its categories and write flag", () => {
   for (const [name, { operation }] of dataOperations) {
     const { command, categories } = operation.rule;
+    if (namedOperations.has(command)) continue;
     const [word = "", second] = command.split("|");
     const found = commandTable.find(Buffer.from(word));
     assert.ok(found !== undefined, name);
@@ -15,5 +17,6 @@ test("dataOperations: each names a RESP command, with that command's categories"
     if (second !== undefined) assert.ok(shape !== undefined, name);
     const spec = shape === undefined ? found : asCommand(found, shape);
     assert.deepEqual(categories.toSorted(), categoriesOf(spec).toSorted(), name);
+    assert.equal(spec.flags.includes("write"), operation.writes([]), name);
   }
 });

@@ -1,11 +1,13 @@
 /** The operations of DataService: the rows of engine/operations, by the library's names. */
+import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { homeNamespace, usableNames } from "../../../engine/auth/namespace-access.ts";
 import type { NamesBelow } from "../../../engine/auth/namespace-access.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account, Users } from "../../../engine/auth/users.ts";
 import { callNames } from "../../../engine/documents/library/document-source.ts";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
+import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { KeyScanOptions } from "../../../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
 import type { ZMapApi } from "../../../engine/keys/zmap-api.ts";
@@ -13,10 +15,13 @@ import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { Namespace } from "../../../engine/library/database-api.ts";
 import { refusalIn } from "../../../engine/operations/check-calls.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { plainEventOperations } from "../../../engine/operations/event-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Caller } from "../../../engine/operations/gate.ts";
+import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { keyOperations, mapScopeOperations } from "../../../engine/operations/key-operations.ts";
 import { namespaceOperations } from "../../../engine/operations/key-operations.ts";
+import { notedEvents } from "../../../engine/operations/noted-events.ts";
 import { flatten, invoker } from "../../../engine/operations/operation.ts";
 import type { Arguments, Operation, Run, Table } from "../../../engine/operations/operation.ts";
 import { selectedFrom } from "../../../models/zmap/scan.ts";
@@ -31,6 +36,9 @@ const SCAN_KEYS_MAX = 1000;
 export interface DataDatabase {
   namespace(name: string): Pick<Namespace, "keys" | "zmap">;
   documentsIn(namespace: string): DocumentSource;
+  /** Absent in a transaction, which has its own operations on events. */
+  eventsOf?(namespace: string): EventsApi;
+  readonly users?: Pick<Users, "changes">;
   /** `check` throws PERMISSION_DENIED, given the namespaces that exist when the operation runs. */
   namespacesFor?(check: (namesBelow: NamesBelow) => void): NamespacesApi;
 }
@@ -54,6 +62,15 @@ const treeOf = (caller: DataCaller, operation: Operation, args: Arguments): Name
   const tree = caller.database.namespacesFor?.(check);
   if (tree !== undefined) return tree;
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
+};
+
+const eventsOf: ApiOf = ({ database, account, namespace }) => {
+  const events = must(database.eventsOf?.(namespace));
+  const changes = database.users?.changes;
+  if (account === undefined || changes === undefined) return events;
+  // Lists are limited to the topics that the user may read.
+  const shown = guardedEvents(events, { account, namespace });
+  return notedEvents(shown, { changes, actor: account, namespace });
 };
 
 /** Operations that do more than call the library's function. */
@@ -96,6 +113,7 @@ export const dataOperations: ReadonlyMap<string, DataOperation> = new Map([
   ...served("keys", keyOperations, keysOf),
   ...served("zmap", mapScopeOperations, mapOf),
   ...served("namespaces", namespaceOperations, treeOf),
+  ...served("events", plainEventOperations, eventsOf),
   ...onBuckets,
 ]);
 
