@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { build } from "esbuild";
+import { productVersion } from "../../src/base/product-version.ts";
 import { filesUnder, projectRoot } from "../../tools/source-tree.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
@@ -18,7 +19,8 @@ before(async () => {
   // Not installed from a registry: lmdb, the one package it needs, is the project's.
   run("npm", ["pack", "--ignore-scripts", "--pack-destination", folder], projectRoot);
   mkdirSync(installed, { recursive: true });
-  run("tar", ["xzf", "cronosdb-0.1.0.tgz", "-C", installed, "--strip-components=1"], folder);
+  const packed = `cronosdb-${productVersion}.tgz`;
+  run("tar", ["xzf", packed, "-C", installed, "--strip-components=1"], folder);
   symlinkSync(join(projectRoot, "node_modules/lmdb"), join(folder, "node_modules/lmdb"));
   const program = join(installed, "bin/cronosdb.js");
   server = await ServerProcess.start(join(folder, "served"), [], { program });
