@@ -175,10 +175,7 @@ export class Shards implements OtherShards {
       },
     });
     shard.spread = {
-      check: (operation) => {
-        locks.check(operation);
-        topics.copies.see(operation);
-      },
+      check: (operation) => locks.check(operation),
       copying: (operation) => meta.copying(operation),
     };
     engine.shards = this;

@@ -1,56 +1,43 @@
 /**
- * Brings ordered maps to the owners of their slots, while clients work. A range needs its whole map
- * in one place, so maps cannot be fetched on demand as keys are:
+ * Moves ordered maps to the owners of their slots, while clients use them. A range needs its whole
+ * map in one place, so maps cannot be fetched on demand as keys are:
  *
- *   copy ahead   the owner-to-be pulls pieces (leaving-maps.ts); clients are served by the source
- *   arrive       the placement has changed, so the source refuses them. They wait at the owner for
- *                the last changes, and the row that says so
+ *   copy ahead   the future owner pulls pieces (row-mover.ts); the source serves the clients
+ *   arrive       the placement has changed, so the source rejects calls. They wait at the owner for
+ *                the last changes, and for the row that records the arrival
  *   sweep        all shards drop the maps that they do not own
- *
- * How far a copy has got is only in memory: after a restart or a lost link it begins again.
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
-import { mapOfRow } from "../../models/zmap/rows.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import { notDone } from "../transactions/coordinator.ts";
 import { dropMaps } from "./drop-maps.ts";
-import { LeavingMaps } from "./leaving-maps.ts";
-import type { MapChange, MapPiece } from "./leaving-maps.ts";
+import { RowMover } from "./row-mover.ts";
+import type { Copy } from "./row-mover.ts";
+import type { MovingRows } from "./row-sender.ts";
 import { executeWithoutQuotas, notRun } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { Placement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
 import { aheadKey, arrivedKind, placementIn } from "../../engine/layout/rows.ts";
 
-/** The second one gets what was written while other shards took longer. */
+/** The second round copies what was written while other shards finished the first. */
 const ROUNDS_AHEAD = 2;
+const PIECE_ROWS = 1_024;
 
 interface Calls {
   copyAhead(next: StoredPlacement): void;
   arrive(version: number): void;
   sweep(version: number): void;
-  /** From an owner to a source. */
-  begin(next: StoredPlacement): void;
-  /** With a version: the source goes by that, and takes no more writes. */
-  piece(version: number | undefined): MapPiece & { readonly stamp: Uint8Array };
-}
-
-/** At a source. `lastIndex` is known when nobody can write any more. */
-interface Leaving {
-  readonly maps: LeavingMaps;
-  lastIndex?: number;
 }
 
 export class MapMover {
   readonly #own: OwnShard;
   readonly #service: Service<Calls>;
-  /** By owner. */
-  readonly #leaving = new Map<number, Leaving>();
-  /** By source: the placement, as JSON, that the copy here is for. */
-  readonly #coming = new Map<number, { readonly of: string }>();
+  /** The state of a source is a stamp that is later than all of its writes. */
+  readonly #rows: RowMover<StoredPlacement, Uint8Array>;
   readonly #arrivals = new Map<number, Promise<void>>();
   /** Sweeps and copies that were begun: an older sweep must not drop a newer copy. */
   #jobs = 0;
@@ -58,6 +45,18 @@ export class MapMover {
   constructor(own: OwnShard) {
     this.#own = own;
     const { links, routes, zmapWatches } = own;
+    this.#rows = new RowMover<StoredPlacement, Uint8Array>(own, {
+      name: "map rows",
+      interrupted,
+      rowsOf: (next, owner) => mapRows(moving(new Placement(next), links.own, owner)),
+      stateOf: () => own.shard.stamps.next(),
+      lastWrite: async ({ version }) => {
+        await routes.reached(version);
+        routes.check(version);
+        // Transactions that were routed by the previous placement may still write.
+        await own.locks.inTurn({ names: undefined, isWrite: true }, () => own.shard.tipDurable());
+      },
+    });
     this.#service = links.offer<Calls>("maps", {
       copyAhead: (_from, stored) => {
         routes.check(stored.version - 1);
@@ -71,14 +70,7 @@ export class MapMover {
         await own.log.sync();
       },
       sweep: (_from, version) => this.#sweep(version),
-      begin: (from, stored) => {
-        this.#endLeaving(from);
-        const maps = new LeavingMaps(own.shard, moving(new Placement(stored), links.own, from));
-        this.#leaving.set(from, { maps });
-      },
-      piece: (from, version) => this.#piece(from, version),
     });
-    links.onDown((other) => this.#endLeaving(other));
     routes.onChange(() => {
       zmapWatches.wake((row) => routes.map.ownerOfMap(mapOfRow(row) as number) !== links.own);
     });
@@ -152,70 +144,42 @@ export class MapMover {
     });
   }
 
-  /** Goes on with the copy if there is one. Resolves with a stamp behind all of the source. */
+  /** Continues the copy if there is one. Resolves with the source's last stamp. */
   async #pull(source: number, next: Placement): Promise<Uint8Array> {
-    const { routes, links, shard } = this.#own;
-    const [of, known] = [JSON.stringify(next), this.#coming.get(source)];
-    const coming = known?.of === of ? known : { of };
+    const { routes } = this.#own;
     const { version } = routes.map;
-    this.#coming.set(source, coming);
+    const options = { isFinal: version === next.version, check: () => routes.check(version) };
     this.#jobs++;
-    const goesOn = (): true => {
-      if (this.#coming.get(source) !== coming) throw givenUp();
-      routes.check(version);
-      return true;
-    };
-    try {
-      if (coming !== known) {
-        const isComing = moving(next, source, links.own);
-        await dropMaps(this.#own, (id) => goesOn() && isComing(id));
-        goesOn();
-        await this.#service.call(source, "begin", next.toJSON());
-      }
-      for (;;) {
-        goesOn();
-        const final = version === next.version ? version : undefined;
-        const { changes, isLast, stamp } = await this.#service.call(source, "piece", final);
-        await executeWithoutQuotas(shard, (tx) => goesOn() && apply(tx, changes));
-        if (isLast) return stamp;
-      }
-    } catch (error) {
-      if (this.#coming.get(source) === coming) this.#coming.delete(source);
-      throw error;
+    const known = this.#rows.copyFrom(source);
+    const isKnown = known !== undefined && JSON.stringify(known.what) === JSON.stringify(next);
+    const copy = isKnown ? known : await this.#begin(source, next, options.check);
+    for (;;) {
+      const { isLast, state } = await this.#rows.pull(copy, options);
+      if (isLast) return state;
     }
   }
 
-  async #piece(owner: number, version: number | undefined): Promise<ReturnType<Calls["piece"]>> {
-    const { routes, locks, shard } = this.#own;
-    const leaving = this.#leaving.get(owner);
-    if (leaving === undefined) throw givenUp();
-    if (version !== undefined && leaving.lastIndex === undefined) {
-      await routes.reached(version);
-      routes.check(version);
-      // Transactions that were routed by the placement before may still write.
-      await locks.inTurn({ names: undefined, isWrite: true }, () => shard.tipDurable());
-      leaving.lastIndex = shard.durableIndex;
-    }
-    const piece = await leaving.maps.next(leaving.lastIndex ?? shard.durableIndex);
-    return { ...piece, stamp: shard.stamps.next() };
+  #begin(source: number, next: Placement, check: () => void): Promise<Copy<StoredPlacement>> {
+    const isComing = moving(next, source, this.#own.links.own);
+    return this.#rows.begin(source, next.toJSON(), (checkCopy) => {
+      return dropMaps(this.#own, (id) => {
+        checkCopy();
+        check();
+        return isComing(id);
+      });
+    });
   }
 
   async #sweep(version: number): Promise<void> {
     const { routes, links } = this.#own;
     routes.check(version);
     const job = ++this.#jobs;
-    this.#coming.clear();
-    for (const owner of this.#leaving.keys()) this.#endLeaving(owner);
+    this.#rows.end();
     await dropMaps(this.#own, (id) => {
-      if (job !== this.#jobs) throw givenUp();
+      if (job !== this.#jobs) throw interrupted();
       routes.check(version);
       return routes.map.ownerOfMap(id) !== links.own;
     });
-  }
-
-  #endLeaving(owner: number): void {
-    this.#leaving.get(owner)?.maps.close();
-    this.#leaving.delete(owner);
   }
 }
 
@@ -223,21 +187,26 @@ function moving(next: Placement, source: number, owner: number): (namespaceId: n
   return (id) => next.sourceOfMap(id) === source && next.ownerOfMap(id) === owner;
 }
 
-function apply(tx: Transaction, changes: readonly MapChange[]): void {
-  for (const [row, what] of changes) {
-    if (what === undefined) tx.delete(row);
-    else if (typeof what === "string") tx.deleteRange(row, what);
-    else tx.put(row, what);
-  }
+export function mapRows(isMoving: (namespaceId: number) => boolean): MovingRows {
+  return {
+    ranges: [[mapOperations.start, mapOperations.end]],
+    pieceRows: PIECE_ROWS,
+    has: (row) => {
+      const id = mapOfRow(row);
+      return id !== undefined && isMoving(id);
+    },
+    skip: (row) => new ZSpace(mapOfRow(row) as number).end,
+    partsOf: (deleted) => [deleted],
+  };
 }
 
-/** Nothing of a try may still run when the next one begins. */
+/** No part of an attempt may still run when the next attempt begins. */
 async function allEnded(all: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(all);
   await Promise.all(all);
 }
 
-function givenUp(): CronosError {
+function interrupted(): CronosError {
   const text = "Nothing was done, send it again: the copying of ordered maps was interrupted";
   return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
 }

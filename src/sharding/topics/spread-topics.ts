@@ -25,7 +25,7 @@ import { TopicRoutes } from "./topic-routes.ts";
 
 export class SpreadTopics {
   /** To be shown each operation of the shard. */
-  readonly copies: Pick<TopicCopies, "see">;
+  readonly copies: TopicCopies;
   /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
   readonly events: ScopedEvents;
   /** On the meta shard. */

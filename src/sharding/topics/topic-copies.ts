@@ -1,9 +1,9 @@
 /**
  * What a shard does for a move of a topic, as its source or its target: see topic-mover.ts.
  *
- * A copy does not count until the meta shard says so: it is a closed topic, or rows of partitions
- * that an open one does not hold. Whatever happens to a move, keep() ends it: that opens what the
- * shard is to have, and removes the rest.
+ * A copy is not in use until the meta shard commits the move: it is a closed topic, or rows of
+ * partitions that an open topic does not hold. keep() ends every move, successful or not: it opens
+ * the topics that the shard should have, and removes the rest.
  */
 import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
@@ -28,14 +28,15 @@ import {
 import { movedAway, Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRow } from "../../models/events/topics/topic.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readIdentity } from "../../engine/layout/rows.ts";
 import type { Identity } from "../../engine/layout/rows.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { TopicSender } from "./topic-sender.ts";
-import type { MovingPart, RowsPage } from "./topic-sender.ts";
+import { RowMover } from "../moves/row-mover.ts";
+import type { CopyProgress, Piece } from "../moves/row-sender.ts";
+import { topicRows } from "./moving-topic.ts";
+import type { MovingTopic } from "./moving-topic.ts";
 
 /** How long deliveries that cannot move are waited for. */
 const QUIET_MS_MAX = 1_000;
@@ -44,8 +45,12 @@ const QUIET_LOOK_MS = 5;
 const GROUP_IDS_FROM = 2 ** 31;
 const GROUP_IDS_PER_SHARD = 2 ** 25;
 
-export interface TopicPage extends RowsPage {
+/** What a target needs if it has no partition of the topic yet. */
+interface NewTopic {
+  readonly ref: TopicRef;
   readonly row: TopicRow;
+  /** The key of delivery ids. */
+  readonly key: Buffer;
 }
 
 /** What a shard is to have of a topic. */
@@ -54,19 +59,17 @@ export type KeptTopic = Pick<TopicRow, "id" | "homes" | "held" | "keyless">;
 type NamedGroups = ReadonlyMap<string, GroupRow>;
 
 export interface CopyCalls {
-  /** On the source. Without a part, the whole topic is sent. */
-  send(topicId: number, part: MovingPart | undefined): void;
-  page(topicId: number): TopicPage;
+  /** On the source. */
+  send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
   /** Stops deliveries, also on a target. False: some that would be lost are still out. */
   quiet(topicId: number): boolean;
   /** See EventsModel.closeTopic(). */
   close(topicId: number): ReadonlyMap<string, number>;
-  /** On the target. `key` is that of delivery ids. */
-  receive(ref: TopicRef, row: TopicRow, key: Buffer): void;
-  /** Instead, if it has partitions of the topic. */
-  receiveMore(topicId: number): void;
-  write(page: TopicPage): void;
+  /** On the target: begins the copy. */
+  receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): void;
+  /** Copies one piece. It is final when the source has closed the topic. */
+  pull(source: number, isFinal: boolean): CopyProgress & { readonly state: TopicRow };
   /** With a part, when the topic is closed. */
   addGroups(topicId: number, groups: NamedGroups): void;
   /** Where the topic is open again, with what close() has returned. */
@@ -78,7 +81,9 @@ export interface CopyCalls {
 export class TopicCopies {
   readonly service: Service<CopyCalls>;
   readonly #parts: TopicParts;
-  #sender: TopicSender | undefined;
+  readonly #rows: RowMover<MovingTopic, TopicRow>;
+  /** This shard sends some partitions of a topic. */
+  #sendsPart = false;
   /** The topic that arrives or leaves: the index of ids has all that was written of it. */
   #moving: number | undefined;
   /** The topic whose deliveries were stopped. */
@@ -90,18 +95,30 @@ export class TopicCopies {
     if (links.own !== META) {
       model.catalog.firstGroupId = GROUP_IDS_FROM + links.own * GROUP_IDS_PER_SHARD;
     }
-    shard.attach({ rebuild: () => this.#spoil() });
-    links.onDown((other) => other === META && this.#spoil());
+    this.#rows = new RowMover<MovingTopic, TopicRow>(parts, {
+      name: "topic rows",
+      interrupted,
+      rowsOf: ({ topicId, part }) => topicRows({ topicId: this.#topic(topicId).id, part }),
+      stateOf: ({ topicId }) => this.#topic(topicId).row,
+      lastWrite: () => shard.tipDurable(),
+      store: (tx, row) => this.#storeRow(tx, row),
+      rebuild: (piece, row) => this.#indexIds(piece, row),
+    });
+    // A rollback may have undone the closing of the topic.
+    shard.attach({ rebuild: () => this.#interrupt() });
+    links.onDown((other) => other === META && this.#interrupt());
     this.service = links.offer<CopyCalls>("topic copies", {
-      send: (_from, topicId, part) => this.#send(topicId, part),
+      send: (_from, moving) => this.#send(moving),
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
-      receiveMore: (_from, topicId) => this.#receiveMore(topicId),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
-      page: (_from, topicId) => this.#page(topicId),
       quiet: (_from, topicId) => this.#quiet(topicId),
       close: (_from, topicId) => this.#close(topicId),
-      receive: (...[, ref, row, key]) => this.#receive(ref, row, key),
-      write: (_from, page) => this.#write(page),
+      receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
+      pull: (_from, source, isFinal) => {
+        const copy = this.#rows.copyFrom(source);
+        if (copy === undefined) throw interrupted();
+        return this.#rows.pull(copy, { isFinal });
+      },
       giveTimes: (_from, times) => times.forEach((ms, id) => model.consumers.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
         // The directory of another shard or database is about to be refused, and must stay whole.
@@ -111,12 +128,7 @@ export class TopicCopies {
     });
   }
 
-  /** To be given each operation of the shard. */
-  see(operation: Operation): void {
-    if (this.#sender !== undefined) operation.peek(this.#sender);
-  }
-
-  /** Lets the shard have that of a topic whose rows are here, and no more. */
+  /** Keeps the given partitions of a topic whose rows are here, and removes the others. */
   settle(topic: Topic, kept: KeptTopic, row: TopicRow = topic.row): void {
     const { model, shard, links } = this.#parts;
     const { homes, held } = kept;
@@ -145,18 +157,20 @@ export class TopicCopies {
     }
   }
 
-  /** No move is going on: this shard is not its source or target any more. */
+  /** No move is in progress: this shard is not its source or target any more. */
   end(): void {
     const [topic, { groups, dispatcher }] = [this.#quieted, this.#parts.model];
-    this.#sender = this.#moving = this.#quieted = undefined;
+    this.#interrupt();
+    this.#quieted = undefined;
     if (topic === undefined) return;
     topic.isLeaving = false;
     for (const group of groups.of(topic).values()) dispatcher.requestPump(group);
   }
 
-  #spoil(): void {
-    if (this.#sender !== undefined) this.#sender.isSpoiled = true;
+  #interrupt(): void {
+    this.#rows.end();
     this.#moving = undefined;
+    this.#sendsPart = false;
   }
 
   #topic(topicId: number): Topic {
@@ -165,23 +179,17 @@ export class TopicCopies {
     return topic;
   }
 
-  #send(topicId: number, part: MovingPart | undefined): void {
+  #send({ topicId, part }: MovingTopic): void {
     this.#moving = topicId;
-    this.#sender = new TopicSender(topicId, part);
+    this.#sendsPart = part !== undefined;
     this.#checkDivisible(this.#topic(topicId));
   }
 
   #checkDivisible(topic: Topic): void {
     if (topic.away !== undefined) throw movedAway(topic.name);
-    const why = this.#sender?.isPart === true ? whyWhole(this.#parts.model, topic) : undefined;
+    const why = this.#sendsPart ? whyWhole(this.#parts.model, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
-  }
-
-  #page(topicId: number): TopicPage {
-    const sender = this.#sender;
-    if (sender?.topicId !== topicId) throw interrupted();
-    return { ...sender.page(this.#parts.shard.tip), row: this.#topic(topicId).row };
   }
 
   async #quiet(topicId: number): Promise<boolean> {
@@ -204,10 +212,17 @@ export class TopicCopies {
     return model.closeTopic(topic, links.own);
   }
 
-  async #receive(ref: TopicRef, row: TopicRow, key: Buffer): Promise<void> {
+  async #receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): Promise<void> {
+    this.#moving = moving.topicId;
+    await this.#rows.begin(source, moving, async () => {
+      await (topic === undefined ? this.#clearOthers(moving.topicId) : this.#addClosed(topic));
+      await this.#parts.links.whenUp(source);
+    });
+  }
+
+  async #addClosed({ ref, row, key }: NewTopic): Promise<void> {
     const { model, links } = this.#parts;
     const { catalog, dispatcher } = model;
-    this.#moving = row.id;
     await this.#execute((tx) => {
       deleteTopicRows(tx, row.id);
       if (links.own === META) return;
@@ -218,8 +233,8 @@ export class TopicCopies {
     dispatcher.open.key = Buffer.from(key);
   }
 
-  #receiveMore(topicId: number): Promise<void> {
-    this.#moving = topicId;
+  /** Removes the rows of partitions that this shard does not hold. */
+  #clearOthers(topicId: number): Promise<void> {
     return this.#execute((tx) => {
       const { held, away, name } = this.#topic(topicId);
       if (held === undefined || away !== undefined) throw movedAway(name);
@@ -236,20 +251,17 @@ export class TopicCopies {
     });
   }
 
-  async #write({ ranges, rows, row }: TopicPage): Promise<void> {
-    const { model, links, shard } = this.#parts;
-    const whole = { ...row, homes: undefined, held: undefined };
-    await this.#execute((tx) => {
-      const { ref, held } = this.#topic(row.id);
-      for (const [start, end] of ranges) tx.deleteRange(start, end);
-      for (const [key, value] of rows) {
-        if (value === undefined) tx.delete(key);
-        else tx.put(key, value);
-      }
-      if (links.own === META || held !== undefined) return;
-      model.catalog.replace(tx, ref, { ...whole, away: links.own });
-    });
-    const copy = new Topic(this.#topic(row.id).ref, { ...whole, away: undefined });
+  #storeRow(tx: Transaction, row: TopicRow): void {
+    const { model, links } = this.#parts;
+    const { ref, held } = this.#topic(row.id);
+    if (links.own === META || held !== undefined) return;
+    model.catalog.replace(tx, ref, { ...row, homes: undefined, held: undefined, away: links.own });
+  }
+
+  #indexIds({ rows }: Piece, row: TopicRow): void {
+    const { model, shard } = this.#parts;
+    const whole = { ...row, homes: undefined, held: undefined, away: undefined };
+    const copy = new Topic(this.#topic(row.id).ref, whole);
     const blocks = blockPrefix + keyU32(row.id);
     for (const [key, value] of rows) {
       if (value === undefined || !key.startsWith(blocks)) continue;

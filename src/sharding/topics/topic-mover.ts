@@ -13,17 +13,17 @@ import { META } from "../../cluster/slot-map.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { within } from "../../ports/sleep.ts";
+import { retryUntilDone } from "../links/own-shard.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
-import type { KeptTopic, TopicCopies, TopicPage } from "./topic-copies.ts";
+import type { KeptTopic, TopicCopies } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, homesOf, partitionsOn, placeOf, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-/** How long calls that run are waited for, by a move that need not be and by one that must. */
+/** How long an optional move and a required move wait for calls in progress. */
 const DRAIN_MS = { optional: 500, needed: 10_000 } as const;
-const RETRY_MS = 250;
 
 export interface Move {
   readonly topicId: number;
@@ -62,7 +62,7 @@ export class TopicMover {
   readonly #parts: MoverParts;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
-  /** Of its deliveries, once it is closed. */
+  /** The time left for each delivery, once the topic is closed. */
   readonly #times = new Map<string, number>();
   /** Moves that must be made, and are not over. */
   #needed = 0;
@@ -74,11 +74,11 @@ export class TopicMover {
       if (isElsewhere(topic)) routes.placed.set(topic.id, placeOf(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
-    links.onUp((other) => void this.#tell(other));
+    links.onUp((other) => void this.#sendTopics(other));
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
       if (!routes.placed.has(id)) return;
-      void this.#persist(() => shard.tipDurable()).then(() => this.#removed(id));
+      void retryUntilDone(parts, () => shard.tipDurable()).then(() => this.#removed(id));
     };
   }
 
@@ -122,19 +122,19 @@ export class TopicMover {
     try {
       const row = await this.#copy(topic, leg);
       leg.check();
-      // Nobody knows what became of a write that has failed, so there is no way back from here.
-      await this.#persist(() => this.#commit(leg, row));
+      // A failed write may still be in the log, so the move cannot be abandoned from here on.
+      await retryUntilDone(this.#parts, () => this.#commit(leg, row));
       const some = moving.length < leg.homes.length ? { partitions: moving } : {};
       this.onMoved({ topic: topic.name, ...some, to });
     } finally {
       this.#moving = undefined;
-      await Promise.all([this.#tidyUp(topicId), this.#tell(from), this.#tell(to)]);
-      await this.#goOn(leg);
+      await Promise.all([this.#tidyUp(topicId), this.#sendTopics(from), this.#sendTopics(to)]);
+      await this.#resume(leg);
     }
   }
 
-  /** Consumers have their deliveries again before anything else is said about these. */
-  async #goOn({ from, to }: Leg): Promise<void> {
+  /** Consumers resubscribe before held calls continue, so answers find their deliveries. */
+  async #resume({ from, to }: Leg): Promise<void> {
     const { clock, routes, places, copies } = this.#parts;
     const times = new Map(this.#times);
     this.#times.clear();
@@ -148,27 +148,25 @@ export class TopicMover {
   async #copy(topic: Topic, leg: Leg): Promise<TopicRow> {
     const { model, places, copies } = this.#parts;
     const [{ topicId, from, to, homes, moving: partitions }, { service }] = [leg, copies];
-    const copyPage = async (): Promise<TopicPage> => {
+    const pull = (isFinal: boolean) => {
       leg.check();
-      const page = await service.call(from, "page", topicId);
-      await service.call(to, "write", page);
-      return page;
+      return service.call(to, "pull", from, isFinal);
     };
     const isWhole = partitions.length === homes.length;
     const part = isWhole ? undefined : { partitions, isLast: !homes.includes(from) };
     const hasOthers = shardsOf(topic).includes(to);
-    await service.call(from, "send", topicId, part);
-    if (hasOthers) await service.call(to, "receiveMore", topicId);
-    else await service.call(to, "receive", topic.ref, topic.row, model.dispatcher.open.key);
-    for (let page = await copyPage(); !page.isScanned; page = await copyPage()) {
-      places.hold(page.isOutrun ? [topicId, "publishes"] : undefined);
+    await service.call(from, "send", { topicId, part });
+    const added = { ref: topic.ref, row: topic.row, key: model.dispatcher.open.key };
+    await service.call(to, "receive", from, { topicId, part }, hasOthers ? undefined : added);
+    for (let piece = await pull(false); !piece.isScanned; piece = await pull(false)) {
+      places.hold(piece.isOutrun ? [topicId, "publishes"] : undefined);
     }
     await this.#close(hasOthers ? [from, to] : [from], leg);
-    let page = await copyPage();
-    while (!page.isCurrent) page = await copyPage();
-    if (isWhole) return page.row;
+    let piece = await pull(true);
+    while (!piece.isLast) piece = await pull(true);
+    if (isWhole) return piece.state;
     await service.call(to, "addGroups", topicId, await service.call(from, "groups", topicId));
-    return page.row;
+    return piece.state;
   }
 
   async #close(shards: readonly number[], { topicId, isNeeded, check }: Leg): Promise<void> {
@@ -219,7 +217,7 @@ export class TopicMover {
       if (shardsOf(topic).includes(META)) copies.settle(topic, keptOn(topic.row, META));
       else shard.run((tx) => deleteTopicRows(tx, topicId));
     };
-    const tidied = tidy().catch(() => void this.#persist(tidy));
+    const tidied = tidy().catch(() => void retryUntilDone(this.#parts, tidy));
     copies.end();
     await tidied;
   }
@@ -229,11 +227,11 @@ export class TopicMover {
     const place = routes.placed.get(topicId);
     if (place === undefined || model.catalog.byId(topicId) !== undefined) return;
     routes.placed.delete(topicId);
-    for (const shard of shardsOf(place)) void this.#tell(shard);
+    for (const shard of shardsOf(place)) void this.#sendTopics(shard);
   }
 
-  /** Tells a shard which topics it has. Resolves after the first try; without a link, onUp does. */
-  async #tell(shard: number): Promise<void> {
+  /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
+  async #sendTopics(shard: number): Promise<void> {
     const { links, routes, copies, shard: meta } = this.#parts;
     const tell = async (): Promise<void> => {
       if (shard === META || links.to(shard) === undefined) return;
@@ -243,20 +241,7 @@ export class TopicMover {
       const whose = { database: must(databaseId(meta.tip)), shard };
       await copies.service.call(shard, "keep", whose, own, this.#moving);
     };
-    await tell().catch(() => void this.#persist(tell));
-  }
-
-  /** Until it succeeds, or the database is closed. */
-  async #persist(work: () => Promise<void>): Promise<void> {
-    const { links, clock } = this.#parts;
-    while (!links.isClosed) {
-      try {
-        return await work();
-      } catch {
-        // A disk is full or a process is down: both are reported where they are noticed.
-        await sleep(clock, RETRY_MS);
-      }
-    }
+    await tell().catch(() => void retryUntilDone(this.#parts, tell));
   }
 }
 

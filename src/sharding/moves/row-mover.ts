@@ -1,0 +1,161 @@
+/**
+ * Copies the rows of a model from one shard to another while clients use them. Every shard has one
+ * RowMover per model, and can be a source and a target.
+ *
+ *   begin()       the target removes the remains of earlier copies; the source follows its log
+ *   pull()        the target stores the next piece (row-sender.ts)
+ *   final pull()  once calls are held or rejected: the source stops at its last write
+ *   end()         both forget the copy; the model has switched and drops the old rows, or gives up
+ *
+ * Progress is only in memory: after a restart, a lost link or any error the copy begins again.
+ */
+import type { CronosError } from "../../base/errors.ts";
+import type { Service } from "../../cluster/links.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { executeWithoutQuotas } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import { applyPiece, RowSender } from "./row-sender.ts";
+import type { CopyProgress, MovingRows, Piece } from "./row-sender.ts";
+
+/** `What` selects the data that moves. `State` is sent with each piece, and is not in its rows. */
+export interface MovingModel<What, State> {
+  /** The name of its service on the links. */
+  readonly name: string;
+  readonly interrupted: () => CronosError;
+  /** On the source. */
+  rowsOf(what: What, target: number): MovingRows;
+  stateOf(what: What): State;
+  /** Resolves when the rows cannot change any more, and their last change is durable. */
+  lastWrite(what: What): Promise<void>;
+  /** On the target, in the operation that stores a piece. */
+  store?(tx: Transaction, state: State): void;
+  /** Rebuilds what the model keeps in memory, when the piece is durable. */
+  rebuild?(piece: Piece, state: State): void;
+}
+
+/** A copy on its target. */
+export interface Copy<What> {
+  readonly source: number;
+  readonly what: What;
+  /** Steps run one after another, because pieces must be stored in order. */
+  lastStep: Promise<unknown>;
+}
+
+interface PullOptions {
+  readonly isFinal: boolean;
+  /** Throws if the copy is not wanted any more. */
+  readonly check?: () => void;
+}
+
+/** A copy on its source. */
+interface Outgoing<What> {
+  readonly what: What;
+  readonly sender: RowSender;
+  lastIndex?: number;
+}
+
+interface Calls<What, State> {
+  begin(what: What): void;
+  piece(isFinal: boolean): { readonly piece: Piece; readonly state: State };
+}
+
+type Parts = Pick<OwnShard, "shard" | "links">;
+
+export class RowMover<What, State> {
+  readonly #shard: Parts["shard"];
+  readonly #model: MovingModel<What, State>;
+  readonly #service: Service<Calls<What, State>>;
+  /** By target. */
+  readonly #outgoing = new Map<number, Outgoing<What>>();
+  /** By source. */
+  readonly #incoming = new Map<number, Copy<What>>();
+
+  constructor({ shard, links }: Parts, model: MovingModel<What, State>) {
+    this.#shard = shard;
+    this.#model = model;
+    this.#service = links.offer<Calls<What, State>>(model.name, {
+      begin: (target, what) => {
+        this.#stopSending(target);
+        const sender = new RowSender(shard, model.rowsOf(what, target));
+        this.#outgoing.set(target, { what, sender });
+      },
+      piece: (target, isFinal) => this.#piece(target, isFinal),
+    });
+    links.onDown((other) => this.#stopSending(other));
+  }
+
+  /** The copy from a source that can be continued, if there is one. */
+  copyFrom(source: number): Copy<What> | undefined {
+    return this.#incoming.get(source);
+  }
+
+  /** Replaces any copy from the source. The `check` of `clear` throws once this one has ended. */
+  async begin(
+    source: number,
+    what: What,
+    clear: (check: () => void) => Promise<void>,
+  ): Promise<Copy<What>> {
+    const copy = { source, what, lastStep: Promise.resolve() };
+    this.#incoming.set(source, copy);
+    await this.#step(copy, async (check) => {
+      await clear(check);
+      check();
+      await this.#service.call(source, "begin", what);
+    });
+    return copy;
+  }
+
+  /** Resolves when the next piece is durable on this shard. */
+  pull(copy: Copy<What>, options: PullOptions): Promise<CopyProgress & { readonly state: State }> {
+    return this.#step(copy, async (check) => {
+      options.check?.();
+      const { piece, state } = await this.#service.call(copy.source, "piece", options.isFinal);
+      await executeWithoutQuotas(this.#shard, (tx) => {
+        check();
+        options.check?.();
+        applyPiece(tx, piece);
+        this.#model.store?.(tx, state);
+      });
+      this.#model.rebuild?.(piece, state);
+      return { isScanned: piece.isScanned, isLast: piece.isLast, isOutrun: piece.isOutrun, state };
+    });
+  }
+
+  /** Ends all copies from and to this shard. */
+  end(): void {
+    this.#incoming.clear();
+    for (const target of this.#outgoing.keys()) this.#stopSending(target);
+  }
+
+  #step<T>(copy: Copy<What>, work: (check: () => void) => Promise<T>): Promise<T> {
+    const isCurrent = (): boolean => this.#incoming.get(copy.source) === copy;
+    const check = (): void => {
+      if (!isCurrent()) throw this.#model.interrupted();
+    };
+    const done = copy.lastStep.then(() => {
+      check();
+      return work(check);
+    });
+    // The source does not send a piece twice, so a copy cannot continue after an error.
+    copy.lastStep = done.catch(() => isCurrent() && this.#incoming.delete(copy.source));
+    return done;
+  }
+
+  async #piece(target: number, isFinal: boolean): Promise<{ piece: Piece; state: State }> {
+    const outgoing = this.#outgoing.get(target);
+    if (outgoing === undefined) throw this.#model.interrupted();
+    if (isFinal && outgoing.lastIndex === undefined) {
+      await this.#model.lastWrite(outgoing.what);
+      outgoing.lastIndex = this.#shard.durableIndex;
+    }
+    const piece = await outgoing.sender.next(outgoing.lastIndex ?? this.#shard.durableIndex);
+    // The source may have dropped the rows meanwhile.
+    if (this.#outgoing.get(target) !== outgoing) throw this.#model.interrupted();
+    return { piece, state: this.#model.stateOf(outgoing.what) };
+  }
+
+  #stopSending(target: number): void {
+    this.#outgoing.get(target)?.sender.close();
+    this.#outgoing.delete(target);
+  }
+}

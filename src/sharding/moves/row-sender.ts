@@ -1,0 +1,173 @@
+/**
+ * Reads rows for another shard, in pieces, while clients change them. It scans the rows once, and
+ * follows the log to learn which of the scanned rows must be sent again. Only durable state is
+ * sent. Applying all pieces in order gives the rows as of the last record that was read.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { logIndex } from "../../base/ids.ts";
+import type { Key } from "../../base/key.ts";
+import type { LogRecord } from "../../log/log.ts";
+import { decodeMutations } from "../../log/mutation-codec.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+
+/** Limit for the changed rows of a piece, and again for the scanned ones; plus one large value. */
+const PART_BYTES = 512 * 1024;
+/** What a row costs in addition to its value. */
+const ROW_BYTES = 128;
+/** Limits of the log that is read for one piece. */
+const READ_RECORDS = 4_096;
+const READ_BYTES = 8 * 1024 * 1024;
+/** The log is not read while so many changes wait to be sent. */
+const CHANGES_MAX = 16_384;
+/** The copy must be twice as fast as the writers, within this margin. */
+const OUTRUN_BYTES = 4 * 1024 * 1024;
+
+export type KeyRange = readonly [start: Key, end: Key];
+
+/** The rows of a model that move. */
+export interface MovingRows {
+  /** The ranges that contain them, in ascending order. */
+  readonly ranges: readonly KeyRange[];
+  /** Limit of the changed rows in a piece, and again of the scanned ones. */
+  readonly pieceRows: number;
+  has(key: Key): boolean;
+  /** Where the scan continues after a row that does not move. Default: at the next row. */
+  skip?(key: Key): Key;
+  /** The parts of a deleted range that the target must delete. */
+  partsOf(deleted: KeyRange): readonly KeyRange[];
+}
+
+export interface CopyProgress {
+  /** Every row was sent once, and the log was read up to the requested record. */
+  readonly isScanned: boolean;
+  /** In addition, no changed row is left to send. */
+  readonly isLast: boolean;
+  /** Clients write so much that the copy may never end. */
+  readonly isOutrun: boolean;
+}
+
+type PieceRow = readonly [key: Key, value: Uint8Array | undefined];
+
+export interface Piece extends CopyProgress {
+  /** Deleted before the rows are written. */
+  readonly deleted: readonly KeyRange[];
+  /** A row without a value is deleted. */
+  readonly rows: readonly PieceRow[];
+}
+
+export function applyPiece(tx: Transaction, { deleted, rows }: Piece): void {
+  for (const [start, end] of deleted) tx.deleteRange(start, end);
+  for (const [key, value] of rows) {
+    if (value === undefined) tx.delete(key);
+    else tx.put(key, value);
+  }
+}
+
+export class RowSender {
+  readonly #shard: Shard;
+  readonly #moving: MovingRows;
+  readonly #records: AsyncIterableIterator<LogRecord>;
+  readonly #releaseLog: () => void;
+  /** What remains to be scanned. */
+  readonly #unread: KeyRange[];
+  readonly #changed = new Set<Key>();
+  readonly #deleted: KeyRange[] = [];
+  #nextIndex: number;
+  #owedBytes = 0;
+
+  constructor(shard: Shard, moving: MovingRows) {
+    this.#shard = shard;
+    this.#moving = moving;
+    this.#unread = [...moving.ranges];
+    this.#nextIndex = shard.durableIndex + 1;
+    this.#records = shard.observe(logIndex(this.#nextIndex));
+    this.#releaseLog = shard.holdLog(() => logIndex(this.#nextIndex));
+  }
+
+  /** `until` is a durable record. Throws OUT_OF_RANGE if the log could not be kept long enough. */
+  async next(until: number): Promise<Piece> {
+    if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
+    const deleted = this.#deleted.splice(0, this.#moving.pieceRows);
+    const rows: PieceRow[] = [];
+    // A range that is sent later would delete rows that are newer than it.
+    if (this.#deleted.length === 0) {
+      let bytes = this.#readChanged(rows);
+      // Two of the largest values would not fit into one operation.
+      if (bytes < 2 * PART_BYTES) bytes += this.#scan(rows);
+      this.#owedBytes = Math.max(0, this.#owedBytes - bytes);
+    }
+    const isScanned = this.#unread.length === 0 && this.#nextIndex > until;
+    const isLast = isScanned && this.#changed.size + this.#deleted.length === 0;
+    return { deleted, rows, isScanned, isLast, isOutrun: this.#owedBytes > OUTRUN_BYTES };
+  }
+
+  close(): void {
+    this.#releaseLog();
+    this.#records.return?.().catch(() => {});
+  }
+
+  async #readLog(until: number): Promise<void> {
+    const change = (key: Key, value?: Uint8Array): void => {
+      if (!this.#moving.has(key)) return;
+      this.#owedBytes += 2 * bytesOf(value);
+      if (this.#wasScanned(key)) this.#changed.add(key);
+    };
+    const deleteRange = (start: Key, end: Key | undefined): void => {
+      if (end === undefined || !this.#moving.has(start) || !this.#wasScanned(start)) return;
+      this.#deleted.push(...this.#moving.partsOf([start, end]));
+    };
+    const last = Math.min(until, this.#nextIndex + READ_RECORDS);
+    for (let bytes = 0; this.#nextIndex <= last && bytes < READ_BYTES; ) {
+      const { done, value: record } = await this.#records.next();
+      if (done === true) throw new CronosError("UNAVAILABLE", "The copy was interrupted");
+      decodeMutations(record.body, { put: change, delete: change, deleteRange });
+      this.#nextIndex = record.index + 1;
+      bytes += record.body.length;
+    }
+  }
+
+  #wasScanned(key: Key): boolean {
+    const [unread] = this.#unread;
+    return unread === undefined || key < unread[0];
+  }
+
+  /** Adds changed rows with their current values. Returns their size. */
+  #readChanged(rows: PieceRow[]): number {
+    let bytes = 0;
+    for (const key of this.#changed) {
+      if (rows.length >= this.#moving.pieceRows || bytes >= PART_BYTES) break;
+      this.#changed.delete(key);
+      const value = this.#shard.durable.get(key);
+      rows.push([key, value && Buffer.from(value)]);
+      bytes += key.length + bytesOf(value);
+    }
+    return bytes;
+  }
+
+  /** Adds rows that were never sent. Returns the size of the rows that it has read. */
+  #scan(rows: PieceRow[]): number {
+    const moving = this.#moving;
+    let [count, bytes] = [0, 0];
+    const isFull = (): boolean => count >= moving.pieceRows || bytes >= PART_BYTES;
+    while (this.#unread.length > 0 && !isFull()) {
+      const [start, end] = this.#unread[0] as KeyRange;
+      let next: Key | undefined;
+      for (const [key, value] of this.#shard.durable.range(start, end)) {
+        count++;
+        bytes += key.length + bytesOf(value);
+        if (moving.has(key)) rows.push([key, Buffer.from(value)]);
+        else next = moving.skip?.(key);
+        if (isFull()) next ??= `${key}\0`;
+        if (next !== undefined) break;
+      }
+      if (next === undefined || next >= end) this.#unread.shift();
+      else this.#unread[0] = [next, end];
+    }
+    return bytes;
+  }
+}
+
+function bytesOf(value: Uint8Array | undefined): number {
+  return ROW_BYTES + (value?.length ?? 0);
+}

@@ -1,0 +1,60 @@
+/** The rows that move with a topic, or with some of its partitions. */
+import { keyU16, keyU32, readKeyU16 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { dedupReachPrefix, notePrefix, prefixEnd } from "../../models/events/topics/rows.ts";
+import { perPartitionPrefixes, perTopicPrefixes } from "../../models/events/topics/rows.ts";
+import type { KeyRange, MovingRows } from "../moves/row-sender.ts";
+
+/** The kind of row and the topic's id. */
+const PREFIX_LENGTH = 6;
+const PIECE_ROWS = 4_096;
+
+export interface MovingTopic {
+  readonly topicId: number;
+  /** Absent: the whole topic moves. */
+  readonly part?: MovingPart | undefined;
+}
+
+/** Partitions that move without the rest of their topic, and without its groups. */
+interface MovingPart {
+  readonly partitions: readonly number[];
+  /** The source has no other partitions, so the event history moves too. */
+  readonly isLast: boolean;
+}
+
+export function topicRows({ topicId, part }: MovingTopic): MovingRows {
+  const ofPart = [...perPartitionPrefixes.keys(), ...(part?.isLast === true ? [notePrefix] : [])];
+  // Each shard has its own index of ids.
+  const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupReachPrefix);
+  const prefixes = new Set(kinds.map((kind) => kind + keyU32(topicId)));
+  const partitions = part && new Set(part.partitions);
+  /** Narrows a prefix to the moving partitions, if their number follows it. */
+  const narrowed = (prefix: Key): KeyRange[] | undefined => {
+    if (prefix.length !== numberAt(prefix)) return undefined;
+    return part?.partitions.map((number) => rangeOf(prefix + keyU16(number)));
+  };
+  const ranges = [...prefixes].flatMap((prefix) => narrowed(prefix) ?? [rangeOf(prefix)]);
+  return {
+    ranges: ranges.sort(([a], [b]) => (a < b ? -1 : 1)),
+    pieceRows: PIECE_ROWS,
+    has: (key) => {
+      if (!prefixes.has(key.slice(0, PREFIX_LENGTH))) return false;
+      if (partitions === undefined || key.length < numberAt(key) + 2) return true;
+      return partitions.has(readKeyU16(key, numberAt(key)));
+    },
+    partsOf: ([start, end]) => {
+      if (part === undefined || start.length >= numberAt(start) + 2) return [[start, end]];
+      // The range of a group: the target may have other partitions of that group.
+      return narrowed(start) ?? [];
+    },
+  };
+}
+
+function rangeOf(prefix: Key): KeyRange {
+  return [prefix, prefixEnd(prefix)];
+}
+
+/** The position of the partition's number in the key. */
+function numberAt(key: Key): number {
+  return perPartitionPrefixes.get(key.slice(0, 2)) ?? Infinity;
+}
