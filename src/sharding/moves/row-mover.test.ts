@@ -39,7 +39,8 @@ test("RowMover stores pieces in order, up to the source's last write", async (t)
   const { all, target, copy, put, keys, rebuilt } = await setUp(t);
   await all.until(Promise.all([1, 2].map(() => target.pull(copy, { isFinal: false }))));
   put("~0");
-  while (!(await all.until(target.pull(copy, { isFinal: true }))).isLast);
+  assert.equal((await all.until(target.pull(copy, { isFinal: true }))).isLast, false);
+  assert.equal((await all.until(target.pull(copy, { isFinal: true }))).isLast, true);
   assert.deepEqual([keys(), rebuilt], [["~0", "~a", "~b", "~c"], ["~a", "~b", "~0", "~c"]]);
 });
 

@@ -25,7 +25,6 @@ import { TopicRoutes } from "./topic-routes.ts";
 
 export class SpreadTopics {
   /** To be shown each operation of the shard. */
-  readonly copies: TopicCopies;
   /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
   readonly events: ScopedEvents;
   /** On the meta shard. */
@@ -39,7 +38,7 @@ export class SpreadTopics {
     const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
     const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
     const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
-    [this.#parts, this.#routes, this.copies] = [parts, routes, copies];
+    [this.#parts, this.#routes] = [parts, routes];
     this.counts = new TopicCounts({ ...parts, routes, calls }).read;
     const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
     const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
