@@ -60,11 +60,17 @@ export interface Client {
   limitsChanged?(): void;
 }
 
-/** Connections accepted and rejected, and commands processed. */
-export interface ClientCounts {
-  connections: number;
-  rejectedConnections: number;
-  commands: number;
+/** The counters that CONFIG RESETSTAT resets. */
+export function zeroCounts() {
+  return {
+    connections: 0,
+    rejectedConnections: 0,
+    commands: 0,
+    inputBytes: 0,
+    outputBytes: 0,
+    reads: 0,
+    writes: 0,
+  };
 }
 
 /**
@@ -88,8 +94,12 @@ export class Clients {
   readonly stats = new CommandStats();
   readonly monitors: Monitors;
   /** Of RESP, since the start. */
-  readonly counts: ClientCounts = { connections: 0, rejectedConnections: 0, commands: 0 };
+  readonly counts = zeroCounts();
   readonly rate = new CommandRate();
+  readonly inputRate = new CommandRate();
+  readonly outputRate = new CommandRate();
+  /** The shard's number of write operations at the last SAVE or BGSAVE. */
+  writtenAtSave = 0;
   /** What CONFIG SET changed, by name. */
   readonly settings = new Map<string, string>();
   readonly #clients = new Map<number, Client>();
@@ -115,6 +125,16 @@ export class Clients {
   /** Every command must be timed: fast ones may be slow enough to be noted. */
   get timesAll(): boolean {
     return this.slowLog.slowerThanMs === 0 || this.latency.thresholdMs > 0;
+  }
+
+  /** Counts a read from a RESP connection. `now` is monotonic. */
+  received(bytes: number, now: number): void {
+    const { counts } = this;
+    this.rate.look(now, counts.commands);
+    this.inputRate.look(now, counts.inputBytes);
+    this.outputRate.look(now, counts.outputBytes);
+    counts.inputBytes += bytes;
+    counts.reads++;
   }
 
   nextId(): number {

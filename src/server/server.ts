@@ -90,6 +90,7 @@ export interface ServerEngine extends StatsSource {
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
   readonly users: Users;
   readonly limits?: Limits;
+  readonly shardParts?: { readonly shard: { readonly written: number } };
   readonly pubsub: PubSub;
   readonly keyspaceEvents: KeyspaceEvents;
   openSession(): Session;

@@ -1,6 +1,6 @@
 /**
- * Commands per second, of the last second or so. It is looked at when a client sends something and
- * when somebody asks, so it needs no timer.
+ * Commands or bytes per second, over about the last second. It is updated when a client sends
+ * something and when it is read, so it needs no timer.
  */
 
 /** Shortest time that a rate is taken of. */

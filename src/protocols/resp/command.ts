@@ -197,6 +197,8 @@ export interface RespEngine {
   openSession(): Session;
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   notWritable(): string | undefined;
+  /** `written` counts the operations that have written something. */
+  readonly shardParts?: { readonly shard: { readonly written: number } };
   /** The operations on events in a running operation. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */

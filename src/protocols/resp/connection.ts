@@ -123,6 +123,7 @@ export class Connection implements ClientConnection {
         if (this.#stalled) this.#work();
       },
       onEmpty: () => this.#endIfDone(),
+      counts: server.clients.counts,
     });
     this.client = new ConnectedClient(server, {
       id: server.clients.nextId(),
@@ -212,8 +213,7 @@ export class Connection implements ClientConnection {
     }
     const now = this.#server.clock.monotonic();
     this.client.lastCommandAt = now;
-    const { rate, counts } = this.#server.clients;
-    rate.look(now, counts.commands);
+    this.#server.clients.received(chunk.length, now);
     if (!this.#waiting) this.#askedAt = this.#timeSeen = now;
     try {
       this.#parser.push(chunk);

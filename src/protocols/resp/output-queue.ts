@@ -38,6 +38,8 @@ export interface OutputListener {
   readonly onRoom: () => void;
   /** Called when everything is written to the socket. */
   readonly onEmpty: () => void;
+  /** Writes to the socket are added to these counters. */
+  readonly counts?: { outputBytes: number; writes: number };
 }
 
 /** The queues that have something to write when the turn ends. */
@@ -142,7 +144,14 @@ export class OutputQueue {
     this.#outgoing = [];
     const bytes = outgoing.length === 1 ? (outgoing[0] as Buffer) : Buffer.concat(outgoing);
     this.#waitingBytes -= bytes.length;
-    if (this.#socket.writable) this.#socket.write(bytes, this.#onWritten());
+    if (this.#socket.writable) {
+      const { counts } = this.#listener;
+      if (counts !== undefined) {
+        counts.outputBytes += bytes.length;
+        counts.writes++;
+      }
+      this.#socket.write(bytes, this.#onWritten());
+    }
     this.#listener.onRoom();
     if (this.empty) this.#listener.onEmpty();
   }

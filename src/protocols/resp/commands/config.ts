@@ -7,6 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
+import { zeroCounts } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { CommandSpec, RespClient, RespServer } from "../command.ts";
 import { requestLimits } from "../parser.ts";
@@ -119,7 +120,7 @@ const subcommands: readonly SubcommandSpec[] = [
     arity: 2,
     summary: "Resets the statistics",
     handler: ({ server }, _args, reply) => {
-      Object.assign(server.clients.counts, { connections: 0, rejectedConnections: 0, commands: 0 });
+      Object.assign(server.clients.counts, zeroCounts());
       server.clients.stats.reset();
       const { keyspaceEvents } = server.engine;
       keyspaceEvents.expiredKeys = 0;

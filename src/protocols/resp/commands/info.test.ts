@@ -47,3 +47,17 @@ test("INFO has what dashboards show: reads that found their key, commands, memor
     await database.close();
   }
 });
+
+test("INFO counts the bytes of requests and replies until CONFIG RESETSTAT", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await database.connect();
+  await client.check("PING", "+PONG\r\n");
+  await client.check("CONFIG RESETSTAT", "+OK\r\n");
+  await client.check("SET a 1", "+OK\r\n");
+  client.ask("INFO stats");
+  const stats = await client.match(/tracking_total_prefixes:0\r\n\r\n$/);
+  // SET has 27 bytes and INFO has 25; the replies are two times OK.
+  assert.match(stats, /\ntotal_net_input_bytes:52\r\ntotal_net_output_bytes:10\r/);
+  assert.match(stats, /\ntotal_reads_processed:2\r\ntotal_writes_processed:2\r/);
+});

@@ -41,24 +41,33 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     ["used_memory_rss", server.memoryBytes()],
     ["used_memory_rss_human", humanBytes(server.memoryBytes())],
     ["maxmemory", 0],
+    ["maxmemory_human", "0B"],
     ["maxmemory_policy", "noeviction"],
   ],
-  persistence: ({ server: { engine } }) => [
+  persistence: ({ server: { engine, clients, clock } }) => [
     ["loading", 0],
     ["async_loading", 0],
+    ["rdb_changes_since_last_save", writtenBy(engine) - clients.writtenAtSave],
     ["rdb_bgsave_in_progress", 0],
+    // As LASTSAVE: every acknowledged write is already in the log.
+    ["rdb_last_save_time", Math.floor(clock.now() / 1_000)],
+    ["rdb_last_bgsave_status", writeStatus(engine)],
     ["aof_enabled", 1],
     ["aof_rewrite_in_progress", 0],
-    ["aof_last_write_status", engine.notWritable() === undefined ? "ok" : "err"],
+    ["aof_rewrite_scheduled", 0],
+    ["aof_last_write_status", writeStatus(engine)],
   ],
   stats: ({ server: { clock, clients, engine: { pubsub, keyspaceEvents } } }) => [
     ["total_connections_received", clients.counts.connections],
     ["total_commands_processed", clients.counts.commands],
     ["instantaneous_ops_per_sec", opsPerSecond(clients, clock)],
+    ...traffic(clients, clock.monotonic()),
     ["rejected_connections", clients.counts.rejectedConnections],
     ["total_error_replies", clients.stats.errorReplies],
     ["expired_keys", keyspaceEvents.expiredKeys],
     ["evicted_keys", 0],
+    ["latest_fork_usec", 0],
+    ["total_forks", 0],
     ["keyspace_hits", keyspaceEvents.reads.hits],
     ["keyspace_misses", keyspaceEvents.reads.misses],
     ["pubsub_channels", pubsub.nameCount("channel")],
@@ -108,6 +117,27 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     return count === 0 ? [] : [["db0", `keys=${count},expires=${timed},avg_ttl=${ttl}`]];
   },
 };
+
+/** The number of operations that have written something since the start. */
+export function writtenBy(engine: RespServer["engine"]): number {
+  return engine.shardParts?.shard.written ?? 0;
+}
+
+function writeStatus(engine: RespServer["engine"]): string {
+  return engine.notWritable() === undefined ? "ok" : "err";
+}
+
+function traffic({ counts, inputRate, outputRate }: RespServer["clients"], now: number): Fact[] {
+  const kb = (bytes: number): string => (bytes / 1024).toFixed(2);
+  return [
+    ["total_net_input_bytes", counts.inputBytes],
+    ["total_net_output_bytes", counts.outputBytes],
+    ["instantaneous_input_kbps", kb(inputRate.perSecond(now, counts.inputBytes))],
+    ["instantaneous_output_kbps", kb(outputRate.perSecond(now, counts.outputBytes))],
+    ["total_reads_processed", counts.reads],
+    ["total_writes_processed", counts.writes],
+  ];
+}
 
 function replication(client: RespClient): readonly Fact[] {
   const nodes = knownNodes(client);

@@ -11,6 +11,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { replyMap, subcommandHandler, tooManyArguments } from "../subcommands.ts";
 import type { SubcommandSpec } from "../subcommands.ts";
 import { family, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
+import { writtenBy } from "./info.ts";
 
 /** Fields of a hash that MEMORY USAGE samples by default. */
 const USAGE_SAMPLES = 5;
@@ -90,7 +91,10 @@ export const upkeepCommands: readonly CommandSpec[] = [
       since: "1.0.0",
       summary: "A no-op: every acknowledged write is already on disk",
       keys: "none",
-      run: replyOk,
+      run: (client, _args, reply) => {
+        noteSave(client);
+        reply.ok();
+      },
     },
     bgsave: {
       arity: -1,
@@ -98,10 +102,11 @@ export const upkeepCommands: readonly CommandSpec[] = [
       since: "1.0.0",
       summary: "A no-op: every acknowledged write is already on disk",
       keys: "none",
-      run: (_client, args, reply) => {
+      run: (client, args, reply) => {
         if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
           throw syntaxError();
         }
+        noteSave(client);
         reply.simple("Background saving started");
       },
     },
@@ -119,6 +124,11 @@ export const upkeepCommands: readonly CommandSpec[] = [
     },
   }),
 ];
+
+/** Resets rdb_changes_since_last_save of INFO. */
+function noteSave({ server }: RespClient): void {
+  server.clients.writtenAtSave = writtenBy(server.engine);
+}
 
 function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   let samples = USAGE_SAMPLES;

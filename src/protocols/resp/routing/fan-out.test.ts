@@ -46,3 +46,20 @@ test("INFO, SLOWLOG and CLIENT are about all processes", async (t) => {
   assert.equal(await admin.call("CLIENT KILL 1.2.3.4:5"), "-ERR No such client");
   assert.ok(other.isClosed);
 });
+
+test("INFO adds up the traffic and the changes of all processes", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [admin, other] = [all.connect(1), all.connect(2)];
+  const field = async (name: string): Promise<number> => {
+    return Number(new RegExp(`${name}:(\\d+)`).exec(String(await admin.call("INFO")))?.[1]);
+  };
+  assert.equal(await admin.call("SAVE"), "OK");
+  for (const key of all.keys()) await other.call(`SET ${key} ${"x".repeat(1_000)}`);
+  await other.call(`GET ${all.keys()[0]}`);
+  assert.equal(Math.floor((await field("total_net_input_bytes")) / 1_000), 3);
+  await admin.call("CONFIG RESETSTAT");
+  assert.ok((await field("total_net_input_bytes")) < 100);
+  assert.equal(await field("rdb_changes_since_last_save"), 3);
+  assert.equal(await other.call("BGSAVE"), "Background saving started");
+  assert.equal(await field("rdb_changes_since_last_save"), 0);
+});

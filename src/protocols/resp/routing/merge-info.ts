@@ -2,8 +2,9 @@
 import { humanBytes } from "../commands/info.ts";
 
 const added = new RegExp(
-  "^(?:\\w+_clients|used_memory(?:_rss)?|total_\\w+|instantaneous_ops_per_sec|" +
-    "rejected_connections|expired_keys|keyspace_\\w+|tracking_total_\\w+|used_cpu_(?:sys|user))$",
+  "^(?:\\w+_clients|used_memory(?:_rss)?|total_\\w+|instantaneous_\\w+|rejected_connections|" +
+    "expired_keys|keyspace_\\w+|tracking_total_\\w+|used_cpu_(?:sys|user)|" +
+    "rdb_changes_since_last_save)$",
 );
 /** Fields that are lists of name=number. */
 const listed = /^(?:cmdstat_|errorstat_|db0$)/;
@@ -35,7 +36,8 @@ function add(section: Section, name: string, value: string): void {
   if (known === undefined || value === "err") section.set(name, value);
   else if (listed.test(name)) section.set(name, addLists(known, value));
   else if (added.test(name)) {
-    section.set(name, (Number(known) + Number(value)).toFixed(value.includes(".") ? 6 : 0));
+    const decimals = value.split(".")[1]?.length ?? 0;
+    section.set(name, (Number(known) + Number(value)).toFixed(decimals));
   }
 }
 

@@ -45,7 +45,7 @@ const names: Readonly<Record<Place, string>> = {
   all: `
     client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
     getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset
-    snapshotread`,
+    bgsave save snapshotread`,
   shared: `
     client|tracking monitor psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe`,
   here: `
