@@ -38,7 +38,7 @@ export interface StoredSchedule { topic: string; name: string; cron: string; tim
     endAt?: number | undefined; jitterMs: number; missed: "skip" | "fire-once" | "fire-all";
     overlap?: "allow" | "skip" | undefined; priority?: number | undefined; paused: boolean;
     nextAt?: number | undefined; runs: number; lastRun?: { at: number;
-    outcome: "ran" | "late" | "missed" | "skipped" | "planned" } | undefined }
+    outcome: "ran" | "late" | "missed" | "skipped" | "refused" | "planned" } | undefined }
 
 export interface Schedule { cron: string; timeZone?: string | undefined;
     payload?: unknown | undefined; payloadBase64?: string | undefined;
@@ -220,7 +220,7 @@ export interface Note { time: number; kind: "acknowledged" | "failed" | "postpon
     to?: number | undefined }
 
 export interface ScheduleRun { at: number;
-    outcome: "ran" | "late" | "missed" | "skipped" | "planned"; id?: string | undefined;
+    outcome: "ran" | "late" | "missed" | "skipped" | "refused" | "planned"; id?: string | undefined;
     publishedAt?: number | undefined }
 
 export interface GroupLimits { concurrency?: number | undefined; rate?: { events: number;

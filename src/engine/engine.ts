@@ -270,6 +270,7 @@ export class Engine implements Database, StatsSource {
       shard,
       models,
       writes: this.seriesWrites,
+      checkRoom: (database) => this.limits.checkRoom(database),
       events: model,
       sendPoints: this.#parts.sendPoints,
       rights: new WorkRights(users, models.catalog),

@@ -24,6 +24,7 @@ const silent: EventsListener = {
   removed: nothing,
   scheduleRuns: nothing,
   scheduleFailed: nothing,
+  scheduleRefused: nothing,
   scheduleHindered: nothing,
 };
 

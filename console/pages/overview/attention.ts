@@ -127,6 +127,7 @@ function failing({ errors, now }: Signs): Concern[] {
 const troubles: Readonly<Record<string, string>> = {
   late: "was late with",
   missed: "has missed",
+  refused: "is over a quota, and could not publish",
   skipped: "had an unfinished run and skipped",
 };
 

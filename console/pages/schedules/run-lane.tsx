@@ -14,6 +14,7 @@ export const outcomeNames = {
   late: "ran late",
   missed: "missed",
   skipped: "skipped",
+  refused: "over quota",
 } as const;
 export const runMarks = Object.fromEntries(
   Object.entries(outcomeNames).map(([outcome, words]) => [`run ${outcome}`, words]),

@@ -1,15 +1,20 @@
 /** What the events model reports: counted, timed, and in the log where it went wrong. */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
+import { RareWarnings } from "../common/rare-warnings.ts";
 import type { FireLag } from "./fire-lag.ts";
 
 interface ListenerParts {
+  readonly clock: Clock;
   readonly metrics: EngineMetrics;
   readonly warn: (message: string) => void;
 }
 
-export function modelListener({ metrics, warn }: ListenerParts, fireLag: FireLag): EventsListener {
+export function modelListener(parts: ListenerParts, fireLag: FireLag): EventsListener {
+  const { metrics, warn } = parts;
+  const rare = new RareWarnings(parts);
   return {
     delivered: (events) => metrics.count("eventsDelivered", events),
     acknowledged: (events) => metrics.count("eventsAcknowledged", events),
@@ -21,6 +26,7 @@ export function modelListener({ metrics, warn }: ListenerParts, fireLag: FireLag
       metrics.count("eventsPublished", runs);
     },
     scheduleFailed: (error) => warn(`Schedule could not run: ${toCronosError(error).message}`),
+    scheduleRefused: (message) => rare.tell("refused runs", message),
     scheduleHindered: warn,
     removed: (events) => metrics.count("eventsRemoved", events),
     fireLag: (lagMs, count) => {

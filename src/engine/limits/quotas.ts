@@ -3,12 +3,12 @@
  * models, so that no way of writing gets around them; each is there only while a subject needs it.
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
- *   events                          every publish and move of a client (topic-counts.ts)
+ *   events                          every publish, schedule run and move (topic-counts.ts)
  *   points                          before a write, by what was measured last (point-bytes.ts)
  *   series                          every new one
  *
- * Only what adds is refused. Deletions, acknowledgements and the server's own work add nothing that
- * is checked.
+ * Only writes that add data are rejected. Deletions, acknowledgements, retries and redrives add
+ * nothing that is counted.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsModel, StoredEvents } from "../../models/events/events-model.ts";

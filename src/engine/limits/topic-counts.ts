@@ -8,7 +8,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-/** Schedules publish without a word. */
+/** Counts become old: events fire, and retention removes them. */
 const OLD_MS = 1_000;
 /** So many partitions are counted whenever somebody asks; for more, each 100 cost a ms of rest. */
 const FEW_PARTITIONS = 1_000;

@@ -114,7 +114,7 @@ export class EventsModel implements DerivedState {
   onTopicRemoved: (topic: Topic) => void = () => {};
   /** Called with how many events a topic has got. */
   onPublished: ((topicId: number, events: number) => void) | undefined;
-  /** Called in the operation that publishes or moves events of a client; may throw to undo it. */
+  /** Called in the operation that publishes or moves events; may throw to undo it. */
   onStored: ((events: StoredEvents) => void) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -221,6 +221,10 @@ export class EventsModel implements DerivedState {
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       onPublished: (runs) => listener.scheduleRuns(runs),
+      onRefused: (topicId, { name, error }) => {
+        const topic = this.catalog.byId(topicId)?.name ?? topicId;
+        listener.scheduleRefused(`Schedule ${name} of ${topic} did not run: ${error.message}`);
+      },
       onError: (error) => listener.scheduleFailed(error),
     });
   }
@@ -321,10 +325,8 @@ export class EventsModel implements DerivedState {
   }
 
   /** Publishes a run of a schedule that a client asks for. */
-  runSchedule(tx: Transaction, { id, namespaceId }: Topic, name: string): ExtraOccurrence {
-    const run = this.schedules.runNow(tx, { topicId: id, name });
-    this.#tellStored(tx, namespaceId);
-    return run;
+  runSchedule(tx: Transaction, { id }: Topic, name: string): ExtraOccurrence {
+    return this.schedules.runNow(tx, { topicId: id, name });
   }
 
   #tellStored(view: ReadView, namespaceId: number): void {
@@ -507,7 +509,7 @@ export class EventsModel implements DerivedState {
   ): PublishOutcome {
     this.list.encodeAll(events);
     const namespaceId = this.catalog.namespaceOf(topicId);
-    const outcome = this.#publisher.publish(tx, this.list, { namespaceId });
+    const outcome = this.publish(tx, this.list, { namespaceId });
     assert(
       outcome.errors === 0,
       "The occurrences of a schedule must be events that can be published",

@@ -15,6 +15,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { RareWarnings } from "../../common/rare-warnings.ts";
 import { BoundMember } from "../../events/binding-runner.ts";
 import type { BoundMemberOptions } from "../../events/binding-runner.ts";
 import type { Session } from "../../sessions/session.ts";
@@ -31,6 +32,8 @@ const TRIES_MAX = 20;
 const TRANSACTION_MS_MAX = 60_000;
 /** Until an event is tried again after a failure that is not its own, such as a full disk. */
 const PAUSE_MS = 1000;
+/** After a quota has rejected an event. The next event may be smaller, or delete a document. */
+const QUOTA_PAUSE_MS = 100;
 
 export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | "handlers"> {
   readonly shard: Shard;
@@ -49,9 +52,11 @@ export class BoundTopic {
   #running: Promise<void> | undefined;
   #isRunning = false;
   #isStopped = false;
+  readonly #warnings: RareWarnings;
 
   constructor(options: BoundTopicOptions) {
     this.#options = options;
+    this.#warnings = new RareWarnings(options);
     this.#member = new BoundMember({ ...options, credits: CREDITS, handlers: 1 }, this);
   }
 
@@ -132,7 +137,7 @@ export class BoundTopic {
       if (mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
         return this.#writeSlowly(delivery, event).catch((late) => this.#fail(delivery, late));
       }
-      this.#fail(delivery, error);
+      return this.#fail(delivery, error);
     }
     return undefined;
   }
@@ -161,12 +166,16 @@ export class BoundTopic {
     }
   }
 
-  #fail(delivery: Delivery, thrown: unknown): void {
-    if (!delivery.isOut || delivery.isSettling || this.#isStopped) return;
+  /** Returns what to wait for before the next event. */
+  #fail(delivery: Delivery, thrown: unknown): Promise<void> | undefined {
+    if (!delivery.isOut || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);
     const isItsOwn = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
     const outcome = { ok: false, error: failureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
     this.#member.settle(delivery, isItsOwn ? outcome : postponed);
+    if (failure.code !== "LIMIT_EXCEEDED") return undefined;
+    this.#warnings.tell("quota", `waits: ${failure.message}`);
+    return sleep(this.#options.clock, QUOTA_PAUSE_MS);
   }
 }

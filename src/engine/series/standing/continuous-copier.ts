@@ -212,11 +212,11 @@ class CopyingQuery {
         await this.#inTurn(async () => this.#tell(await copy()));
         return;
       } catch (error) {
-        const { kind, message } = toCronosError(error);
+        const { kind, message, retryAfterMs = RETRY_MS } = toCronosError(error);
         this.#tell(message);
         if (kind !== "retry") return;
         await new Promise<void>((resolve) => {
-          const timer = this.#options.clock.after(RETRY_MS, resolve);
+          const timer = this.#options.clock.after(retryAfterMs, resolve);
           this.#wake = () => {
             timer.cancel();
             resolve();

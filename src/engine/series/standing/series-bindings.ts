@@ -4,6 +4,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BoundMember } from "../../events/binding-runner.ts";
 import { bindingGroup } from "../../events/bound-groups.ts";
@@ -16,6 +17,10 @@ import type { ShowDefined } from "../results/standing-report.ts";
 
 /** Events that are delivered and not written yet. */
 const CREDITS = 5000;
+/** How often a binding checks whether its database has room again. */
+const FULL_RETRY_MS = 10_000;
+/** For the events that it already has; it leaves its group sooner. */
+const POSTPONE_MS = 1_000;
 
 /** A binding as its statement says. */
 export interface BindingPlan extends BindingSpec {
@@ -27,12 +32,13 @@ export interface SeriesBindingsOptions {
   readonly definitions: Definitions<BindingContent>;
   /** Reads a binding's statement. */
   readonly plan: (binding: Defined<BindingContent>) => BindingPlan;
-  /** Unix ms. */
-  readonly now: () => number;
+  readonly clock: Clock;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
   readonly write: (tx: Transaction, binding: Defined<BindingContent>, lines: string) => void;
   /** Why lines could not be written now; undefined: they can. */
   readonly check: (binding: Defined<BindingContent>) => string | undefined;
+  /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
+  readonly checkRoom: (binding: Defined<BindingContent>) => void;
   /** Why a binding may take no events now; undefined: it may. Call changed() when that changes. */
   readonly refusal?: (binding: Defined<BindingContent>) => string | undefined;
   /** As messages name it. */
@@ -74,7 +80,7 @@ export class SeriesBindings {
     });
   };
 
-  /** Why the last event became no point. */
+  /** Why the binding waits, or why the last event became no point. */
   problemOf({ databaseId, name }: Omit<Defined<unknown>, "content">): string | undefined {
     for (const bound of this.#runner.running.values()) {
       const { binding } = bound;
@@ -97,21 +103,50 @@ class BoundTopic {
   problem: string | undefined;
   readonly #plan: BindingPlan;
   readonly #times: PointTimes;
-  readonly #member: BoundMember;
+  #member: BoundMember;
+  /** Set while the database is full. The binding has left its group, so events stay queued. */
+  #roomTimer: Timer | undefined;
   #hasEnded = false;
+  #isStopped = false;
 
   constructor(options: SeriesBindingsOptions, binding: Defined<BindingContent>) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);
-    this.#times = new PointTimes(options.now());
-    const { model, shown } = options;
-    const { topic } = this.#plan;
-    const group = bindingGroup(binding.databaseId, binding.name);
-    const warn = (message: string): void => options.warn(`Binding ${shown(binding)}: ${message}`);
+    this.#times = new PointTimes(options.clock.now());
+    this.#member = this.#join();
+  }
+
+  #join(): BoundMember {
+    const [{ model }, { topic }] = [this.#options, this.#plan];
+    const group = bindingGroup(this.binding.databaseId, this.binding.name);
+    const warn = (message: string): void => this.#warn(message);
     // Every event is answered at once.
     const flow = { credits: CREDITS, handlers: CREDITS };
-    this.#member = new BoundMember({ model, topic, group, warn, ...flow }, this);
+    return new BoundMember({ model, topic, group, warn, ...flow }, this);
+  }
+
+  #warn(message: string): void {
+    this.#options.warn(`Binding ${this.#options.shown(this.binding)}: ${message}`);
+  }
+
+  /** If there is no room, waits and then joins the group again. */
+  #hasRoom(): boolean {
+    const { checkRoom, clock } = this.#options;
+    try {
+      checkRoom(this.binding);
+      return true;
+    } catch (error) {
+      const problem = `waits: ${toCronosError(error).message}`;
+      if (problem !== this.problem) this.#warn(problem);
+      this.problem = problem;
+      this.#roomTimer = clock.after(FULL_RETRY_MS, () => {
+        if (this.#isStopped || !this.#hasRoom()) return;
+        this.#roomTimer = this.problem = undefined;
+        this.#member = this.#join();
+      });
+      return false;
+    }
   }
 
   get canResume(): boolean {
@@ -119,11 +154,20 @@ class BoundTopic {
   }
 
   stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#roomTimer?.cancel();
     return this.#member.leave();
   }
 
   deliver(delivery: Delivery): boolean {
     const { model, check, write } = this.#options;
+    if (this.#roomTimer === undefined && !this.#hasRoom()) void this.#member.leave();
+    if (this.#roomTimer !== undefined) {
+      // Postponing uses up no attempt.
+      const error = this.problem ?? "";
+      this.#member.settle(delivery, { ok: false, error, delayMs: POSTPONE_MS, isPostponed: true });
+      return true;
+    }
     try {
       const refused = check(this.binding);
       if (refused !== undefined) throw new Error(refused);
@@ -146,6 +190,7 @@ class BoundTopic {
 
   ended(reason: string): void {
     this.#hasEnded = true;
+    this.#roomTimer?.cancel();
     this.problem = `ended: ${reason}`;
     const { shown, warn } = this.#options;
     warn(`Binding ${shown(this.binding)} ${this.problem}`);

@@ -49,6 +49,8 @@ export interface SeriesWorkOptions {
   readonly random: Random;
   readonly models: SeriesModels;
   readonly writes: SeriesWriteService;
+  /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
+  readonly checkRoom: (database: string) => void;
   readonly events: EventsModel;
   /** Shared with the queries of clients. */
   readonly queryMemory: HeldMemory;
@@ -233,11 +235,14 @@ export class SeriesWork {
   }
 
   #parts(): ContinuousParts {
-    const { models, writes } = this.#options;
+    const { models, writes, checkRoom } = this.#options;
     return {
       catalog: models.catalog,
       runner: this.#runner,
-      write: (request) => writes.write(request),
+      write: async (request) => {
+        checkRoom(request.database);
+        return writes.write(request);
+      },
       find: (points) => findPoints(points, this.#options),
       remove: (points) => removePoints(points, this.#options),
       now: () => this.#now(),
@@ -292,14 +297,18 @@ export class SeriesWork {
   }
 
   #openBindings(): SeriesBindings {
-    const { clock, events, models, warn } = this.#options;
+    const { clock, events, models, checkRoom, warn } = this.#options;
     return new SeriesBindings({
-      now: () => clock.now(),
+      clock,
       model: events,
       definitions: models.bindings,
       plan: bindingPlan,
       write: (tx, binding, lines) => this.#writeBound(tx, binding, lines),
       refusal: (binding) => this.users.refusal("binding", binding),
+      checkRoom: ({ databaseId }) => {
+        const database = models.catalog.databaseById(databaseId);
+        if (database !== undefined) checkRoom(database.name);
+      },
       check: (binding) => {
         const database = models.catalog.databases.find(({ id }) => id === binding.databaseId);
         const { policy } = bindingPlan(binding);

@@ -19,7 +19,7 @@ import { pastRunsPrefix, prefixEnd } from "../topics/rows.ts";
 import { lastInstant } from "./cron.ts";
 import type { CronRule } from "./cron.ts";
 
-const kinds = ["ran", "late", "missed", "skipped", "extra", "other rule"] as const;
+const kinds = ["ran", "late", "missed", "skipped", "extra", "other rule", "refused"] as const;
 const NOTE_BYTES = 13;
 const ROW_BYTES = 16 * NOTE_BYTES;
 const ROWS_MAX = 8;
@@ -30,7 +30,7 @@ export interface RunNote {
   readonly value: number;
 }
 
-export const runOutcomes = ["ran", "late", "missed", "skipped", "planned"] as const;
+export const runOutcomes = ["ran", "late", "missed", "skipped", "refused", "planned"] as const;
 
 export interface Run {
   readonly at: number;
@@ -108,6 +108,7 @@ function* missedRuns(rule: CronRule, first: number, end: number): Generator<Run>
 function runOf(name: string, { kind, at, value }: RunNote): Run {
   const id = `${name}@${at}`;
   if (kind === "extra") return { at, outcome: "ran", id: `${id}-${value}`, publishedAt: at };
+  if (kind === "refused") return { at, outcome: kind };
   if (kind !== "ran" && kind !== "late") return { at, outcome: "skipped" };
   return { at, outcome: kind, id, publishedAt: at + value };
 }

@@ -30,7 +30,7 @@ import {
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
-import type { ExtraOccurrence, ScheduleName, SchedulePlace } from "./schedules.ts";
+import type { ExtraOccurrence, RefusedRuns, ScheduleName, SchedulePlace } from "./schedules.ts";
 
 /** Most schedules of a shard. */
 export const SCHEDULES_MAX = 100_000;
@@ -59,6 +59,8 @@ export interface ScheduleRunnerOptions {
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
   /** So many occurrences were published durably. */
   readonly onPublished: (runs: number) => void;
+  /** `publish` has thrown LIMIT_EXCEEDED. The schedule continues with its next occurrence. */
+  readonly onRefused?: (topicId: number, refusal: RefusedRuns) => void;
   /**
    * The operation of a schedule failed, and not because nothing can be written now, which is
    * reported elsewhere. It is tried again.
@@ -272,7 +274,7 @@ export class ScheduleRunner {
 
   /** Publishes what is due and stores the progress; returns the number of events. */
   #step(tx: Transaction, entry: Entry): number {
-    const { clock, publish, isUnfinished } = this.#options;
+    const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = scheduleKeyTopic(entry.key);
     const taken = publishDueOccurrences(tx, entry.key, {
       // The clock may have been set back since.
@@ -285,6 +287,8 @@ export class ScheduleRunner {
     tx.onApplied(() => {
       entry.nextAt = taken.nextAt;
     });
+    const { refusal } = taken;
+    if (refusal !== undefined) tx.onDurable(() => onRefused?.(topicId, refusal));
     return taken.published;
   }
 }

@@ -9,7 +9,7 @@
  * Two rows, so that an occurrence rewrites a few bytes and not the payload. The leader of the shard
  * computes nextAt and stores it: other nodes need no calendar. `now` is the wall clock, Unix ms.
  */
-import { CronosError } from "../../../base/errors.ts";
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyU8 } from "../../../base/key.ts";
 import { zoneRules } from "../../../ports/zone-rules.ts";
@@ -143,11 +143,18 @@ interface TakeOptions {
 export interface PublishedOccurrences {
   readonly published: number;
   readonly nextAt: number | undefined;
+  readonly refusal?: RefusedRuns;
+}
+
+/** A quota has rejected the occurrences of a schedule. */
+export interface RefusedRuns {
+  readonly name: string;
+  readonly error: CronosError;
 }
 
 /**
  * Publishes the occurrences of a schedule that are due at `now`, and stores its progress. Undefined
- * when there is no such schedule.
+ * when there is no such schedule. Occurrences that a quota rejects are recorded and not retried.
  */
 export function publishDueOccurrences(
   tx: Transaction,
@@ -164,19 +171,26 @@ export function publishDueOccurrences(
     const isBusy = events.length > 0 && lastRun !== undefined && isUnfinished(lastRun);
     events = isBusy ? [] : events.slice(0, 1);
   }
-  const runs = events.length === 0 ? 0 : publish(events).published;
-  const [run] = events;
+  let [runs, error]: [number, CronosError | undefined] = [0, undefined];
+  try {
+    if (events.length > 0) runs = tx.savepoint(() => publish(events).published);
+  } catch (thrown) {
+    if (!isCronosError(thrown, "LIMIT_EXCEEDED")) throw thrown;
+    error = thrown;
+  }
+  const run = error === undefined ? events[0] : undefined;
   if (progress !== schedule.progress) {
     const last = skipsOverlap && run !== undefined ? { lastRun: run.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs: progress.runs + runs });
     const notes = occurrences.map((at, index): RunNote => {
       const value = publishedAt - at;
-      const kind = value < MISSED_AFTER_MS ? "ran" : "late";
+      const kind = error !== undefined ? "refused" : value < MISSED_AFTER_MS ? "ran" : "late";
       return { kind: index < events.length ? kind : "skipped", at, value };
     });
     noteRuns(tx, key, [...missedBefore(occurrences[0] ?? now + 1, schedule.progress), ...notes]);
   }
-  return { published: runs, nextAt: progress.nextAt };
+  const refused = error && { refusal: { name: schedule.name, error } };
+  return { published: runs, nextAt: progress.nextAt, ...refused };
 }
 
 /** The instants from the next one on that were left out; none if the clock was wrong. */

@@ -13,6 +13,8 @@ export interface EventsListener {
   scheduleRuns(runs: number): void;
   /** A schedule could not publish; it is tried again. */
   scheduleFailed(error: unknown): void;
+  /** A quota has rejected a run of a schedule. */
+  scheduleRefused(message: string): void;
   /** A schedule skips runs for a group that does not work, or no longer waits for that group. */
   scheduleHindered(message: string): void;
   /** Removed by retention. */

@@ -81,7 +81,7 @@ const Run = object(
     outcome: oneOf(runOutcomes, {
       description:
         "late: published a second or more after its time; missed: the server was not running; " +
-        "skipped: the run before it was not finished",
+        "skipped: the run before it was not finished; refused: a quota rejected it",
     }),
     id: optional(string({ description: "Of its event" })),
     publishedAt: optional(integer()),
@@ -105,7 +105,7 @@ const listScheduleRuns = route({
   name: "listScheduleRuns",
   operation: eventOperations.listSchedules,
   tag: "Schedules",
-  summary: "The runs of schedules: on time, late, missed, skipped and planned",
+  summary: "The runs of schedules: on time, late, missed, skipped, refused and planned",
   query: object({
     ...timeFields("default a day before and after now;"),
     topic: optional(topicName),
