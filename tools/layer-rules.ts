@@ -22,7 +22,7 @@ export const layers: readonly Layer[] = [
   {
     name: "base",
     mayImport: [],
-    holds: "ordered keys, branded ids, asserts, errors",
+    holds: "ordered keys, branded ids, asserts, errors, time zones",
   },
   {
     name: "bson",
@@ -37,7 +37,7 @@ export const layers: readonly Layer[] = [
   {
     name: "ports",
     mayImport: ["base"],
-    holds: "the doors outside: clock, disk, links, randomness, traces; real and simulated",
+    holds: "the outside world: clock, disk, network, randomness, traces; real and simulated",
   },
   {
     name: "log",
@@ -82,7 +82,7 @@ export const layers: readonly Layer[] = [
   {
     name: "protocols",
     mayImport: served,
-    holds: "decode, call the engine, encode: a folder for each wire",
+    holds: "decode, call the engine, encode: a folder for each protocol",
   },
   {
     name: "client",
