@@ -122,7 +122,7 @@ function statusCommand(): Command {
         const all = { ...status.cluster, ...status.shards };
         process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
         const { cluster } = status;
-        if (cluster && cluster.leader === undefined) throw new Error("No node leads");
+        if (cluster && cluster.leader === undefined) throw new Error("There is no leader");
       });
     });
 }
@@ -153,7 +153,7 @@ function verifyCommand(): Command {
         const { verifyCluster } = await import("./cluster/remote-cluster.ts");
         const { text, isEqual } = await verifyCluster(urlOf(url));
         process.stdout.write(`${text}\n`);
-        if (!isEqual) throw new Error("The nodes are not known to be equal");
+        if (!isEqual) throw new Error("The nodes could not be verified as identical");
       });
     });
 }

@@ -41,7 +41,7 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers: [a, b, away], streams }, /^NATS server c:4222 \(refused\) cannot be reached/],
     [{ servers: [a, b, away], streams: late }, /^NATS server c:4222 \(refused\) cannot be reached/],
     [{ servers: [a, b, server("c", "2.8.4")], streams }, /^c:4222: .* too old.* 2\.9 or newer/],
-    [{ servers, streams: late }, /^NATS server c has not all records.*disk is full$/],
+    [{ servers, streams: late }, /^NATS server c is missing records.*disk is full$/],
     [{ servers, streams: offline }, /^NATS server c cannot be reached.*--cluster$/],
     [{ servers: [a, b, server("d")], streams: offline }, /server c, .* not in --cluster.*Replace/],
     [{ servers: [a, b, server("d")], streams: late }, /server c, .* not in --cluster.*Replace/],

@@ -246,8 +246,8 @@ function lateCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefine
   return {
     kind: "late copies",
     text:
-      `NATS server ${names} has not all records: when another one stops, the database may, too. ` +
-      "Look at its log and whether its disk is full",
+      `NATS server ${names} is missing records: if another server stops, the database may stop ` +
+      "too. Check its log and whether its disk is full",
   };
 }
 

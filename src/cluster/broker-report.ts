@@ -106,7 +106,7 @@ async function askServer(
     const connection = await connectNatsServer(servers, options);
     const { info } = connection;
     const views = await readViews(connection).finally(() => connection.close());
-    if (info === undefined) return { address, says: undefined, problem: "it said nothing" };
+    if (info === undefined) return { address, says: undefined, problem: "no response" };
     const { server_name: name, version, max_payload: payloadBytesMax } = info;
     return { address, says: { name, version, payloadBytesMax }, views };
   } catch (error) {

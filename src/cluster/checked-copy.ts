@@ -39,10 +39,10 @@ export async function checkedCopy(
     // The pages of one node are of one history, so the last of them stands for all.
     if (node !== source && hasPages && (await isLost(history.newest))) {
       await copyPlace.write(copyBegins);
-      throw new CronosError("UNAVAILABLE", "The rows copied so far have records that are lost");
+      throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");
     }
     if (node !== source && (await isLost(mark))) {
-      throw new CronosError("UNAVAILABLE", `Node ${node} has records that ${log.name} has not`);
+      throw new CronosError("UNAVAILABLE", `Node ${node} has records that ${log.name} lacks`);
     }
     [source, hasPages] = [node, true];
     history.replace(mark);

@@ -121,7 +121,10 @@ test("a node that has just failed to take over says so when it is asked to lead"
   await clock.advance(1_000);
   const other = await world.start("b");
   await clock.advance(5_000);
-  const told = /Node a cannot lead now: it has just failed to take over, and may try again in \d s/;
+  const told = new RegExp(
+    "Node a cannot become the leader now: it has just failed to take over, " +
+      "and may try again in \\d s",
+  );
   await assert.rejects(untilSettled(clock, other.transfer("a")), told);
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
 });

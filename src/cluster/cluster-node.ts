@@ -260,7 +260,7 @@ export class ClusterNode {
 
   #assertCopyable(): void {
     if (this.#rows.mayBeCopied) return;
-    const state = this.#rows.mustCopy ? "still copies the rows of another one" : "is not in sync";
+    const state = this.#rows.mustCopy ? "is still copying another node's rows" : "is not in sync";
     throw new CronosError("UNAVAILABLE", `Node ${this.#options.name} ${state}`);
   }
 
@@ -299,7 +299,7 @@ export class ClusterNode {
   async transfer(to?: string, isAwaited = true): Promise<string> {
     const { clock, name, peers } = this.#options;
     const { leader } = this;
-    if (leader === undefined) throw new CronosError("UNAVAILABLE", "No node leads now");
+    if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
     const next = await (leader === name
       ? this.#handOver(to)
       : askNode(peers, leader, { kind: "transfer", to }));
@@ -313,7 +313,7 @@ export class ClusterNode {
     if (this.answers && to === this.#options.name) return to;
     const next = this.answers ? await this.#findNext(to) : "";
     // It may have ended meanwhile.
-    if (!this.answers) throw new CronosError("UNAVAILABLE", "This node does not lead now");
+    if (!this.answers) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     this.#next = next;
     this.#interrupt();
     return next;

@@ -135,7 +135,7 @@ function unreachable(error: unknown, { servers, tls }: NodePlace): CronosError {
 /** What TLS says of certificates does not tell whose is meant, and may come too late. */
 function tlsAdvice(problem: string, { cert }: NatsTls): string {
   if (/self.signed|unable to|local issuer/i.test(problem)) {
-    return ". The certificates that sign those of the servers are named with --cluster-tls-ca";
+    return ". Pass the CA certificates of the servers with --cluster-tls-ca";
   }
   if (/is not for this address|altnames/.test(problem)) {
     return ". Name each server in --cluster as its certificate does";

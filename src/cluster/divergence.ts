@@ -33,7 +33,8 @@ export class Divergence {
     const { live } = this.#members;
     const leader = live.find(({ role, index }) => role === "leading" && index <= head)?.node;
     if (leader === undefined) {
-      const state = "The node serves nothing and keeps its rows, which can rebuild the cluster";
+      const state =
+        "The node rejects requests and keeps its rows, from which the cluster can be rebuilt";
       return this.#report(cause, state);
     }
     // The copy is made of the base tree alone.

@@ -29,9 +29,9 @@ export async function findSuccessor(own: Predecessor, to: string | undefined): P
   };
   const nodes = members.live.filter(isMeant).sort((a, b) => b.index - a.index);
   if (nodes.length === 0 && to !== undefined) {
-    throw new CronosError("INVALID_ARGUMENT", `No node ${JSON.stringify(to)} can lead now`);
+    throw new CronosError("INVALID_ARGUMENT", `No node ${JSON.stringify(to)} can take over now`);
   }
-  let problem = new CronosError("UNAVAILABLE", "No other node can lead");
+  let problem = new CronosError("UNAVAILABLE", "No other node can become the leader");
   if (nodes.length === 0) throw problem;
   const preparing = leader?.prepare?.() ?? Promise.resolve();
   await within(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);

@@ -40,7 +40,7 @@ export async function untilReady(node: Successor): Promise<void> {
   for (let state = node.obstacle(); state !== undefined; state = node.obstacle()) {
     if (node.isClosed()) throw new CronosError("UNAVAILABLE", `Node ${name} is stopping`);
     if (clock.monotonic() > until) {
-      throw new CronosError("UNAVAILABLE", `Node ${name} cannot lead now: ${state}`);
+      throw new CronosError("UNAVAILABLE", `Node ${name} cannot become the leader now: ${state}`);
     }
     await sleep(clock, READY_LOOK_MS);
   }

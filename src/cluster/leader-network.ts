@@ -109,5 +109,5 @@ export class LeaderNetwork implements Network {
 }
 
 function noLeader(shard: string): CronosError {
-  return new CronosError("UNAVAILABLE", `No node leads shard ${shard} now`);
+  return new CronosError("UNAVAILABLE", `Shard ${shard} currently has no leader`);
 }

@@ -29,7 +29,7 @@ test("a connection leaves its server only for one that answers when that does no
     await clock.advance(10_000);
     assert.equal(state.current, expected, `while "${answering}" answer`);
   }
-  assert.match(warnings.join("\n"), /^NATS server a does not reach the streams, but c does.*$/);
+  assert.match(warnings.join("\n"), /^NATS server a cannot reach the streams: switching to c.*$/);
   const outages = [["bc", "", false], ["c", "", true], ["abc", "abc", false]] as const;
   for (const [running, answering, expected] of outages) {
     Object.assign(state, { running, answering });

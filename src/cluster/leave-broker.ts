@@ -53,7 +53,7 @@ export async function leaveCutOffBrokers(
     if (better === undefined || (await brokers.answers())) continue;
     // If the other one is the cut-off leader, it had not yet missed its peers at the first probe.
     if ((await brokers.probe(better)) !== "answers" || brokers.current() !== current) continue;
-    warn?.(`NATS server ${current} does not reach the streams, but ${better} does: moving there`);
+    warn?.(`NATS server ${current} cannot reach the streams: switching to ${better}, which can`);
     await brokers.moveTo(better).catch(() => undefined);
   }
 }

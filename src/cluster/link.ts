@@ -177,6 +177,6 @@ function isPlain(value: unknown): boolean {
 }
 
 export function lostAnswer(): CronosError {
-  const text = "A process of the database does not answer: the request may or may not be done";
+  const text = "A database process does not respond: the request may or may not have been applied";
   return new CronosError("UNAVAILABLE", text, { details: { isAnswerLost: true } });
 }

@@ -273,6 +273,6 @@ export function byProcess<T>(make: () => T): T[] {
 }
 
 export function shardDown(shard: number): CronosError {
-  const text = `Shard ${shard} is not running: it is starting, or the server's log says why`;
+  const text = `Shard ${shard} is not running: it is still starting, or see the server's log`;
   return new CronosError("UNAVAILABLE", text, { details: { shard, wasRun: false } });
 }

@@ -189,7 +189,7 @@ export class LogRoom {
   #warn(state: string): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    const effect = "Logs are trimmed early from now on, and missing nodes copy the rows";
+    const effect = "Logs are now trimmed early, so nodes that are down will have to copy the rows";
     this.#parts.onError?.(new CronosError("DISK_FULL", `The NATS servers ${state}. ${effect}`));
   }
 

@@ -168,8 +168,8 @@ function otherDatabase({ name }: ShardStream): CronosError {
 function led(node: string): CronosError {
   return new CronosError(
     "UNAVAILABLE",
-    `Node ${node} leads the cluster already, so the database of this directory cannot become ` +
-      "its database. Stop the other nodes and start this one first: they copy its rows",
+    `Node ${node} is already the leader, so the cluster cannot adopt the database in this ` +
+      "directory. Stop the other nodes and start this one first: they copy its rows",
     { details: { node } },
   );
 }

@@ -49,7 +49,7 @@ export async function refuseDouble(peers: Peers, node: string): Promise<void> {
   if (answer === undefined) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Node ${node} runs already: give each node of the cluster its own --node-id`,
+    `Node ${node} is already running: give each node of the cluster its own --node-id`,
     { details: { node } },
   );
 }

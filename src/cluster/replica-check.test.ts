@@ -67,7 +67,8 @@ test("a changed row is an alarm on all nodes, until the node has been copied aga
   await world.when(() => alarms(world).every((nodes) => nodes?.length === 1));
   assert.deepEqual(alarms(world), named);
   assert.equal(world.errors.length, 1);
-  assert.match(must(world.errors[0]), new RegExp(`CORRUPTION .* ${follower.name} has other rows`));
+  const alarm = new RegExp(`CORRUPTION .* ${follower.name} has different rows`);
+  assert.match(must(world.errors[0]), alarm);
 
   // The majority decides, also when that node leads.
   await world.until(follower.node?.transfer(follower.name));

@@ -91,7 +91,7 @@ export class ReplicaCheck {
   async compare(start: Key): Promise<RangeComparison> {
     const { name, peers } = this.#parts;
     const leader = this.#parts.leader();
-    if (leader === undefined) throw new CronosError("UNAVAILABLE", "No node leads now");
+    if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
     if (leader === name) return this.#inTurn(start);
     const answer = answerIn(await askNode(peers, leader, { kind: "compare", start }));
     if (answer !== undefined) return JSON.parse(answer) as RangeComparison;
@@ -116,7 +116,7 @@ export class ReplicaCheck {
 
   #hold(): number {
     if (this.#parts.followed() !== undefined) return this.gate.hold();
-    throw new CronosError("UNAVAILABLE", "This node does not follow now");
+    throw new CronosError("UNAVAILABLE", "This node is not a follower");
   }
 
   #inTurn(start: Key): Promise<RangeComparison> {
@@ -160,7 +160,7 @@ export class ReplicaCheck {
 
   #rows(): DurableRows {
     const rows = this.#parts.rows();
-    if (rows === undefined) throw new CronosError("UNAVAILABLE", "This node does not lead now");
+    if (rows === undefined) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     return rows;
   }
 
@@ -180,7 +180,7 @@ export class ReplicaCheck {
     this.#differing.add(node);
     const { index, start, equal } = found;
     const keyHex = Buffer.from(start, "latin1").toString("hex");
-    const state = `At record ${index}, node ${node} has other rows than ${equal.join(" and ")}`;
+    const state = `At record ${index}, node ${node} has different rows from ${equal.join(" and ")}`;
     const text = `${state}; see Emergencies in docs/operations/cluster.md`;
     this.#parts.onError?.(new CronosError("CORRUPTION", text, { details: { node, keyHex } }));
   }

@@ -14,9 +14,9 @@ export async function whereStopped(disk: Disk, dataDir: string): Promise<Stopped
 export function notStopped(dataDir: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
-    `${dataDir} belongs to a node of a cluster that runs, or was killed: its newest writes are ` +
-      "only in the log of the cluster. Name the HTTP interface of any node that runs instead, " +
-      "such as http://localhost:8080",
+    `${dataDir} belongs to a cluster node that is running or was killed: its newest writes are ` +
+      "only in the cluster's log. Use the HTTP address of any running node instead, such as " +
+      "http://localhost:8080",
     { details: { dataDir } },
   );
 }

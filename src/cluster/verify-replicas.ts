@@ -58,5 +58,5 @@ function placeOf(token: string): { shard: number; start: Key } {
     return { shard: Number(shard), start: Buffer.from(hex, "hex").toString("latin1") };
   }
   const got = JSON.stringify(token.slice(0, 40));
-  throw new CronosError("INVALID_ARGUMENT", `after must be the next of an answer: got ${got}`);
+  throw new CronosError("INVALID_ARGUMENT", `after must be a returned next value: got ${got}`);
 }

@@ -188,6 +188,6 @@ test("gatherShards() gives up when the disk of shard 0 is full, and loses nothin
     const machine = { clock: new RealClock(), random: new RealRandom() };
     return openDirectory(directory, { ...machine, disk, openBaseTree }, options);
   });
-  await assert.rejects(gathered, { code: "DISK_FULL", message: /^Cannot make one shard of/ });
+  await assert.rejects(gathered, { code: "DISK_FULL", message: /^Cannot merge the shards in/ });
   await checkAll(path);
 });

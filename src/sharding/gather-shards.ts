@@ -123,7 +123,7 @@ class Gathering {
     if (await within(this.#meta.shardParts.clock, LOOK_MS, done)) return true;
     const problem = this.#problem();
     if (problem === undefined) return false;
-    const text = `Cannot make one shard of those in ${this.#dataDir}: ${problem.message}`;
+    const text = `Cannot merge the shards in ${this.#dataDir} into one: ${problem.message}`;
     throw new CronosError(problem.code, text, { cause: problem, details: problem.details });
   }
 
@@ -138,7 +138,7 @@ class Gathering {
     this.#idleLooks = records === this.#records ? this.#idleLooks + 1 : 0;
     this.#records = records;
     if (balancer.failures > FAILURES_MAX || this.#idleLooks > IDLE_LOOKS_MAX) {
-      const stuck = new CronosError("UNAVAILABLE", balancer.problem ?? "Nothing moves any more");
+      const stuck = new CronosError("UNAVAILABLE", balancer.problem ?? "The move has stalled");
       return shards.find((shard) => shard.cause !== undefined)?.cause ?? stuck;
     }
     return this.#fault ?? this.#all.find(({ behind }) => behind !== undefined)?.behind;

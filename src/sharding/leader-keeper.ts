@@ -60,7 +60,7 @@ export class LeaderKeeper {
       this.#isHandingOver = true;
       await this.#handOver(next).catch((error: unknown) => {
         const { message } = toCronosError(error);
-        this.problem = `Shard ${next.leader.shard} cannot go to node ${next.to}: ${message}`;
+        this.problem = `Shard ${next.leader.shard} cannot move to node ${next.to}: ${message}`;
         this.#restsUntil.set(nameOf(next), clock.monotonic() + REST_MS);
       });
       this.#isHandingOver = false;

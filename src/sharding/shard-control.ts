@@ -123,7 +123,7 @@ export class ShardControl {
     this.#checkNode(node, this.#nodes());
     const drained = [...new Set([...plan.drained, node])];
     if (this.#nodes().every((each) => drained.includes(each))) {
-      throw refused(`Cannot drain node ${node}: no other one runs that may lead`);
+      throw refused(`Cannot drain node ${node}: no other running node can become the leader`);
     }
     return { ...plan, drained, pinned: plan.pinned.filter(([, pin]) => pin !== node) };
   }

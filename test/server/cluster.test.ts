@@ -126,7 +126,7 @@ test("a node that follows passes on what it may not answer", async (t) => {
   const twice = ["--cluster", servers, "--node-id", follower.name, ...place, ...off];
   const refused = await runCommand(["serve", ...twice, ...steadyFlags]);
   assert.equal(refused.code, 2);
-  assert.match(refused.stderr, /^cronosdb: Node n\d runs already: .*--node-id\n$/m);
+  assert.match(refused.stderr, /^cronosdb: Node n\d is already running: .*--node-id\n$/m);
 
   // A connection goes on in the state that it was given.
   const moving = await follower.connect();

@@ -100,14 +100,14 @@ test("a node with shards is detached and backed up with whole transactions", asy
   const beforeStop = await load.more();
   const end = await stopped.stop();
   assert.equal(end.code, 0);
-  assert.doesNotMatch(end.stderr, /stay at different moments/);
+  assert.doesNotMatch(end.stderr, /stopped at different points in time/);
   const beforeKill = await load.more();
   await killed.stop("SIGKILL");
   await load.more();
 
   await assert.rejects(start(["--detach"], killed.directory), /Add --cluster.*repair --yes/);
   const refused = await runCommand(["backup", killed.directory, join(folder, "none.backup")]);
-  assert.match(refused.stderr, /shards are of different moments/);
+  assert.match(refused.stderr, /shards are at different points in time/);
   const servers = ["--cluster", cluster.nats.addresses.join(",")];
   const completed = await start([...flags, ...servers, "--detach"], killed.directory);
   load.end();

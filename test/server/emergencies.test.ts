@@ -64,7 +64,7 @@ async function statusWith(node: NodeProcess, ...wanted: readonly RegExp[]): Prom
 
 /** The findings that report a server as failed, without the words after the names. */
 function blamed(status: string): string {
-  const names = /^NATS server (.*?) (?:cannot be reached|runs, but|has not all)/gm;
+  const names = /^NATS server (.*?) (?:cannot be reached|runs, but|is missing records)/gm;
   return Array.from(status.matchAll(names), ([, named]) => named).join(", ");
 }
 
@@ -91,9 +91,9 @@ test("status names the brokers that fail, and service returns with them", async 
   await statusWith(node, /^cronosdb-log-0 +3 of 3/m, /^cronosdb-log-0-lease +3 of 3/m);
 
   await Promise.all(["n2", "n3"].map((name) => cluster.nats.kill(name)));
-  await statusWith(node, /^No node leads/m, /no leader for stream/);
+  await statusWith(node, /^There is no leader/m, /no leader for stream/);
   const { code, stdout, stderr } = await runCommand(["cluster", "status", node.url("")]);
-  assert.deepEqual([code, stderr], [1, "cronosdb: No node leads\n"]);
+  assert.deepEqual([code, stderr], [1, "cronosdb: There is no leader\n"]);
   const stopped = others.map((address) => `${address} (connection refused)`);
   assert.equal(blamed(stdout), stopped.join(", "), stdout);
   assert.match(stdout, /Start them/);
@@ -136,7 +136,7 @@ test("verify names a node with a changed row, until it has been copied again", a
   const differing = await verify();
   assert.equal(differing.stdout, `${node.name}: its rows differ from the others'\n`);
   assert.equal(differing.code, 1, differing.stderr);
-  await statusWith(leader, new RegExp(`^ALARM: ${node.name} has other rows`, "m"));
+  await statusWith(leader, new RegExp(`^ALARM: ${node.name} has different rows`, "m"));
 
   await node.stop();
   await rename(node.directory, `${node.directory}-differing`);

@@ -163,7 +163,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await ask(second, "SET more 2");
   const running = await runCommand(["backup", at("d2"), at("copy")]);
   assert.equal(running.code, 2);
-  assert.match(running.stderr, /Name the HTTP interface/);
+  assert.match(running.stderr, /Use the HTTP address/);
   assert.equal((await second.stop()).code, 0);
   const backup = await runCommand(["backup", at("d2"), at("copy")]);
   assert.equal(backup.code, 0, backup.stderr);
@@ -221,7 +221,7 @@ test("of two databases that are started at once, one becomes the cluster's", asy
   for (const [index, result] of started.entries()) {
     const name = names[index] ?? "";
     if (result.status === "rejected") {
-      assert.match(String(result.reason), /leads the cluster already|has another database already/);
+      assert.match(String(result.reason), /is already the leader|has another database already/);
       refusals++;
     }
     const server = await ("value" in result ? leading(result.value) : serve(at(name)));

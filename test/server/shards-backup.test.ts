@@ -36,7 +36,7 @@ test("increments of several shards follow a scheduled backup, and restore a mome
   await run("backup", server.url(""), tuesday, "--since", monday);
 
   for (const [query, message] of [
-    ["since=1&checksum=1", /has the shards 0, 1, and the backup before has one shard/],
+    ["since=1&checksum=1", /has the shards 0, 1, but the previous backup has one shard/],
     ["since=1&checksum=1&shards=1:2", /query\.shards/],
     ["shards=1:2:3", /query\.shards/],
   ] as const) {

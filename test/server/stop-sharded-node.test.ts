@@ -83,6 +83,6 @@ test("with default deadlines, a node stops within Docker's 10 s while NATS hangs
   const tookMs = Math.round(performance.now() - startMs);
   t.diagnostic(`stopped after ${tookMs} ms`);
   assert.equal(code, 0, stderr);
-  assert.match(stderr, /the node stops without them/);
+  assert.match(stderr, /the node shuts down without them/);
   assert.ok(tookMs < 10_000, `${tookMs} ms\n${stderr}`);
 });

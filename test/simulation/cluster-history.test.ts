@@ -91,7 +91,7 @@ for (const losesLeases of [true, false]) {
     for (const { node, setAside } of ahead) {
       assert.deepEqual([node?.role, node?.snapshot(), setAside], ["diverged", undefined, []]);
     }
-    assert.match(world.errors.join("\n"), /serves nothing and keeps its rows/);
+    assert.match(world.errors.join("\n"), /rejects requests and keeps its rows/);
     assert.ok(world.errors.length <= 6, world.errors.join("\n"));
 
     await behind.start();

@@ -19,7 +19,7 @@ const lossErrors = [
   / CORRUPTION .* the NATS servers have lost writes/,
   / CORRUPTION Stream \S+ is corrupt at sequence/,
   // The leader may compare rows with a follower before one of them has noticed the loss.
-  / CORRUPTION At record \d+, node \S+ has other rows/,
+  / CORRUPTION At record \d+, node \S+ has different rows/,
 ];
 
 type Heal = () => Promise<void> | void;

@@ -104,7 +104,7 @@ class Client {
     if (error === undefined) return rows;
     // Before its first value, a field is taken for a tag.
     if (text.includes("a < ") && error.includes("invalid tag comparison")) return [];
-    assert.match(error, /does not answer|is not running|has started again/, text);
+    assert.match(error, /does not (answer|respond)|is not running|restarted/, text);
     await this.#failed();
     return undefined;
   }

@@ -43,5 +43,5 @@ test("a node leaves the NATS server on its machine when that is cut off", async 
   };
   await until(isStored, { explain });
   t.diagnostic(`stored after ${Math.round(performance.now() - startMs)} ms`);
-  assert.match(explain(), new RegExp(`NATS server ${localServer} does not reach the streams`));
+  assert.match(explain(), new RegExp(`NATS server ${localServer} cannot reach the streams`));
 });

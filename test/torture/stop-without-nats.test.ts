@@ -41,7 +41,7 @@ test("nodes that have just lost the NATS servers stop in time", async (t) => {
       assert.equal(code, 0, stderr);
       assert.doesNotMatch(stderr, /Rows are not all on disk/);
       // A follower has less to ask, and may be done before it gives up.
-      if (role === "leading") assert.match(stderr, /stops without them/);
+      if (role === "leading") assert.match(stderr, /shuts down without them/);
       assert.ok(ms < STOP_MS_MAX, stderr);
     };
   });

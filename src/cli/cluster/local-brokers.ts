@@ -294,7 +294,7 @@ async function poll(what: string, check: () => Promise<boolean>): Promise<void> 
   for (;;) {
     const done = await check().catch(() => false);
     if (done) return;
-    if (performance.now() > until) throw new Error(`Waited ${readyMsMax} ms in vain: ${what}`);
+    if (performance.now() > until) throw new Error(`Timed out after ${readyMsMax} ms: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }

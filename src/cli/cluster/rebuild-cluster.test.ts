@@ -72,7 +72,7 @@ test("a node with records that the broker has lost keeps them, and is copied aga
   const n1 = await start("n1", "leading");
   await check(n1, "SET new 1", "+OK");
   const refused = await command("cluster rebuild", "n2", "--yes");
-  assert.match(refused.stderr, /A node leads the cluster: stop all nodes first/);
+  assert.match(refused.stderr, /The cluster has a leader: stop all nodes first/);
   await check(n1, "SET new 1", "+OK");
   const detaching = serve("n2", ["--detach", ...flags("n2")]);
   await assert.rejects(detaching, /has records that the NATS servers have lost.*repair --yes/);

@@ -58,7 +58,7 @@ async function refuseLeader({ leases }: NodeConnection, leaseMs: number): Promis
   const before = await leases.state();
   await sleep(clock, leaseMs);
   if ((await leases.state()).lastSequence === before.lastSequence) return;
-  throw refused("A node leads the cluster: stop all nodes first");
+  throw refused("The cluster has a leader: stop all nodes first");
 }
 
 async function hasRecordsOf(path: string, { log, logMadeAt }: NodeConnection): Promise<boolean> {

@@ -75,7 +75,7 @@ const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 /** A table, one line per node; then the NATS servers. */
 export function shownCluster(status: ClusterStatus): string {
   const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
-  const lease = leader === undefined ? "No node leads" : `${leader} leads`;
+  const lease = leader === undefined ? "There is no leader" : `${leader} leads`;
   const servers = brokers.servers.map(({ address, version, problem = "" }) => {
     return `NATS ${address}  ${version ?? problem}`;
   });
@@ -83,7 +83,7 @@ export function shownCluster(status: ClusterStatus): string {
   const table = tableOf([columns, ...nodes.map(rowOf)]);
   const diverged = nodes.filter(({ role }) => role === "diverged");
   const alarms = [
-    ...differing.map((name) => `${name} has other rows than the other nodes`),
+    ...differing.map((name) => `${name} has different rows from the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
   ].map((text) => `ALARM: ${text}; see Emergencies in docs/operations/cluster.md`);
   const streams = brokers.streams?.map(streamRow) ?? [];
@@ -128,7 +128,7 @@ export async function ask(url: string, path: string, request: RequestInit): Prom
     const { cause = error } = error as Error;
     const reason = isError(cause) ? cause.message : String(cause);
     const isOtherPort = /HTTP\/1\.1 protocol|other side closed/.test(reason);
-    const hint = isOtherPort ? ". Is that the port of HTTP?" : "";
+    const hint = isOtherPort ? ". Is that the HTTP port?" : "";
     const message = `No answer from ${shown(url)}: ${reason}${hint}`;
     throw new CronosError("UNAVAILABLE", message, { cause });
   }

@@ -23,7 +23,7 @@ test("shownShards() has a line for each shard, with nodes if there are any", () 
       "0      up     8192       7     0       3MB   n1 (pinned to n1)  n2 n3",
       "1      down   8192 -> 0  -     0       -     -                  -",
       "Drained: n2",
-      "Moving, held up: No way",
+      "Move is blocked: No way",
     ],
   );
 });
@@ -40,7 +40,7 @@ test("whenMoved() bears a silent server for a time, and tells a lasting problem 
   const moved = whenMoved(waiting);
   await clock.advance(61_000);
   assert.deepEqual([await moved, told], [done, ["Disk full"]]);
-  const refused = assert.rejects(whenMoved(waiting), /The change is stored, and goes on/);
+  const refused = assert.rejects(whenMoved(waiting), /The change is stored and continues/);
   await clock.advance(61_000);
   await refused;
 });

@@ -40,7 +40,7 @@ export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsS
       const status = await read().catch((error: unknown) => {
         if (clock.monotonic() - heardAt < SILENT_MS_MAX) return undefined;
         const { message } = toCronosError(error);
-        throw new CronosError("UNAVAILABLE", `The change is stored, and goes on. ${message}`);
+        throw new CronosError("UNAVAILABLE", `The change is stored and continues. ${message}`);
       });
       if (status === undefined) continue;
       heardAt = clock.monotonic();
@@ -74,7 +74,7 @@ export function shownShards({ shards, isMoving, problem, drainedNodes }: ShardsS
   const rows = [titles, ...shards.map(rowOf)].map((row) => (hasNodes ? row : row.slice(0, -2)));
   const notes = [
     ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
-    ...(isMoving ? [problem === undefined ? "Moving" : `Moving, held up: ${problem}`] : []),
+    ...(isMoving ? [problem === undefined ? "Moving" : `Move is blocked: ${problem}`] : []),
   ];
   return [tableOf(rows), ...notes].join("\n");
 }

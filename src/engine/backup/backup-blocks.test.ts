@@ -46,7 +46,7 @@ test("decodeBlocks() notices every changed byte, every cut, and what does not be
     const code = at < 8 ? "INVALID_ARGUMENT" : "CORRUPTION";
     await assert.rejects(decode(bytes.subarray(0, at)), hasCode(code));
   }
-  await assert.rejects(decode(Buffer.concat([bytes, bytes])), /something follows its end/);
+  await assert.rejects(decode(Buffer.concat([bytes, bytes])), /there is data after its end/);
   const [head = Buffer.alloc(0)] = new BlockEncoder().encode({ kind: "file", path: "" });
   const moved = Buffer.concat([bytes.subarray(0, 16), head, bytes.subarray(16)]);
   await assert.rejects(decode(moved), /a checksum is wrong/);

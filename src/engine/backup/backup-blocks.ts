@@ -109,7 +109,7 @@ export async function* decodeBlocks(
       throw new CronosError("UNAVAILABLE", text, { details: { file: name } });
     }
     if (block.kind === "end" && (await source.take(1)).length > 0) {
-      throw damaged("something follows its end");
+      throw damaged("there is data after its end");
     }
     yield block;
     if (block.kind === "end") return;
@@ -121,7 +121,7 @@ function checkedHead(head: Buffer, name: string): number {
     throw cutError(name, head.length);
   }
   if (head.length < headBytes || !magic.equals(head.subarray(0, magic.length))) {
-    const state = head.length === 0 ? "it is empty" : "it begins differently";
+    const state = head.length === 0 ? "it is empty" : "its header is wrong";
     throw new CronosError("INVALID_ARGUMENT", `${name} is not a backup of CronosDB: ${state}`);
   }
   const chain = crc32(head.subarray(0, 12));
@@ -136,7 +136,7 @@ function checkedHead(head: Buffer, name: string): number {
 }
 
 function cutError(name: string, offset: number): CronosError {
-  const text = `Backup ${name} is incomplete: it ends after ${offset} bytes, in the middle`;
+  const text = `Backup ${name} is incomplete: it is truncated after ${offset} bytes`;
   return new CronosError("CORRUPTION", text, { details: { file: name, offset } });
 }
 

@@ -53,10 +53,10 @@ test("blocksOfShards() has stores before logs, and no stores behind another back
 test("blocksOfShards() tells which shard does not fit", async () => {
   const cases = [
     [{ later: [1, 2] }, /Shards were added or removed meanwhile/],
-    [{ since: start }, /has the shards 0, 1, and the backup before has one shard: make a full/],
-    [{ since: { ...start, further: [{ ...start, shard: 2 }] } }, /before has the shards 0, 2/],
-    [{ since: { ...since, index: 4 } }, /Shard 0: The backup before is of another database/],
-    [{ since, first: 2 }, /Shard 1: The log has not enough/],
+    [{ since: start }, /has the shards 0, 1, but the previous backup has one shard: make a full/],
+    [{ since: { ...start, further: [{ ...start, shard: 2 }] } }, /backup has the shards 0, 2/],
+    [{ since: { ...since, index: 4 } }, /Shard 0: The previous backup is of another database/],
+    [{ since, first: 2 }, /Shard 1: The log lacks the required/],
   ] as const;
   for (const [how, message] of cases) await assert.rejects(shown(how), message);
 });

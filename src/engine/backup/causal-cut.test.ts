@@ -46,7 +46,7 @@ test("causalCut() gives up while the time of busy logs stands still", async () =
   const slow = (log: GrowingLog): GrowingLog => {
     return { ...log, newest: (time) => sleep(clock, 5_000).then(() => log.newest(time)) };
   };
-  const message = /no moment in common .* Compare the clocks/;
+  const message = /no consistent point in time .* Compare the clocks/;
   const refused = assert.rejects(causalCut([busy(7), busy(7)].map(slow), clock), message);
   for (let seconds = 0; seconds < 100; seconds++) await clock.advance(1_000);
   await refused;

@@ -64,7 +64,7 @@ export async function createBackup(
 }
 
 function withoutLog(dataDir: string): CronosError {
-  const way = "name the HTTP interface of a node that runs";
+  const way = "use the HTTP address of a running node";
   const text = `${dataDir} belongs to a node of a cluster and has no log of its own: ${way}`;
   return new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }

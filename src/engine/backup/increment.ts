@@ -35,7 +35,7 @@ export function checkSameShards(further: readonly number[], since: BackupEnd | u
   if (since === undefined) return;
   const [now, before] = [shownShards(further), shownShards(shardsOf(since))];
   if (now === before) return;
-  const state = `The database has ${now}, and the backup before has ${before}`;
+  const state = `The database has ${now}, but the previous backup has ${before}`;
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
 }
 
@@ -56,12 +56,12 @@ export function shownShards(further: readonly number[]): string {
 
 function checkContinued(inLog: LastRecord, since: LastRecord): void {
   if (inLog.index === since.index && inLog.chain === since.chain) return;
-  const state = "The backup before is of another database, or of another state of it";
+  const state = "The previous backup is of another database, or of another state of this one";
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
 }
 
 function logTooShort(first: number, { index }: LastRecord): CronosError {
-  const state = `it begins with record ${first}, and the backup before ends with ${index}`;
+  const state = `it begins with record ${first}, but the previous backup ends with ${index}`;
   const way = "Make a full backup, and let the server keep more with --log-keep";
-  return new CronosError("OUT_OF_RANGE", `The log has not enough: ${state}. ${way}`);
+  return new CronosError("OUT_OF_RANGE", `The log lacks the required records: ${state}. ${way}`);
 }

@@ -80,6 +80,6 @@ test("createNodeBackup() tells when the log is too short, or another one", async
   }
   await untilSettled(world.clock, log.trim(logIndex(5)));
   await assert.rejects(world.backup(last), /begins with record 5, .* ends with 2\. .*--log-keep/);
-  await assert.rejects(world.backup(), /wrote more during the backup than it keeps.*--log-keep/);
+  await assert.rejects(world.backup(), /log was trimmed during the backup.*--log-keep/);
   assert.equal(world.holds, 0);
 });

@@ -97,7 +97,7 @@ function positionBefore({ record, chain }: DecodedRecord): LogPosition {
 /** What to tell of an error during a backup of everything. */
 export function overtaken(cause: unknown): unknown {
   if (!isCronosError(cause, "OUT_OF_RANGE")) return cause;
-  const state = "The cluster wrote more during the backup than it keeps of its log";
+  const state = "The cluster's log was trimmed during the backup";
   const way = "let all nodes keep more with --log-keep";
   return new CronosError("OUT_OF_RANGE", `${state}: ${way}. ${cause.message}`, { cause });
 }

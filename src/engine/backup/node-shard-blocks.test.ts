@@ -204,7 +204,7 @@ test("nodeShardBlocks() goes on behind an empty shard, and tells what it cannot 
   const alone = { further: async () => [] };
   await assert.rejects(
     read(since, alone),
-    /has one shard, and the backup before has the shards 0, 1/,
+    /has one shard, but the previous backup has the shards 0, 1/,
   );
   const single = await world.backup(undefined, alone);
   await assert.rejects(
@@ -216,14 +216,14 @@ test("nodeShardBlocks() goes on behind an empty shard, and tells what it cannot 
   const further = () => Promise.reject(new CronosError("UNAVAILABLE", "Shard 1 is not running"));
   await assert.rejects(read(undefined, { further }), /not finished: Shard 1 is not running/);
   await untilSettled(world.clock, must(world.leaders[1]).log.trim(logIndex(3)));
-  await assert.rejects(read(since), /Shard 1: The log has not enough.*--log-keep/);
-  await assert.rejects(read(), /wrote more during the backup.*--log-keep\. Shard 1/);
+  await assert.rejects(read(since), /Shard 1: The log lacks the required.*--log-keep/);
+  await assert.rejects(read(), /trimmed during the backup.*--log-keep\. Shard 1/);
 });
 
 test("createBackup() refuses the directory of a node whose shards are not aligned", async () => {
   const parts = { disk: new SimulatedDisk(new SeededRandom(1)), clock: new SimulatedClock() };
   await parts.disk.makeDirectory("data/shards/1");
   await nodeFile(parts.disk, "data").write({ log: "today" });
-  const message = /shards are of different moments: name the HTTP interface of a node that runs/;
+  const message = /shards are at different points in time: use the HTTP address of a running node/;
   await assert.rejects(createBackup("data", parts), { code: "INVALID_ARGUMENT", message });
 });

@@ -16,7 +16,7 @@ test("readBackup() refuses blocks that make no sense, and paths outside of the s
   const cases: readonly (readonly [RegExp, ...BackupBlock[]])[] = [
     [/a file cannot be \.\.\/x/, { kind: "file", path: "../x" }],
     [/a file cannot be store\/runs\/\.\.\/x/, { kind: "file", path: "store/runs/../x" }],
-    [/there are bytes of no file/, bytes],
+    [/there is data outside of any file/, bytes],
     [/there are two logs/, log, log],
     [/a file follows the log/, log, { kind: "file", path: "store/base.mdb" }],
     [/record 0 is missing/, end],

@@ -129,7 +129,7 @@ async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<
 
 function otherShards(state: string, { name, end }: PreviousBackup): CronosError {
   const text = `Backup ${state}, but ${name} has ${shownShards(shardsOf(end))}`;
-  return new CronosError("INVALID_ARGUMENT", `${text}: it does not follow that one`);
+  return new CronosError("INVALID_ARGUMENT", `${text}: the backups are not consecutive`);
 }
 
 /** Of one shard. */
@@ -163,7 +163,7 @@ class BackupReader {
     } else if (block.kind === "bytes") {
       this.#bytes += block.bytes.length;
       if (this.#records !== undefined) await this.#takeRecords(this.#records, block.bytes);
-      else if (this.#files === 0) throw this.#damaged("there are bytes of no file");
+      else if (this.#files === 0) throw this.#damaged("there is data outside of any file");
       else await this.#receiver?.bytes(block.bytes);
     } else if (block.kind === "log") {
       if (this.#records !== undefined) throw this.#damaged("there are two logs");
@@ -212,15 +212,15 @@ class BackupReader {
     };
     if (previous === undefined) {
       if (!isIncrement || !isOfMany) return;
-      throw refused(`has only what came after record ${before.index}: name those before it, too`);
+      throw refused(`has only changes after record ${before.index}: list earlier backups first`);
     }
     const [{ name }, last] = [previous, must(endOfShard(previous.end, this.#shard))];
     // Behind a shard that had no record yet, all of it is new.
     if (this.#shard !== META && this.#files + last.index + before.index === 0) return;
-    if (!isIncrement) throw refused(`is of everything: name it before ${name}, or alone`);
+    if (!isIncrement) throw refused(`is a full backup: list it before ${name}, or alone`);
     if (before.index === last.index && before.chain === last.chain) return;
     if (before.index === last.index) throw refused(`is of another database or state than ${name}`);
-    throw refused(`goes on behind record ${before.index}, but ${name} ends with ${last.index}`);
+    throw refused(`continues after record ${before.index}, but ${name} ends with ${last.index}`);
   }
 
   #damaged(problem: string): CronosError {

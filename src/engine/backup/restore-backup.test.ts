@@ -121,9 +121,9 @@ test("restoreBackup() restores any moment that a backup and those behind it cove
   for (const at of [start + 999, start + 4001]) {
     await assert.rejects(restore("012", at), new RegExp(`the backups cover ${range}`));
   }
-  await assert.rejects(restore("1"), /name those before it, too/);
-  await assert.rejects(restore("02"), /f2 goes on behind record \d+, but f0 ends with \d+/);
-  await assert.rejects(restore("00"), /is of everything/);
+  await assert.rejects(restore("1"), /list earlier backups first/);
+  await assert.rejects(restore("02"), /f2 continues after record \d+, but f0 ends with \d+/);
+  await assert.rejects(restore("00"), /is a full backup/);
 });
 
 test("what an interrupted restore has left is known as that", async (t) => {
@@ -150,7 +150,7 @@ test("createBackup() refuses what is no database, and a node that runs", async (
   await writeFile(`${parent}/notes/mine`, "");
   await assert.rejects(createBackup(`${parent}/notes`, parts), hasCode("NOT_FOUND"));
   await nodeFile(parts.disk, `${parent}/notes`).write({ log: "x" });
-  await assert.rejects(createBackup(`${parent}/notes`, parts), /Name the HTTP interface/);
+  await assert.rejects(createBackup(`${parent}/notes`, parts), /Use the HTTP address/);
 });
 
 test("createBackup() copies a node that was stopped", async (t) => {

@@ -21,7 +21,8 @@ test("a backup of busy shards has each transaction whole or not at all", async (
   const working = Promise.all([0, 1, 2].map(work));
   const backups: { readonly least: number; readonly chunks: Buffer[] }[] = [];
   const parts = { disk: all.asOneDisk(), clock: all.time };
-  await assert.rejects(createBackup("data", parts, { index: 1, chain: 1 }), /before has one shard/);
+  const backup = createBackup("data", parts, { index: 1, chain: 1 });
+  await assert.rejects(backup, /previous backup has one shard/);
   for (let count = 0; count < 6; count++) {
     await all.time.advance(7);
     const backup = { least: state.acknowledged, chunks: [] as Buffer[] };
@@ -80,9 +81,9 @@ test("increments of busy shards restore any moment, with whole transactions", as
     counts.add(count);
   }
   assert.ok(counts.size >= 3);
-  await assert.rejects(restoredCount(all, { keys, chain: chain.slice(1) }), /those before it/);
+  await assert.rejects(restoredCount(all, { keys, chain: chain.slice(1) }), /earlier backups/);
   const gap = chain.toSpliced(1, 1);
-  await assert.rejects(restoredCount(all, { keys, chain: gap }), /\(shard 1\) goes on behind/);
+  await assert.rejects(restoredCount(all, { keys, chain: gap }), /\(shard 1\) continues after/);
 });
 
 /** Starts all shards from backups; resolves with the value that all keys must have. */

@@ -71,5 +71,5 @@ async function pastMoment({ clock }: BackupParts): Promise<number> {
 
 function clockBehind(ms: number): CronosError {
   const state = `The clock is ${ms} ms behind the newest record`;
-  return new CronosError("UNAVAILABLE", `${state}: the shards have no moment in common until then`);
+  return new CronosError("UNAVAILABLE", `${state}: no consistent backup is possible until then`);
 }

@@ -33,5 +33,5 @@ test("storeBlocks() has the tree, the runs and then their list; none may be miss
   assert.deepEqual([paths[0], paths.at(-1)], ["store/base.mdb", "store/runs/manifest"]);
   assert.ok(min > 0 && max >= min, `${min} to ${max}`);
   await rm(`${dataDir}/store/runs/${runs[0]}`);
-  await assert.rejects(read(dataDir), /Runs that .*manifest names are missing/);
+  await assert.rejects(read(dataDir), /Run files listed in .*manifest are missing/);
 });

@@ -63,7 +63,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<BackupB
     }
     return list.appliedIndex;
   }
-  throw incompleteError(`Runs that ${directory}/manifest names are missing`, directory);
+  throw incompleteError(`Run files listed in ${directory}/manifest are missing`, directory);
 }
 
 /** Returns false when there is no such file any more. */

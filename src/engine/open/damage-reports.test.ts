@@ -40,10 +40,10 @@ test("only a start that succeeds says that all else can be used", async (t) => {
     const database = await open(directory, { warn: (message) => warnings.push(message) }).catch(
       (error: unknown) => {
         const { message } = toCronosError(error);
-        assert.ok(warnings[0]?.startsWith(`${message}. \`cronosdb repair\` brings`), warnings[0]);
+        assert.ok(warnings[0]?.startsWith(`${message}. \`cronosdb repair\` restores`), warnings[0]);
       },
     );
-    const isTold = warnings.some((each) => each.includes("All else can be used"));
+    const isTold = warnings.some((each) => each.includes("All other data is usable"));
     assert.equal(isTold, database !== undefined && warnings.length > 0, warnings.join("\n"));
     outcomes.add(`${database === undefined ? "failed" : "started"}, ${warnings.length} warnings`);
     await database?.close();

@@ -54,8 +54,8 @@ export class DamageReports {
   };
 
   #tell(message: string, isOpen: boolean): void {
-    const rest = isOpen ? "All else can be used. " : "";
-    const way = "`cronosdb repair` brings it back from the log or removes it";
+    const rest = isOpen ? "All other data is usable. " : "";
+    const way = "`cronosdb repair` restores it from the log or removes it";
     this.#warn(`${message}. ${rest}${way}, when the database is stopped`);
   }
 }

@@ -76,7 +76,7 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
   await removeLog(disk, `${path}/records`);
   // Which handlers of the last process had events: nobody will ask.
   if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
-  info(`The database in ${path} is that of the cluster now, with all of its ${head} records`);
+  info(`The database in ${path} now belongs to the cluster, with all of its ${head} records`);
 }
 
 /** Undefined while the rows do not have it yet, or cannot be read. */

@@ -95,9 +95,9 @@ test("detachNode() reads the rest of the log if it may", async () => {
   await stoppedAt(world, 3);
   // It was started again, and killed.
   await nodeFile(world.node.disk, "data").write({ log: "today" });
-  await assert.rejects(world.detach(), /not stopped in order.*Add --cluster/);
+  await assert.rejects(world.detach(), /not shut down cleanly.*Add --cluster/);
   const other = async () => ({ ...world.connection, logMadeAt: "tomorrow" });
-  await assert.rejects(world.detach({ connect: other }), /have another log/);
+  await assert.rejects(world.detach({ connect: other }), /does not belong to/);
   await world.detach({ connect: async () => world.connection });
   assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
 });
@@ -107,7 +107,7 @@ test("detachNode() refuses a node that was killed before it had written any rows
   await world.lead(5);
   await world.node.disk.makeDirectory("data");
   await nodeFile(world.node.disk, "data").write({ log: "today" });
-  await assert.rejects(world.detach(), /not stopped in order: records behind 0 /);
+  await assert.rejects(world.detach(), /not shut down cleanly: records after 0 /);
   await world.detach({ connect: async () => world.connection });
   assert.deepEqual(world.said, ["data is detached from its cluster, with all records up to 5"]);
 });
@@ -120,5 +120,5 @@ test("detachNode() refuses rows that are not whole, or too old to be completed",
   const connect = async () => world.connection;
   await assert.rejects(world.detach({ connect }), /does not reach back/);
   await copyPlaceFile(world.node.disk, "data").write(copyBegins);
-  await assert.rejects(world.detach(), /still copying the rows/);
+  await assert.rejects(world.detach(), /still copying rows/);
 });

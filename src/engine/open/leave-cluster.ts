@@ -147,9 +147,9 @@ async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
   if (stopped !== undefined && stopped.position.index === base.appliedIndex) return stopped;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Node in ${path} was not stopped in order: records behind ${base.appliedIndex} may be only ` +
+    `Node in ${path} was not shut down cleanly: records after ${base.appliedIndex} may be only ` +
       "in the log of the cluster. Add --cluster with its servers to read them from there. " +
-      "Without the servers, `cronosdb repair --yes` goes on without these records",
+      "Without the servers, `cronosdb repair --yes` continues without these records",
     { details: { path, appliedIndex: base.appliedIndex } },
   );
 }
@@ -202,9 +202,9 @@ export async function applyLog(path: string, to: number, parts: ApplyParts): Pro
 function missingText(path: string, index: number, newest: number | undefined): string {
   const missing =
     newest === undefined
-      ? `Writes that the cluster acknowledged behind record ${index} are not in ${path}, if any`
+      ? `Any writes that the cluster acknowledged after record ${index} are not in ${path}`
       : `Records ${index + 1} to ${newest}, which the cluster had acknowledged, are not in ${path}`;
-  return `${missing}. To have them, restore a backup of the cluster, or detach another node`;
+  return `${missing}. To recover them, restore a backup of the cluster, or detach another node`;
 }
 
 function forked(path: string, cause: CronosError): CronosError {
@@ -228,7 +228,7 @@ export function lacksShard(path: string, shard: number): CronosError {
 export function notWhole(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
-    `Node in ${path} was still copying the rows of another one: detach that one instead`,
+    `Node in ${path} was still copying rows from another node: detach that node instead`,
     { details: { path } },
   );
 }
@@ -236,7 +236,7 @@ export function notWhole(path: string): CronosError {
 export function otherLog(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
-    `These servers have another log than that of the node in ${path}: leave --cluster out`,
+    `The log on these servers does not belong to the node in ${path}: omit --cluster`,
     { details: { path } },
   );
 }

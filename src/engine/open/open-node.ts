@@ -239,7 +239,7 @@ function stopOf(
   { clock, warn, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
 ) {
   const giveUp = (): void => {
-    warn("The NATS servers do not answer: the node stops without them");
+    warn("The NATS servers do not respond: the node shuts down without them");
     streams.close();
     connection.close().catch(() => undefined);
   };

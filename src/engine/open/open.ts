@@ -209,7 +209,7 @@ function nodeError(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Directory ${path} belongs to a node of a cluster: start it with --cluster, or with --detach ` +
-      "to go on alone with its database",
+      "to run it as a standalone server",
     { details: { path } },
   );
 }

@@ -14,12 +14,12 @@ const drainedName = /^\d+\.drained$/;
 export async function checkMetaThere(disk: Disk, dataDir: string): Promise<void> {
   if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
   if (await disk.exists(`${dataDir}/node`)) {
-    const way = "start it with --cluster, or with --detach to go on alone with its database";
+    const way = "start it with --cluster, or with --detach to run it as a standalone server";
     throw new CronosError("INVALID_ARGUMENT", `Directory ${dataDir} belongs to a node: ${way}`);
   }
   await refuseUnfinishedCopy(disk, dataDir);
   const text = `Database in ${dataDir} has further shards, but the log of shard 0 is missing`;
-  throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
+  throw new CronosError("CORRUPTION", `${text}: put it back, or restore a backup`);
 }
 
 export async function refuseHalfDetached(disk: Disk, dataDir: string): Promise<void> {
@@ -35,7 +35,7 @@ export async function checkShardsThere(disk: Disk, dataDir: string, count: numbe
     if ((await findLogDirectory(disk, path)) !== undefined) continue;
     const state = (await disk.exists(path)) ? "is empty or has no log" : "is missing";
     const text = `Database has data in ${path}, which ${state}`;
-    throw new CronosError("CORRUPTION", `${text}: bring it back, or restore a backup`);
+    throw new CronosError("CORRUPTION", `${text}: put it back, or restore a backup`);
   }
 }
 

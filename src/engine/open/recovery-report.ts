@@ -20,7 +20,7 @@ export function recoveryReport({ head, applied, durationMs, tornTail }: Recovery
   const { bytesCut, file, offset } = tornTail;
   // The log would not have opened if that write had been acknowledged.
   return (
-    `${text}. ${bytesCut} bytes behind it were cut, at offset ${offset} of ${file}: a write that ` +
-    "had not finished when the process or the power went, and was never answered"
+    `${text}. ${bytesCut} bytes after it were truncated, at offset ${offset} of ${file}: a write ` +
+    "that was interrupted by a crash or power failure, and was never acknowledged"
   );
 }

@@ -21,8 +21,8 @@ test("keys and ordered maps are read from the copies, and not written", async (t
   assert.deepEqual(listed, keys.toSorted());
   for (const name of mapNamespaces) assert.equal(String(await engine.zmap(name).get("k")), name);
 
-  await assert.rejects(engine.keys.set(keys[2], "stale"), /This node follows/);
-  await assert.rejects(engine.keys.delete(...keys), /This node follows/);
+  await assert.rejects(engine.keys.set(keys[2], "stale"), /This node is a follower/);
+  await assert.rejects(engine.keys.delete(...keys), /This node is a follower/);
   await node.catchUp();
   assert.ok(await node.show());
   assert.deepEqual(await read(), ["new", "new", "new"]);

@@ -90,6 +90,6 @@ export class CopiedKeys implements KeyCalls {
 }
 
 function notInCopy(): CronosError {
-  const text = "Slots are moving, so this node has no old data to answer with: send it again";
+  const text = "Slots are moving, so this node cannot serve stale reads: send it again";
   return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
 }

@@ -32,7 +32,8 @@ test("a query reads the copies of all shards, be they old or leading", async (t)
   assert.equal(await count(all, node.engine), 60, "without a lease");
   t.mock.restoreAll();
   for (const statement of ["DELETE FROM m", "DROP SERIES FROM m", "DROP DATABASE db"]) {
-    await assert.rejects(all.until(node.engine.series("db").query(statement)), /This node follows/);
+    const answer = all.until(node.engine.series("db").query(statement));
+    await assert.rejects(answer, /This node is a follower/);
   }
   assert.equal(await count(all, all.engine(0)), 60);
 });

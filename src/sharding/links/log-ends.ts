@@ -191,11 +191,11 @@ type OfShard = readonly [shard: number, end: LogEnd];
 function olderCopy([shard, end]: OfShard, [other, heard]: OfShard): CronosError {
   const state =
     end.since === heard.since
-      ? `its log ends at record ${end.index}, but shard ${other} has heard of record ${heard.index}`
-      : `shard ${other} has heard of one that was made or repaired later`;
+      ? `its log ends at record ${end.index}, but shard ${other} has seen record ${heard.index}`
+      : `shard ${other} has seen a copy that was created or repaired later`;
   const place = shard === META ? "the data directory" : `shards/${shard}`;
   const way =
-    "Bring back the newest one, or restore a backup; " +
-    `\`cronosdb repair --yes\` on ${place} accepts the loss`;
+    `Put the newest copy back, or restore a backup; \`cronosdb repair --yes\` on ${place} ` +
+    "accepts the loss";
   return new CronosError("CORRUPTION", `Shard ${shard} is an older copy: ${state}. ${way}`);
 }

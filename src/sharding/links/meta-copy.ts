@@ -203,7 +203,7 @@ export class MetaCopy {
 
   #refuse(state: string): void {
     const text = `Directory shards/${this.#own.links.own} ${state}`;
-    const way = "bring the right ones together, or restore a backup";
+    const way = "use directories of the same database, or restore a backup";
     this.behind = new CronosError("CORRUPTION", `${text}: ${way}`);
     this.#settle(this.behind);
   }

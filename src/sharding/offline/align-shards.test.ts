@@ -42,11 +42,11 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
   const silent = { connect: () => new Promise<never>(() => {}), patienceMs: 4_000 };
   await assert.rejects(node.align(silent), /not read within 4000 ms/);
   const other = async (shard: number) => ({ ...(await node.connect(shard)), logMadeAt: "later" });
-  await assert.rejects(node.align({ connect: other }), /have another log/);
+  await assert.rejects(node.align({ connect: other }), /does not belong to/);
   await node.until(must(node.logs[1]).trim(logIndex(4)));
   await assert.rejects(node.align(), /does not reach back to what is in data\/shards\/1/);
   await copyPlaceFile(node.disk, "data/shards/1").write(copyBegins);
-  await assert.rejects(node.align(), /still copying the rows/);
+  await assert.rejects(node.align(), /still copying rows/);
   assert.deepEqual(
     [node.applied, (await node.file(0).read())?.cut],
     [

@@ -24,7 +24,7 @@ async function written() {
 
 test("detachShards() needs the servers, or a cut at which all stores are", async () => {
   const { node, detach } = await written();
-  const ways = /different moments\. Add --cluster.*`cronosdb repair --yes data`/;
+  const ways = /different points in time\. Add --cluster.*`cronosdb repair --yes data`/;
   await assert.rejects(detach(), ways);
   await node.align();
   await node.write(1, 3);

@@ -54,11 +54,11 @@ function recordedEnds(shards: readonly StoppedShard[]): (StoppedAt | undefined)[
 
 function notAligned(path: string, isBegun: boolean): CronosError {
   const state = isBegun
-    ? `Some shards in ${path} stand alone, and the others are of another moment.`
-    : `The shards of the node in ${path} are of different moments. Add --cluster with its ` +
-      "servers to bring them to one. Without the servers,";
+    ? `Some shards in ${path} are detached, and the others are at a different point in time.`
+    : `The shards of the node in ${path} are at different points in time. Add --cluster with ` +
+      "its servers to align them. Without the servers,";
   const way =
-    `\`cronosdb repair --yes ${path}\` goes on with what is on its disk, which after a kill ` +
-    "can be little or nothing: without --yes it says how much";
+    `\`cronosdb repair --yes ${path}\` continues with the data on its disk, which after a kill ` +
+    "can be little or nothing: without --yes it reports how much";
   return new CronosError("INVALID_ARGUMENT", `${state} ${way}`, { details: { path } });
 }

@@ -20,9 +20,9 @@ test("addShards() first uses the numbers of drained shards", () => {
 });
 
 test("a change that cannot be is refused with what would do", () => {
-  assert.throws(() => addShards(one, 64), /Cannot add 64 shards to 1: there can be 64/);
+  assert.throws(() => addShards(one, 64), /Cannot add 64 shards to 1: the maximum is 64/);
   assert.throws(() => drainShard(one, 0), /no other one has slots/);
-  assert.throws(() => drainShard(one, 2), /those with slots are 0/);
+  assert.throws(() => drainShard(one, 2), /the shards with slots are 0/);
   assert.throws(() => moveSlots(one, [9, 8], 0), /from 0 to 16383: got 9-8/);
   assert.throws(() => moveSlots(one, [0, 16_384], 0), /got 0-16384/);
   assert.throws(() => moveSlots(one, [0, 1], 2), /from 0 to 1: got 2/);

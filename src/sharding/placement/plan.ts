@@ -50,7 +50,7 @@ export function addShards(plan: Plan, count: number): Plan {
   const { owners } = plan.map;
   const free = firstShards(SHARDS_MAX).filter((shard) => !owners.includes(shard));
   if (count > free.length) {
-    throw refused(`Cannot add ${count} shards to ${owners.length}: there can be ${SHARDS_MAX}`);
+    throw refused(`Cannot add ${count} shards to ${owners.length}: the maximum is ${SHARDS_MAX}`);
   }
   const all = [...owners, ...free.slice(0, count)].sort((a, b) => a - b);
   return { ...plan, map: plan.map.evenlyOver(all) };
@@ -60,7 +60,7 @@ export function drainShard(plan: Plan, shard: number): Plan {
   const { owners } = plan.map;
   const others = owners.filter((each) => each !== shard);
   if (others.length === owners.length) {
-    throw refused(`Cannot drain shard ${shard}: those with slots are ${owners.join(", ")}`);
+    throw refused(`Cannot drain shard ${shard}: the shards with slots are ${owners.join(", ")}`);
   }
   if (others.length === 0) throw refused(`Cannot drain shard ${shard}: no other one has slots`);
   return { ...plan, map: plan.map.evenlyOver(others) };

@@ -91,7 +91,7 @@ export class Routes {
   /** Throws UNAVAILABLE unless a request that was routed by this version may run. */
   check(version: number): void {
     if (version === this.map.version) return;
-    const text = "Slots were given to other shards meanwhile: nothing was done, send it again";
+    const text = "Slots were reassigned to other shards: nothing was done, send it again";
     throw new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
   }
 

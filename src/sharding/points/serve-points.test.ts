@@ -23,6 +23,6 @@ test("servePoints() fails a query whose view has ended with its process", async 
   const pace = { signal: new AbortController().signal, pause: async () => {}, clock: () => 0 };
   const views = await all.until(engine.seriesModels.points.views(pace));
   await all.restart(1);
-  await assert.rejects(all.until(views.ask(1, "windowStarts", 1)), /Shard 1 has started again/);
+  await assert.rejects(all.until(views.ask(1, "windowStarts", 1)), /Shard 1 restarted/);
   views.release();
 });

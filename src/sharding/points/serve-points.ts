@@ -205,7 +205,7 @@ class OpenViews {
   }
 
   #ended(): CronosError {
-    const text = `Shard ${this.#parts.links.own} has started again during the query: send it again`;
+    const text = `Shard ${this.#parts.links.own} restarted during the query: send it again`;
     return new CronosError("UNAVAILABLE", text);
   }
 }

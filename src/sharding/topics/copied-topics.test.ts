@@ -34,7 +34,7 @@ test("topics are read from the copies as from the leaders, and not changed", asy
     () => events.subscribeEncoded({ topic: "whole", group: "g" }, new Inbox()),
   ];
   for (const call of refused)
-    await assert.rejects(world.done<unknown>(call()), /This node follows/);
+    await assert.rejects(world.done<unknown>(call()), /This node is a follower/);
   assert.deepEqual(await world.done(all(world.events)), wanted);
 
   await world.all.engine(0).keys.set(world.all.keyOn(0), "1");

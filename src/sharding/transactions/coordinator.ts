@@ -139,7 +139,7 @@ export class Coordinator implements Transactions {
 
   /** To be called before anything is sent to a branch. */
   reach(shard: number): void {
-    if (this.#isClosed) throw voided("its client is gone");
+    if (this.#isClosed) throw voided("its client has disconnected");
     this.#reached.add(shard);
   }
 
@@ -263,7 +263,7 @@ export class Coordinator implements Transactions {
   /** The same, with what has run at commit. Rejects with `isAnswerLost` if nobody knows yet. */
   async end(token?: Key): Promise<Committed> {
     const open = this.#open;
-    if (open === undefined) throw voided("its client is gone");
+    if (open === undefined) throw voided("its client has disconnected");
     try {
       const { own } = this.#host.links;
       const { transaction } = this.branch.session;
@@ -336,7 +336,7 @@ export class Coordinator implements Transactions {
     if (!open.isLocked) for (const shard of shards) await prepare(shard);
     const outcomes = await Promise.allSettled(open.isLocked ? shards.map(prepare) : []);
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
-    if (this.#open !== open) throw voided("its client is gone");
+    if (this.#open !== open) throw voided("its client has disconnected");
     if (!this.#isIntact(open, decider)) throw voided(`shard ${decider} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
