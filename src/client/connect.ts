@@ -185,7 +185,7 @@ function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase[
       if (isThenable(result)) return result;
       throw new CronosError(
         "INVALID_ARGUMENT",
-        "Transaction function must be asynchronous over the network, and wait for each operation",
+        "Over the network, a transaction function must be async and await each operation",
       );
     };
     return places.use(async () => {

@@ -36,7 +36,7 @@ test("Operations.allDone() leaves alone what somebody has seen fail", async () =
 
 test("a result that nobody waited for cannot be compared or printed", () => {
   const left = new Operations().watch("keys.increment", Promise.resolve(5n));
-  const wait = /Wait for keys\.increment\(\) before its result is used/;
+  const wait = /keys\.increment\(\) was used before it was ready/;
   assert.throws(() => (left as unknown as bigint) < 0n, wait);
   assert.throws(() => `${left as unknown as string}`, wait);
 });

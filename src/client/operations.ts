@@ -43,7 +43,7 @@ class Operation<T> extends Promise<T> {
   [Symbol.toPrimitive](): never {
     throw new CronosError(
       "INVALID_ARGUMENT",
-      `Wait for ${this.#name}() before its result is used: write await before the call`,
+      `Result of ${this.#name}() was used before it was ready: write await before the call`,
     );
   }
 }

@@ -26,7 +26,7 @@ test("Places.use() lets so many run at a time, in their order", async () => {
   assert.deepEqual(await Promise.all(all), ["a", "b", "c", "d"]);
 });
 
-const nested = /cannot run inside the function of another/;
+const nested = /Transactions cannot be nested/;
 
 function transactWith(places: Places) {
   return <Result>(operation: () => Promise<Result>): Promise<Result> => {

@@ -61,8 +61,8 @@ export class Places {
       if (one.places !== this || one.isOver) continue;
       one.refusal = new CronosError(
         "INVALID_ARGUMENT",
-        "Transaction cannot run inside the function of another one: use the tx of that one, or " +
-          "begin it before or afterwards",
+        "Transactions cannot be nested: use the tx of the outer transaction, or run this one " +
+          "before or after it",
       );
       const refused = Promise.reject(one.refusal);
       refused.catch(() => {});

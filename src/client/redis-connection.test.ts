@@ -61,8 +61,8 @@ test("lendClient() lends a client that refuses everything after the end", async 
   assert.equal(await lent.set("k", "1"), "OK");
   assert.deepEqual(await lent.pipeline().get("k").exec(), [[null, "1"]]);
   end();
-  assert.throws(() => lent.get("k"), /Call get\(\) in the function of a transaction/);
-  assert.throws(() => set("k", "2"), /it is over/);
+  assert.throws(() => lent.get("k"), /await get\(\) inside the transaction function/);
+  assert.throws(() => set("k", "2"), /has ended/);
 });
 
 const errors: readonly (readonly [message: string, isReply: boolean])[] = [

@@ -224,7 +224,7 @@ function duplicate(client: RedisClient, address?: RedisAddress): unknown {
   if (typeof client.duplicate !== "function" || (isIoredis(client) && client.isCluster === true)) {
     throw new CronosError(
       "INVALID_ARGUMENT",
-      "transact() must get a client of ioredis or node-redis for one server: got another one",
+      "transact() requires an ioredis or node-redis client for a single server",
     );
   }
   if (isIoredis(client)) {
@@ -254,6 +254,6 @@ function duplicate(client: RedisClient, address?: RedisAddress): unknown {
 function isTooLate(name: string): CronosError {
   return new CronosError(
     "CLOSED",
-    `Call ${name}() in the function of a transaction, and wait for it there: it is over`,
+    `Transaction has ended: call and await ${name}() inside the transaction function`,
   );
 }

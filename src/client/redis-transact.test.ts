@@ -144,7 +144,7 @@ test("transact() keeps the end of the transaction in its hands", async (t) => {
   await assert.rejects(transact(redis, (tx) => tx.call("COMMIT")), refused);
   await assert.rejects(transact(redis, (tx) => tx.quit()), refused);
   const nested = transact(redis, (tx) => transact(tx, () => redis.get("a")));
-  await assert.rejects(nested, /cannot run inside the function of another/);
+  await assert.rejects(nested, /Transactions cannot be nested/);
   const half = transact(redis, async (tx) => {
     await tx.incr("bob");
     void tx.hset("bob", "f", 1);
@@ -161,7 +161,7 @@ test("transact() tells a wrong password, and a client that it cannot use", async
   await assert.rejects(transact(wrong, (tx) => tx.get("a")), /WRONGPASS/);
   const cluster = new Cluster([{ port }], { lazyConnect: true });
   const used = transact(cluster, async () => 1);
-  await assert.rejects(used, /a client of ioredis or node-redis for one server/);
+  await assert.rejects(used, /ioredis or node-redis client for a single server/);
 });
 
 test("transact() refuses what is no address", async (t) => {

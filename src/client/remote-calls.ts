@@ -151,7 +151,7 @@ export class RemoteCalls {
     const { channel } = this.#parts;
     const cause = await channel.ready(deadline);
     if (cause === undefined) return;
-    const other = "the port must be that of gRPC, 9000 by default";
+    const other = "use the gRPC port, 9000 by default";
     const fault = tls === false ? undefined : tlsFault(await this.#lastFault(), tls);
     const reason = fault ?? `no server answers there; ${other}`;
     const where = fault === undefined ? channel.addresses.join(", ") : channel.address;

@@ -117,7 +117,7 @@ test("remote operations tell wrong arguments, and transact() must wait for them"
   const { remote, caller } = await serveDatabase(t);
   await remote.keys.hash.set("h", { a: "1" });
   await assert.rejects(remote.keys.get("h"), (error) => isCronosError(error, "INVALID_ARGUMENT"));
-  await assert.rejects(remote.transact(() => 1), /must be asynchronous over the network/);
+  await assert.rejects(remote.transact(() => 1), /network, a transaction function must be async/);
   const call = (operation: string, ...args: object[]): Promise<unknown> => {
     return caller.call("DataService", "Call", { operation, arguments: args });
   };

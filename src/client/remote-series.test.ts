@@ -52,7 +52,7 @@ test("remote SeriesApi.stream sees what is written after it is open, and ends", 
   const { value: second } = await resumed.next();
   assert.deepEqual(second?.kind === "rows" && second.rows, [{ time: 3, v: 2 }]);
   await assert.rejects(series.stream("SELECT max(v) FROM m"), /functions need GROUP BY time/);
-  await assert.rejects(series.stream("SELECT v FROM m", { token: "x" }), /token is not of/);
+  await assert.rejects(series.stream("SELECT v FROM m", { token: "x" }), /token is not from/);
   database.seriesWork.streams.close();
   assert.equal((await resumed.next()).done, true);
 });

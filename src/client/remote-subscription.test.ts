@@ -123,7 +123,7 @@ test("RemoteSubscription tells a handler that its event was given up meanwhile",
   const { signal } = must(value ?? undefined);
   await restart();
   await until(() => signal.aborted);
-  assert.match(String(signal.reason), /Event was taken away: Its lease ran out .* will run again/);
+  assert.match(String(signal.reason), /Delivery was revoked: Its lease ran out .* will run again/);
   assert.match(String(signal.reason), /or it was cancelled, replaced or moved/);
 });
 

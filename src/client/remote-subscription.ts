@@ -285,7 +285,7 @@ export class RemoteSubscription implements EventSource {
   }
 
   #revoked(deliveryId: string, reason: string): void {
-    const takenAway = new CronosError("CLOSED", `Event was taken away: ${reason}`);
+    const takenAway = new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
     this.#inWork.get(deliveryId)?.takeAway(takenAway);
     if (this.#inWork.delete(deliveryId)) {
       this.#strays.add(deliveryId);

@@ -123,13 +123,13 @@ test("remote transact() fails when something failed that nobody waited for", asy
     const left = tx.keys().increment("bob", -30n) as unknown as bigint;
     if (left < 0n) throw new Error("Bob has not enough");
   });
-  await assert.rejects(unread, /Wait for keys\.increment\(\)/);
+  await assert.rejects(unread, /Result of keys\.increment\(\)/);
 });
 
 test("remote transact() refuses another one inside, and says what may be in the way", async (t) => {
   const { remote } = await serveDatabase(t);
   const nested = remote.transact(async () => remote.transact(async () => 1));
-  await assert.rejects(nested, /cannot run inside the function of another/);
+  await assert.rejects(nested, /Transactions cannot be nested/);
   const own = remote.transact(
     async (tx) => {
       await tx.keys().increment("ann");
@@ -137,7 +137,7 @@ test("remote transact() refuses another one inside, and says what may be in the 
     },
     { tries: 2 },
   );
-  await assert.rejects(own, /run 2 times; unless other clients write that often, its own/);
+  await assert.rejects(own, /run 2 times; either other clients write that often, or its own/);
 });
 
 test("remote transact() is in nobody's way when it is exclusive", async (t) => {

@@ -70,7 +70,7 @@ export class RemoteTransactionStream implements TransactionConnection<RemoteTran
       if (!isOver) return this.#ask(request);
       throw new CronosError(
         "CLOSED",
-        `Call ${request.operation} in the function of a transaction, and wait for it there`,
+        `Call and await ${request.operation} inside the transaction function`,
       );
     };
     return {

@@ -171,8 +171,8 @@ function afterTries(tries: number, failure: unknown): unknown {
   const { message, details } = failure;
   return new CronosError(
     "CONFLICT",
-    `${message}. The transaction was run ${tries} times; ` +
-      "unless other clients write that often, its own function does, by calls outside of its tx",
+    `${message}. The transaction was run ${tries} times; either other clients write that often, ` +
+      "or its own function writes outside of its tx",
     { cause: failure, details: { ...details, tries } },
   );
 }

@@ -94,7 +94,7 @@ export function tlsFault(details: string, tls: true | ConnectTls): string | unde
     tls === true || tls.cert === undefined
       ? needsCertificate
       : "tls.cert is not signed by an authority of the server's --tls-ca";
-  const port = "the port is not that of gRPC, 9000 by default";
+  const port = "the port is not the gRPC port, 9000 by default";
   return `the server ended the connection: ${port}, or ${own}`;
 }
 

@@ -53,7 +53,7 @@ test("a transaction that nobody awaits fails the one around it, over the network
     await tx.keys().set("a", "1");
     void db.transact(async (inner) => inner.keys().set("b", "1"));
   });
-  await assert.rejects(outer, /Transaction cannot run inside the function of another/);
+  await assert.rejects(outer, /Transactions cannot be nested/);
   assert.deepEqual([await db.keys.get("a"), await db.keys.get("b")], [undefined, undefined]);
 });
 
