@@ -36,7 +36,7 @@ async function inspect(dataDir: string, isJson: boolean): Promise<number> {
     process.stdout.write(`${isJson ? reportJson(report) : formatReport(report)}\n`);
     for (const shard of await furtherShards(parts.disk, dataDir)) {
       const other = shardDirectory(dataDir, shard);
-      process.stderr.write(`cronosdb: Shard ${shard} was not looked at: inspect ${other}, too\n`);
+      process.stderr.write(`cronosdb: Shard ${shard} was not inspected: inspect ${other}, too\n`);
     }
     return report.faults.length === 0 ? exitCodes.ok : exitCodes.fault;
   } catch (error) {

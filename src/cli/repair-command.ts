@@ -61,7 +61,7 @@ function reportText({ repaired, lost }: RepairReport, acceptLoss: boolean): stri
   const verb = acceptLoss ? "LOST" : "WOULD BE LOST";
   lines.push(...lost.map((loss) => `${verb} ${loss}`));
   if (lost.length > 0 && !acceptLoss) {
-    lines.push("This was not changed. `cronosdb repair --yes` accepts the loss");
+    lines.push("Nothing was changed here. `cronosdb repair --yes` accepts the loss");
   }
   return `${lines.length === 0 ? "Nothing to repair" : lines.join("\n")}\n`;
 }

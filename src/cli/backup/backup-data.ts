@@ -113,7 +113,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
       return disk.syncDirectory(to);
     }
   }
-  throw incompleteError(`Runs that ${from}/manifest names are missing`, from);
+  throw incompleteError(`Run files listed in ${from}/manifest are missing`, from);
 
   /** False when one has been deleted: then there is a new manifest. */
   async function copyMissing(names: readonly string[]): Promise<boolean> {

@@ -45,7 +45,7 @@ export interface FileBackup {
 export async function makeBackup({ from, to, since }: FileBackup): Promise<BackupSummary> {
   const [disk, clock] = [new RealDisk(), new RealClock()];
   if (to === "-" && process.stdout.isTTY) {
-    const text = "A terminal cannot show a backup: name a file, or pass it on with |";
+    const text = "Cannot write a backup to a terminal: name a file, or use a pipe";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const before = since === undefined ? undefined : await readBackup(await openBackup(since));

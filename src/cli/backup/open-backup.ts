@@ -17,7 +17,7 @@ export async function openBackup(path: string): Promise<NamedBackup> {
   if (found === undefined) throw new CronosError("NOT_FOUND", `There is no file ${path}`);
   if (found.isDirectory()) {
     const way = "it is a directory: start a server on it, or on a copy of it";
-    throw new CronosError("INVALID_ARGUMENT", `${path} is no backup in one file: ${way}`);
+    throw new CronosError("INVALID_ARGUMENT", `${path} is not a backup file: ${way}`);
   }
   const chunks = createReadStream(path, { highWaterMark: readBytes });
   return { name: path, chunks: withProgress(chunks, shown) };

@@ -35,7 +35,7 @@ export async function remoteBackup(
     timer.cancel();
   }
   const { statusCode: status } = answer;
-  answer.setTimeout(SILENCE_MS_MAX, () => answer.destroy(new Error("nothing comes any more")));
+  answer.setTimeout(SILENCE_MS_MAX, () => answer.destroy(new Error("no more data arrives")));
   if (status === 200) return arriving(url, answer);
   const reason = reasonOf(await text(arriving(url, answer)));
   const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";

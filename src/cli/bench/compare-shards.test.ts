@@ -11,5 +11,5 @@ test("shownComparison() has only what was measured, with ratios to the first col
   const scaled = "PROCESSES  1      2\nSET/s      1,000  1,800 (1.80 ×)";
   assert.equal(shownComparison({ ...none, throughput }), scaled);
   const uncounted = shownComparison({ ...none, forwarding: { SET: null, GET: null } });
-  assert.match(uncounted, /^TWO PROCESSES\n.*SET.*no figure.*\n.*GET.*no figure.*$/);
+  assert.match(uncounted, /^TWO PROCESSES\n.*SET.*not available.*\n.*GET.*not available.*$/);
 });

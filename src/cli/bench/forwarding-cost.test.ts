@@ -11,5 +11,5 @@ test("usedUs() adds the times of the system and the user, without those of child
 test("shownCost() has the ratio, or says why there is none", () => {
   const shown = shownCost({ directUs: 10, forwardedUs: 12.5 });
   assert.equal(shown, "10.0 µs direct, 12.5 µs forwarded (1.25 ×)");
-  assert.match(shownCost(null), /^no figure: .*no processor time/);
+  assert.match(shownCost(null), /^not available: .*no CPU time/);
 });

@@ -78,7 +78,7 @@ export function usedUs(info: string): number {
 }
 
 export function shownCost(cost: Cost | null): string {
-  if (cost === null) return "no figure: this system has reported no processor time";
+  if (cost === null) return "not available: this system reported no CPU time";
   const { directUs, forwardedUs } = cost;
   const ratio = (forwardedUs / directUs).toFixed(2);
   return `${directUs.toFixed(1)} µs direct, ${forwardedUs.toFixed(1)} µs forwarded (${ratio} ×)`;

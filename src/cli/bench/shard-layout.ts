@@ -22,7 +22,7 @@ export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promis
     const status = await readShards(`http://${server.http}`);
     if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return status;
     if (performance.now() < until) continue;
-    const text = `The shards are not at rest after ${Math.round(msMax / 1_000)} s`;
+    const text = `The shards have not settled after ${Math.round(msMax / 1_000)} s`;
     throw new CronosError("UNAVAILABLE", `${text}: ${status.problem ?? "slots are still moving"}`);
   }
 }

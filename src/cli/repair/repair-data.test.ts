@@ -58,7 +58,7 @@ for (const isFlushed of [false, true]) {
   const where = isFlushed ? "the store" : "the log";
   test(`repairData() makes right what inspectData() finds in ${where}`, async (context) => {
     const directory = await database(context, isFlushed);
-    const problem = '1 fields are there without their hash "hs"';
+    const problem = '1 fields exist without their hash "hs"';
     const report = await inspect(directory);
     assert.deepEqual([report.faults, report.repairable], [[problem], 1]);
     assert.match(formatReport(report), /\n1 faults that `cronosdb repair` can repair$/);

@@ -195,7 +195,7 @@ class DataRepair implements RepairReport {
     const { refused } = ownLogIn(shard.tip);
     if (refused !== undefined) {
       const [by, index] = refused;
-      this.lost.push(`Records behind ${index}: this is an older copy than shard ${by} remembers`);
+      this.lost.push(`Records after ${index}: this is an older copy than shard ${by} last saw`);
     }
     const isOneOfSeveral = readIdentity(shard.tip) !== undefined || storedShards(shard.tip) > 1;
     if (this.#acceptLoss && (isOneOfSeveral || refused !== undefined)) {

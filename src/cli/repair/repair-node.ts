@@ -59,10 +59,10 @@ async function foreseeLoss(dataDir: string, parts: RepairParts): Promise<RepairR
   return [{ repaired: [], lost }];
 }
 
-const unheardOf = "all of it, because shard 0 is from before it";
+const unheardOf = "all of it, because shard 0 is older than this shard";
 
 function behind(index: number): string {
-  return index === 0 ? "all of it, because its store is empty" : `records behind ${index}, if any`;
+  return index === 0 ? "all of it, because its store is empty" : `records after ${index}, if any`;
 }
 
 function metaIn(base: BaseTree) {
@@ -87,7 +87,8 @@ async function repairFurther(dataDir: string, parts: RepairParts): Promise<Repai
     if (await readLocked(path, parts, (view) => isUnheardOf(meta, shard, view))) {
       const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
       await disk.rename(path, aside);
-      const text = `All of shard ${shard}: shard 0 is from before it. Its files are in ${aside}`;
+      const text =
+        `All of shard ${shard}: shard 0 is older than this shard. Its files are in ${aside}`;
       reports.push({ repaired: [], lost: [text] });
       await disk.makeDirectory(path);
       await readLocked(path, parts, () => {});

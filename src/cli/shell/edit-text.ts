@@ -26,7 +26,7 @@ export async function editText({ machine, keyboard }: Session, text: string): Pr
       : spawn(`${editor} "${file}"`, { shell: true, stdio: "inherit" });
     const [status] = (await once(child, "exit")) as [number | null];
     if (status !== 0)
-      throw wrongUse(`${editor} has failed, so nothing was run; EDITOR names another`);
+      throw wrongUse(`${editor} failed, so nothing was run; set EDITOR to use another editor`);
     return plainText(await readFile(file), "What was edited");
   } finally {
     await rm(folder, { recursive: true, force: true });

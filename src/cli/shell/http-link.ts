@@ -171,7 +171,7 @@ function contentOf(body: object | string): readonly [type: string, text: string]
 
 function bounded(text: string): string {
   if (text.length <= TEXT_CHARS_MAX) return text;
-  throw new Refusal(`The answer has more than ${TEXT_CHARS_MAX} characters: ask for less`);
+  throw new Refusal(`The response exceeds ${TEXT_CHARS_MAX} characters: request less data`);
 }
 
 /** What the system says about a connection, in words. */
@@ -180,7 +180,7 @@ export function reasonOf(error: unknown): string {
   if (code === "ECONNREFUSED") return "nothing listens there";
   if (code === "ECONNRESET") return "the connection was closed";
   if (code === "ENOTFOUND") return "there is no such host";
-  if (code?.startsWith("HPE_") === true) return "it is not the port of HTTP";
+  if (code?.startsWith("HPE_") === true) return "it is not the HTTP port";
   return isError(error) && error.message !== "" ? error.message.trim() : String(code ?? error);
 }
 

@@ -16,7 +16,7 @@ test("a script stops at its first failure, and names the line", async (t) => {
   assert.deepEqual(await script(saved), { status: 0, stdout: "x\n", stderr: "" });
   const open = await script("BEGIN\nSET a z");
   assert.deepEqual([open.status, (await script("GET a")).stdout], [1, "x\n"]);
-  assert.match(open.stderr, /ended within its BEGIN/);
+  assert.match(open.stderr, /ended inside its BEGIN/);
 });
 
 test("a typing error gets a suggestion from all three languages", async (t) => {
@@ -37,6 +37,6 @@ test("\\i runs files, but not without end", async (t) => {
   writeFileSync(file, `INCR n\n\\i "${file}"\n`);
   const { stdout, stderr, status } = await script(`\\i ${file}`);
   assert.deepEqual([stdout.trim().split("\n").length, status], [8, 2]);
-  assert.match(stderr, /a b\.txt, line 2: Files run each other over 8 levels/);
+  assert.match(stderr, /a b\.txt, line 2: Scripts are nested more than 8 levels/);
   assert.match((await script(`\\i ${file}x`)).stderr, /No file /);
 });

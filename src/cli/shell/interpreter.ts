@@ -65,12 +65,12 @@ export class Interpreter implements ShellControl {
     }
     const { transaction } = this.redis;
     if (transaction === undefined) return;
-    throw new Refusal(`The script has ended within its ${transaction}: that is rolled back`);
+    throw new Refusal(`The script ended inside its ${transaction}, which was rolled back`);
   }
 
   async runFile(run: Run, file: string): Promise<void> {
     if (this.#level === LEVELS_MAX)
-      throw wrongUse(`Files run each other over ${LEVELS_MAX} levels`);
+      throw wrongUse(`Scripts are nested more than ${LEVELS_MAX} levels deep`);
     const text = sourceText(sourceBytes(file));
     this.#level++;
     try {

@@ -130,7 +130,7 @@ export class Prompt {
     const text = failureText(error, "log in with: AUTH user password");
     if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
     // As a script would: what follows a BEGIN that has failed must not run without it.
-    if (keyboard.dropAhead()) screen.note("What was typed after it was not run");
+    if (keyboard.dropAhead()) screen.note("The remaining input was not run");
   }
 
   #promptText(): string {

@@ -132,7 +132,7 @@ export class ArgumentReader {
       throw wrongUse(`${form} is missing: ${usageOf(this.#word)}, as in: ${this.#word.example}`);
     }
     const both = rivals.find((pair) => pair.every((name) => given.has(name)));
-    if (both !== undefined) throw wrongUse(`Say either ${both.join(" or ")}, not both`);
+    if (both !== undefined) throw wrongUse(`Specify either ${both.join(" or ")}, not both`);
     return given;
   }
 
@@ -162,7 +162,7 @@ export class ArgumentReader {
   #tag(token: Token): void {
     const text = textOf("tag", token);
     const name = text.slice(0, text.indexOf("="));
-    if (this.given.tags.has(name)) throw wrongUse(`The tag ${name} is there twice`);
+    if (this.given.tags.has(name)) throw wrongUse(`The tag ${name} is given twice`);
     this.given.tags.set(name, text.slice(name.length + 1));
   }
 
@@ -178,7 +178,7 @@ export class ArgumentReader {
   }
 
   #set(name: ParameterName, value: Value): void {
-    if (this.given.has(name)) throw wrongUse(`${name} is there twice`);
+    if (this.given.has(name)) throw wrongUse(`${name} is given twice`);
     this.given.values.set(name, value);
     this.#places = this.#places.filter((place) => place.name !== name);
   }

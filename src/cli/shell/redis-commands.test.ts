@@ -76,7 +76,7 @@ test("what destroys asks at a terminal, and needs --yes in a script", async (t) 
   const { prompt, script } = await shellFixture(t);
   const shell = await prompt();
   await shell.enter("SET a 1");
-  await shell.type("flushall\r", /all namespaces\. Go on\? \[y\/N\] $/);
+  await shell.type("flushall\r", /all namespaces\. Continue\? \[y\/N\] $/);
   assert.equal(await shell.enter(""), "Nothing was done");
   assert.equal((await script("FLUSHDB")).status, 2);
   assert.equal(await shell.enter("GET a"), "1");

@@ -213,7 +213,7 @@ function follow(run: Run, words: readonly Buffer[]): Promise<void> {
 }
 
 function loginIn([, first, second, ...more]: readonly string[]): Login {
-  if (first === undefined || more.length > 0) throw wrongUse("Say: AUTH [user] password");
+  if (first === undefined || more.length > 0) throw wrongUse("Usage: AUTH [user] password");
   return second === undefined
     ? { user: "default", password: first }
     : { user: first, password: second };

@@ -47,7 +47,7 @@ export function respBeside(http: URL, own: OwnAddresses | undefined): RespAddres
   if (own !== undefined && !own.resp) throw wrongUse(`${needs}, which the server has switched off`);
   // Behind a proxy, a tunnel or a container's ports, the server's own numbers mean nothing.
   if (port !== (own === undefined ? HTTP_PORT : portOf(own.http))) {
-    throw wrongUse(`${needs}: start the shell with --resp HOST:PORT to say where it is`);
+    throw wrongUse(`${needs}: start the shell with --resp HOST:PORT`);
   }
   return { host: hostOf(http), port: own === undefined ? RESP_PORT : portOf(own.resp), isTls };
 }

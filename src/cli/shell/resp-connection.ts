@@ -62,7 +62,7 @@ export class RespConnection {
       await once(socket, isTls ? "secureConnect" : "connect", { signal }).catch((error) => {
         signal.throwIfAborted();
         const told = `No Redis protocol at ${host}:${port}: ${reasonOf(error)}`;
-        throw new NoConnection(`${told}; say where it is with --resp`);
+        throw new NoConnection(`${told}; set its address with --resp`);
       });
       const auth = login === undefined ? [] : ["AUTH", login.user, login.password];
       await connection.ask(["HELLO", "3", ...auth, "SETNAME", "shell"], signal);
@@ -78,7 +78,7 @@ export class RespConnection {
       connection.close();
       const needsTls = error instanceof Refusal && error.message.includes("accepts TLS only");
       throw needsTls
-        ? wrongUse(`${host}:${port} takes TLS only: name the server with https://`)
+        ? wrongUse(`${host}:${port} accepts TLS only: use an https:// URL`)
         : error;
     } finally {
       clearTimeout(timer);

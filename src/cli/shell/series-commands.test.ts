@@ -5,7 +5,7 @@ import { shellFixture } from "../../../test/support/shell-fixture.ts";
 test("InfluxQL runs over several lines, in the database of use", async (t) => {
   const { prompt } = await shellFixture(t);
   const shell = await prompt();
-  assert.match(await shell.enter("SELECT v FROM cpu;"), /say use NAME first/);
+  assert.match(await shell.enter("SELECT v FROM cpu;"), /run use NAME first/);
   assert.equal(await shell.enter("CREATE DATABASE home;"), "OK");
   assert.equal(await shell.enter("use hmoe"), "No database hmoe: did you mean home?");
   await shell.enter("use home");
@@ -25,7 +25,7 @@ test("InfluxQL runs over several lines, in the database of use", async (t) => {
   ]);
   await shell.type(
     "SHOW USERS; /* a */ drop measurement cpu;\r",
-    /DROP MEASUREMENT cpu in home cannot be undone\. Go on\? \[y\/N\] $/,
+    /DROP MEASUREMENT cpu in home cannot be undone\. Continue\? \[y\/N\] $/,
   );
   await shell.enter("y");
   assert.match(await shell.enter("SELECT v FROM cpu;"), /No rows$/);

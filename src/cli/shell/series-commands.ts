@@ -64,7 +64,7 @@ export async function namesShown(run: Run, q: string): Promise<string[]> {
 export async function insertPoints(run: Run, body: string): Promise<void> {
   const { session, signal } = run;
   const { link, database: db, policy: rp } = session;
-  if (db === undefined) throw wrongUse("INSERT needs a database: say use NAME first");
+  if (db === undefined) throw wrongUse("INSERT needs a database: run use NAME first");
   if (body === "") throw wrongUse("INSERT needs a point, as in: INSERT cpu,host=a load=0.5");
   const answer = await link.open({
     method: "POST",
@@ -93,5 +93,5 @@ function destroyingIn(statements: readonly Statement[] = []): string | undefined
 }
 
 function withAdvice(error: string): string {
-  return error === "database name required" ? `${error}: say use NAME first` : error;
+  return error === "database name required" ? `${error}: run use NAME first` : error;
 }

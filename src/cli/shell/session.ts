@@ -172,9 +172,9 @@ export class Run implements View {
   /** Returns if the user agrees to what the sentence says. Without a terminal nobody can. */
   async confirm(sentence: string): Promise<void> {
     if (this.isSure) return;
-    if (!this.screen.hasPerson) throw wrongUse(`${sentence} Nothing was done: say --yes to go on`);
+    if (!this.screen.hasPerson) throw wrongUse(`${sentence} Nothing was done: add --yes to run it`);
     this.screen.progress(undefined);
-    const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Go on? [y/N] `);
+    const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Continue? [y/N] `);
     if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new Interrupted("Nothing was done");
   }
 }

@@ -121,7 +121,7 @@ async function use(run: Run, rest: string): Promise<void> {
   const [, first = rest, second] = /^("[^"]*"|[^."]+)(?:\.(.+))?$/.exec(rest) ?? [];
   const [database, policy] = known.includes(rest) ? [rest] : [unquoted(first), second];
   if (!known.includes(database)) {
-    const advice = `: CREATE DATABASE makes one; for a namespace say NAMESPACE USE NAME`;
+    const advice = ": CREATE DATABASE creates one; for a namespace run NAMESPACE USE NAME";
     throw new Refusal(
       `No database ${database}${suggestion(nearestName(database, known)) || advice}`,
     );

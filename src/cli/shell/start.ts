@@ -55,7 +55,7 @@ async function inSession(
     await use(session);
     return statuses.ok;
   } catch (error) {
-    const text = failureText(error, "set CRONOS_PASSWORD, or say --user and --password-file");
+    const text = failureText(error, "set CRONOS_PASSWORD, or pass --user and --password-file");
     const isDefault = options.server === undefined && !machine.env["CRONOS_URL"];
     const isAbsent = error instanceof NoConnection && isDefault;
     const advice = isAbsent

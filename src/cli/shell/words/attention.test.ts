@@ -34,7 +34,7 @@ test("a node that is gone and a webhook that is stopped need attention", () => {
 test("damaged rows need attention", () => {
   const server = { damagedReads: 2 } as ServerStatus;
   assert.deepEqual(attentionOf({ readiness: { ready: true }, server }, 0), [
-    "2 reads met damaged rows: see the server's log",
+    "2 reads found damaged rows: see the server's log",
   ]);
 });
 

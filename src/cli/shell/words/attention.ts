@@ -67,7 +67,7 @@ function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): s
     lines.push(`The disk has only ${sizeText(disk.freeBytes)} free`);
   }
   if (server?.damagedReads !== undefined) {
-    lines.push(`${counted(server.damagedReads, "read")} met damaged rows: see the server's log`);
+    lines.push(`${counted(server.damagedReads, "read")} found damaged rows: see the server's log`);
   }
   if (server?.backupFailure !== undefined) lines.push(`Backups fail: ${server.backupFailure}`);
   for (const { name, role } of nodes) if (role === "gone") lines.push(`Node ${name} is gone`);

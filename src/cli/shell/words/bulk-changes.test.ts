@@ -6,7 +6,7 @@ test("a change says its number first, and takes no more than that", async (t) =>
   const { bury, prompt, ids } = await shellFixture(t);
   await bury("mail", { a: "SMTP 1", b: "SMTP 2", c: "other" });
   const shell = await prompt();
-  const question = /2 dead letters \(.*\) will be deleted\. Go on\? \[y\/N\] $/;
+  const question = /2 dead letters \(.*\) will be deleted\. Continue\? \[y\/N\] $/;
   await shell.type('purge mail error "SMTP*"\r', question);
   assert.equal(await shell.enter("no"), "Nothing was done");
   await shell.type('purge mail error "SMTP*"\r', question);
@@ -21,7 +21,7 @@ test("in a pipe a change needs --yes, and a whole topic needs all", async (t) =>
   for (const id of ["a", "b", "c"]) await output(`publish mail ${id} x in 1h k=${id}`);
   const unasked = await cronosdb("cancel mail a");
   assert.equal(unasked.status, 2);
-  assert.match(unasked.stderr, /1 event \(a\) will be cancelled\. Nothing was done: say --yes/);
+  assert.match(unasked.stderr, /1 event \(a\) will be cancelled\. Nothing was done: add --yes/);
   for (const args of [
     ["cancel", "mail"],
     ["cancel", "mail", ""],

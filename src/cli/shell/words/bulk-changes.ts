@@ -17,7 +17,7 @@ const STOP_MS_MAX = 2000;
 const IDS_SHOWN = 3;
 
 const wording = {
-  retry: { noun: "dead letter", will: "will go out again", did: "Retried" },
+  retry: { noun: "dead letter", will: "will be delivered again", did: "Retried" },
   purge: { noun: "dead letter", will: "will be deleted", did: "Deleted" },
   cancel: { noun: "event", will: "will be cancelled", did: "Cancelled" },
   move: { noun: "event", will: "will be moved", did: "Moved" },
@@ -58,7 +58,7 @@ async function change(run: Run, given: Arguments, action: JobAction): Promise<vo
     return printOutcome(run, started, `Job ${started.id}. Stop it with: ${stop}`);
   }
   const job = await ended(run, started).catch((error: unknown) => {
-    run.screen.note(`Job ${started.id} goes on. Stop it with: ${stop}`);
+    run.screen.note(`Job ${started.id} is still running. Stop it with: ${stop}`);
     throw error;
   });
   const { noun, did } = wording[action];
@@ -79,7 +79,7 @@ function requestOf(given: Arguments, action: JobAction): JobRequest {
   if (isAll && !given.has("all") && !given.has("count") && action !== "retry") {
     const which = action === "purge" ? "a group" : "an id";
     throw wrongUse(
-      `Say which ones to ${action}: ${which}, a condition such as prefix TEXT, or all`,
+      `Specify which events to ${action}: ${which}, a condition such as prefix TEXT, or all`,
     );
   }
   const [perSecond, limit] = [given.number("rate"), given.number("limit")];

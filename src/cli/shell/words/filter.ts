@@ -45,7 +45,7 @@ export function rangeOf(given: Arguments): TimeRange {
   const from = last === undefined ? (given.number("from") ?? edge) : Math.max(0, now - last);
   const to = next === undefined ? (given.number("to") ?? edge) : now + next;
   if (from !== undefined && to !== undefined && from >= to) {
-    throw wrongUse("The span of time is empty: its end must be after its beginning");
+    throw wrongUse("The time range is empty: its end must be after its start");
   }
   return { from, to };
 }

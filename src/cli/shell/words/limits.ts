@@ -41,7 +41,7 @@ export async function limits(run: Run, given: Arguments): Promise<void> {
   });
   if (change === undefined) return printLimits(run, own);
   const kind = Object.entries(subjectWords).find(([, each]) => each === word)?.[0];
-  if (kind === undefined || name === undefined) throw wrongUse(`Say whose, as in: ${example}`);
+  if (kind === undefined || name === undefined) throw wrongUse(`Name a subject, as in: ${example}`);
   const path = apiPath`limits/${kind}/${name}`;
   // The server replaces all of them, and the user has named only some.
   const merged = new Map([...own.map(({ limit, max }) => [limit, max] as const), ...values]);

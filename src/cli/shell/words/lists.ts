@@ -35,7 +35,7 @@ export async function topics(run: Run): Promise<void> {
   await printList<TopicAnswer>(run, {
     pages: [await readTopics(run)],
     columns: topicColumns,
-    empty: `No topics yet. An event makes one: ${run.session.wordPrefix}publish mail a1 hello`,
+    empty: `No topics yet. Publishing creates one: ${run.session.wordPrefix}publish mail a1 hello`,
   });
 }
 
@@ -52,7 +52,7 @@ export async function groups(run: Run, given: Arguments): Promise<void> {
     pages: withPaces(run, await readGroups(run, given.text("topic"))),
     columns: groupColumns,
     jsonOf: ({ answer }) => answer,
-    empty: "No groups yet. The first consumer of a group makes it",
+    empty: "No groups yet. A group is created by its first consumer",
   });
 }
 

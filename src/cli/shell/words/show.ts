@@ -20,7 +20,7 @@ const stateTexts: Readonly<Record<string, string>> = {
   retrying: "has failed, and will be tried again",
   running: "is with a worker",
   acknowledged: "is done",
-  dead: "has failed for good",
+  dead: "has failed permanently",
   cancelled: "was cancelled",
   removed: "is not stored any more",
 };

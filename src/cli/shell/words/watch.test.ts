@@ -11,7 +11,7 @@ test("watch follows a topic, also after its connection was lost", async (t) => {
   const relay = await TcpRelay.to(t, new URL(server.http).host);
   const terminal = machine({ size });
   const status = terminal.run("watch", "mail", "limit", "2", "--server", relay.address);
-  await terminal.shown(/Ctrl-C ends it/);
+  await terminal.shown(/press Ctrl-C to stop/);
   await output("publish mail a x");
   await terminal.shown(/fired +a\n/);
   relay.cutWhen((bytes) => bytes.includes('"lost"'));
@@ -39,7 +39,7 @@ test("watch follows a query without a gap, until SIGINT or a closed pipe", async
       relay.address,
     );
   });
-  for (const terminal of [first, second]) await terminal.shown(/Ctrl-C ends it/);
+  for (const terminal of [first, second]) await terminal.shown(/press Ctrl-C to stop/);
   second.stdout.emit("error", new Error("EPIPE"));
   assert.equal(await statuses[1], 0);
   await insert(1);

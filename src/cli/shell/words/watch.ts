@@ -46,7 +46,7 @@ function watchTopic(run: Run, given: Arguments): Promise<void> {
           return JSON.parse(line.slice("data: ".length)) as Partial<NoteAnswer>;
         });
       const skipped = notes.reduce((sum, note) => sum + (note.skipped ?? 0), 0);
-      if (skipped > 0) screen.note(`${counted(skipped, "line")} left out: too many come`);
+      if (skipped > 0) screen.note(`${counted(skipped, "line")} omitted: the rate is too high`);
       const whole = notes.filter((note): note is NoteAnswer => note.kind !== undefined);
       await table.add(whole.slice(0, limit - table.count));
       if (table.count >= limit) return;
@@ -70,7 +70,7 @@ function watchQuery(run: Run, q: string): Promise<void> {
         const item = exactJson(line) as StreamItem;
         if (item.error !== undefined) throw new Refusal(item.error);
         if (item.gap)
-          screen.note("Some rows are missing here: the server does not have them any more");
+          screen.note("Some rows are missing here: the server no longer has them");
         await tables.add(item);
         token = item.token ?? token;
       }
