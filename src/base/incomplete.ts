@@ -16,6 +16,6 @@ export function incompleteError(
   const advice =
     "Copy the whole directory again, and check if an ignore file (.gitignore, .dockerignore) " +
     "excluded something";
-  const way = isRepairable ? ". To go on without what is missing: `cronosdb repair`" : "";
+  const way = isRepairable ? ". To continue without the missing files, run `cronosdb repair`" : "";
   return new CronosError("CORRUPTION", `${state}. ${advice}${way}`, { details: { file } });
 }

@@ -29,7 +29,7 @@ export function plainBytes(bytes: Uint8Array): Buffer {
   try {
     return Buffer.from(new TextDecoder(encoding, { fatal: true }).decode(given));
   } catch (cause) {
-    const text = "Text starts as UTF-16 and is cut, or has half a surrogate pair: save it as UTF-8";
+    const text = "Text starts as UTF-16 but is truncated or has a lone surrogate: save it as UTF-8";
     throw new CronosError("INVALID_ARGUMENT", text, { cause });
   }
 }

@@ -60,7 +60,7 @@ const faults: readonly (readonly [string, string])[] = [
   ],
   [
     '["\\ud800"]',
-    "Filter must be extended JSON: line 1, column 2 has half of a surrogate pair, which is no " +
+    "Filter must be extended JSON: line 1, column 2 has a lone surrogate, which is not a " +
       "character",
   ],
   [

@@ -178,7 +178,7 @@ export class JsonParser {
     } catch {
       throw notJson;
     }
-    if (!value.isWellFormed()) this.#fail(start, "half of a surrogate pair, which is no character");
+    if (!value.isWellFormed()) this.#fail(start, "a lone surrogate, which is not a character");
     return value;
   }
 

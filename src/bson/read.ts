@@ -285,7 +285,7 @@ interface Nested {
 
 function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
   if (depth > DEPTH_MAX) throw invalid(`it is nested more than ${DEPTH_MAX} levels deep`);
-  if (end - at < SHORTEST_DOCUMENT) throw invalid("it is cut");
+  if (end - at < SHORTEST_DOCUMENT) throw invalid("it is truncated");
   const length = int32At(bytes, at);
   const last = at + length - 1;
   if (length < SHORTEST_DOCUMENT || last >= end) throw invalid(`its length is ${length}`);
@@ -294,13 +294,13 @@ function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
   while (next < last) {
     const type = bytes[next] as number;
     const nameEnd = bytes.indexOf(0, next + 1);
-    if (nameEnd < 0 || nameEnd >= last) throw invalid("a field's name has no end");
+    if (nameEnd < 0 || nameEnd >= last) throw invalid("a field name is not terminated");
     if (!knownTypes.has(type)) {
       throw invalid(`field ${nameAt(bytes, next + 1, nameEnd)} has the unknown type ${type}`);
     }
     next = checkValue(bytes, type, { at: nameEnd + 1, end: last, depth });
   }
-  if (next !== last) throw invalid("its fields do not fill it");
+  if (next !== last) throw invalid("its fields do not match its length");
   return last + 1;
 }
 
@@ -308,19 +308,19 @@ function checkValue(bytes: Buffer, type: number, place: Nested): number {
   const { at, end, depth } = place;
   const shortest = sizedTypes.get(type);
   if (shortest !== undefined && (end - at < shortest || int32At(bytes, at) < 0)) {
-    throw invalid("a value is cut");
+    throw invalid("a value is truncated");
   }
   const isText = type === bsonTypes.string || type === bsonTypes.code || type === bsonTypes.symbol;
-  if (isText && int32At(bytes, at) < 1) throw invalid("a string has no end");
+  if (isText && int32At(bytes, at) < 1) throw invalid("a string is not terminated");
   if (type === bsonTypes.regex) {
     const middle = bytes.indexOf(0, at);
     if (middle < 0 || middle >= end || bytes.indexOf(0, middle + 1) < 0) {
-      throw invalid("a regular expression has no end");
+      throw invalid("a regular expression is not terminated");
     }
   }
   const after = endOfValue(bytes, type, at);
-  if (after > end) throw invalid("a value is cut");
-  if (isText && bytes[after - 1] !== 0) throw invalid("a string has no end");
+  if (after > end) throw invalid("a value is truncated");
+  if (isText && bytes[after - 1] !== 0) throw invalid("a string is not terminated");
   if (type === bsonTypes.boolean && (bytes[at] as number) > 1) {
     throw invalid(`a boolean is ${bytes[at]}`);
   }
@@ -332,7 +332,7 @@ function checkValue(bytes: Buffer, type: number, place: Nested): number {
     checkScope(bytes, { at, end: after, depth });
   } else if (type === bsonTypes.binary && bytes[at + 4] === OLD_BINARY) {
     const inner = int32At(bytes, at) - 4;
-    if (inner < 0 || int32At(bytes, at + 5) !== inner) throw invalid("binary data is cut");
+    if (inner < 0 || int32At(bytes, at + 5) !== inner) throw invalid("binary data is truncated");
   }
   return after;
 }
@@ -341,10 +341,10 @@ function checkScope(bytes: Buffer, { at, end, depth }: Nested): void {
   const scopeAt = at + 8 + int32At(bytes, at + 4);
   const isCut = scopeAt < at + 9 || scopeAt >= end || bytes[scopeAt - 1] !== 0;
   if (isCut || checkNested(bytes, { at: scopeAt, end, depth: depth + 1 }) !== end) {
-    throw invalid("code with a scope is cut");
+    throw invalid("code with a scope is truncated");
   }
 }
 
 function invalid(state: string): CronosError {
-  return new CronosError("INVALID_ARGUMENT", `Document is no valid BSON: ${state}`);
+  return new CronosError("INVALID_ARGUMENT", `Document is not valid BSON: ${state}`);
 }

@@ -52,7 +52,7 @@ const forms: ReadonlyMap<string, TypeForm> = new Map<string, TypeForm>([
     "$symbol",
     { expected: "a text", read: (value) => (isText(value) ? new BsonSymbol(value) : undefined) },
   ],
-  ["$code", { expected: "a text, and $scope an object", companion: "$scope", read: readCode }],
+  ["$code", { expected: "a string, and $scope an object", companion: "$scope", read: readCode }],
   ["$dbPointer", { expected: '{"$ref": "name", "$id": an ObjectId}', read: readDbPointer }],
 ]);
 

@@ -89,7 +89,7 @@ test("a database that cannot be written says why, until it can be again", async 
   log.failRecover(undefined);
   await clock.advance(10_000);
   assert.equal(engine.notWritable(), undefined);
-  assert.equal(told.filter((each) => each === "Database can be written again").length, 1);
+  assert.equal(told.filter((each) => each === "Database is writable again").length, 1);
   await engine.events.publish(event);
   await engine.close();
 });

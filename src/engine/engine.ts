@@ -509,7 +509,7 @@ export class Engine implements Database, StatsSource {
 
   /** Why nothing can be written now, or nothing but what frees space, if so. */
   notWritable(): string | undefined {
-    if (!this.#shard.isCurrent) return "Another node may lead the database";
+    if (!this.#shard.isCurrent) return "Another node may be the leader";
     return this.#shard.cause?.message;
   }
 

@@ -99,7 +99,7 @@ class Reader {
     const length = this.#varint();
     const start = this.#at;
     if (length > this.#bytes.length - start) {
-      throw this.corruption(`${length} bytes are announced, ${this.#bytes.length - start} left`);
+      throw this.corruption(`${length} bytes expected, ${this.#bytes.length - start} left`);
     }
     this.#at = start + length;
     return start;

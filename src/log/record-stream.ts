@@ -48,7 +48,7 @@ export class RecordStream {
   }
 
   #damaged(problem: string): CronosError {
-    const text = `Records are damaged behind record ${this.#previous.index}: ${problem}`;
+    const text = `Records are damaged after record ${this.#previous.index}: ${problem}`;
     return new CronosError("CORRUPTION", text);
   }
 }

@@ -70,7 +70,8 @@ export async function lockDirectory(
     }
     throw new CronosError(
       "LOCKED",
-      `Directory ${directory} cannot be locked: other processes try, too. Open it in only one`,
+      `Directory ${directory} cannot be locked: other processes are trying to lock it. Open it ` +
+        "in only one",
       { details: { directory } },
     );
   } catch (error) {

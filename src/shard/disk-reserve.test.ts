@@ -27,7 +27,7 @@ test("DiskReserve refuses writes in time, and takes them when rows are gone", as
     assert.ok((await disk.freeBytes()) > 64 * KiB);
     await settle(parts, 5000);
     await assert.rejects(put(parts, "small", 1), isFull);
-    assert.match(shard.cause?.message ?? "", /^Disk is full: the \d+ KB .* delete data/);
+    assert.match(shard.cause?.message ?? "", /^Disk is full: the remaining \d+ KB .* delete data/);
     await shard.execute((tx) => tx.deleteRange("a", "b"));
     await settle(parts);
     assert.equal(shard.cause, undefined);
@@ -128,7 +128,7 @@ test("DiskReserve ends who reads for long before that fills the disk", async () 
   assert.throws(() => changed.get("b"), hasCode("CONFLICT"));
   assert.throws(() => query.get("b"), hasCode("OVERLOADED"));
   assert.equal(ended.length, 2);
-  assert.match(ended[0] ?? "", /keeps 1 MB of the disk from use, which is almost full; /);
+  assert.match(ended[0] ?? "", /reuse of 1 MB of disk space, which is almost full; /);
   assert.equal(same.get("b")?.length, 4 * KiB);
   same.put("c", Buffer.from("1"));
   await same.commit();
@@ -160,6 +160,6 @@ test("DiskReserve names who reads for long when an append finds no space", async
   await parts.clock.advance(40_000);
   disk.log.failNext(new CronosError("DISK_FULL", "Disk is full: simulated"));
   await assert.rejects(put(parts, "b"), isFull);
-  const named = /a transaction or query that is open for 40 s keeps 1 MB from use: end it, or del/;
+  const named = /a transaction or query open for 40 s prevents the reuse of 1 MB: end it, or del/;
   assert.match(parts.shard.cause?.message ?? "", named);
 });

@@ -242,7 +242,8 @@ export class DiskReserve {
     const isFull = this.#isShort(room) || freeBytes < least;
     // A record takes its size in the log, and BASE_FACTOR times that later.
     this.#left = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
-    const left = `the ${Math.floor(freeBytes / 1024)} KB left take only what frees space`;
+    const left =
+      `the remaining ${Math.floor(freeBytes / 1024)} KB are reserved for writes that free space`;
     this.#become(isFull ? this.#fullError(`Disk is full: ${left}`) : undefined);
   }
 
@@ -254,8 +255,9 @@ export class DiskReserve {
 
   #fullError(state: string, options?: { readonly cause: CronosError }): CronosError {
     const { ageMs, pinnedBytes } = this.#options.snapshots.stats;
-    const held = `a transaction or query that is open for ${Math.ceil(ageMs / 1000)} s keeps`;
-    const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB from use`;
+    const held =
+      `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
+    const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB`;
     const pinned = pinnedBytes < PINNED_BYTES_TOLD ? "" : `${held} ${size}: end it, or `;
     const advice = `${pinned}delete data or enlarge the disk`;
     return new CronosError("DISK_FULL", `${state}; ${advice}`, options);

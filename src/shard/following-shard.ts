@@ -223,5 +223,5 @@ function neverStamped(): never {
 }
 
 export function followsError(): CronosError {
-  return new CronosError("UNAVAILABLE", "This node follows: only the node that leads can do this");
+  return new CronosError("UNAVAILABLE", "This node is a follower: only the leader can do this");
 }

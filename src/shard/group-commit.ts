@@ -122,7 +122,7 @@ export class GroupCommit {
     if (!this.#hasRoom(SEALED_MAX)) {
       throw new CronosError(
         "OVERLOADED",
-        `Writes must wait for the log: ${this.#sealed.length} records are on their way`,
+        `Writes must wait for the log: ${this.#sealed.length} records are being written`,
       );
     }
     if (this.#open.arena.byteLength > this.#openBytesMax) this.seal();

@@ -53,10 +53,10 @@ test("HeldSnapshots end those that pin too much, the largest first", async () =>
   held.endTooLarge();
   assert.deepEqual(views.map(({ isReleased }) => isReleased), [false, true, false, true]);
   assert.deepEqual(ended.map(({ message }) => message), [
-    "Reading was ended: what it reads is 5 s old and keeps 130 MB of the disk from use; " +
-      "read less at a time, or take the answer faster",
-    "Reading was ended: what it reads is 5 s old and keeps 101 MB of the disk from use; " +
-      "read less at a time, or take the answer faster",
+    "Read was aborted: its snapshot is 5 s old and prevents the reuse of 130 MB of disk space; " +
+      "read less at a time, or consume the result faster",
+    "Read was aborted: its snapshot is 5 s old and prevents the reuse of 101 MB of disk space; " +
+      "read less at a time, or consume the result faster",
   ]);
   assert.throws(() => snapshots[1]?.get("a"), (error) => error === ended[0]);
   assert.throws(() => snapshots[1]?.range("", undefined), hasCode("OVERLOADED"));
@@ -74,8 +74,8 @@ test("HeldSnapshots tell a transaction, and end nothing that pins nothing", asyn
   assert.deepEqual(told.map(({ code, message }) => [code, message]), [
     [
       "CONFLICT",
-      "Transaction is too old: what it reads is 0 s old and keeps 1 MB of the disk from use, " +
-        "which is almost full; run it again, and end it sooner",
+      "Transaction is too old: its snapshot is 0 s old and prevents the reuse of 1 MB of disk " +
+        "space, which is almost full; run it again, and end it sooner",
     ],
   ]);
   assert.equal(view.isReleased, true);

@@ -100,11 +100,12 @@ export class HeldSnapshots {
     const { pinnedBytes, isOfTransaction } = snapshot;
     const ageMs = this.#ageOf(snapshot);
     const [age, size] = [Math.ceil(ageMs / 1000), Math.ceil(pinnedBytes / 2 ** 20)];
-    const cost = `what it reads is ${age} s old and keeps ${size} MB of the disk from use${state}`;
+    const cost =
+      `its snapshot is ${age} s old and prevents the reuse of ${size} MB of disk space${state}`;
     const details = { ageMs, pinnedBytes };
     if (!isOfTransaction) {
-      const advice = "read less at a time, or take the answer faster";
-      return new CronosError("OVERLOADED", `Reading was ended: ${cost}; ${advice}`, { details });
+      const advice = "read less at a time, or consume the result faster";
+      return new CronosError("OVERLOADED", `Read was aborted: ${cost}; ${advice}`, { details });
     }
     const advice = "run it again, and end it sooner";
     return new CronosError("CONFLICT", `Transaction is too old: ${cost}; ${advice}`, {

@@ -192,7 +192,7 @@ test("InteractiveTransaction ends when what it read is lost", async () => {
   log.failNext(new CronosError("IO", "simulated"));
   log.release();
   await assert.rejects(wasRead, hasCode("CONFLICT"));
-  assert.throws(() => open.get("a"), /read what was lost: simulated/);
+  assert.throws(() => open.get("a"), /read data that was lost: simulated/);
   await clock.advance(250);
   await assert.rejects(writer.commit(), hasCode("CONFLICT"));
   assert.equal(rowsOf(older), "a=0", "who began before it has not seen it");

@@ -23,7 +23,7 @@ export class LongWrites {
   checkTime(): void {
     if (this.#closedAt === undefined) return;
     if (this.#clock.monotonic() < this.#closedAt + CLOSING_MS) return;
-    throw new CronosError("CLOSED", "Database was closed before all was done");
+    throw new CronosError("CLOSED", "Database was closed before the operation finished");
   }
 
   /** Runs `write`; rejects with CLOSED after close(). */

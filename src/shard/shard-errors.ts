@@ -2,7 +2,7 @@
 import { CronosError } from "../base/errors.ts";
 
 export function notLeading(details = {}): CronosError {
-  const text = "This node does not lead the database now: ask the others";
+  const text = "This node is not the leader: try another node";
   return new CronosError("UNAVAILABLE", text, { details });
 }
 

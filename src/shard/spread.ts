@@ -18,7 +18,7 @@ export class RowsLocked extends CronosError {
   readonly rerun: <T>(run: () => Promise<T>) => Promise<T>;
 
   constructor(rerun: RowsLocked["rerun"]) {
-    super("UNAVAILABLE", "Key is locked by a transaction over several shards", {
+    super("UNAVAILABLE", "Key is locked by a cross-shard transaction", {
       details: { wasRun: false },
     });
     this.rerun = rerun;

@@ -249,7 +249,7 @@ export class TransactionReads implements ReadSet {
 /** What a transaction read was never durable: nothing that follows from it may stay. */
 export function lostReads(cause?: unknown): CronosError {
   const why = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
-  return new CronosError("CONFLICT", `Transaction read what was lost${why}`, {
+  return new CronosError("CONFLICT", `Transaction read data that was lost${why}`, {
     cause,
     details: { reason: "lost" },
   });

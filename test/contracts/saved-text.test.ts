@@ -95,7 +95,7 @@ test("lines: POST /write reads them however they were saved", async () => {
   });
   const { post } = await influxServer();
   const cut = Buffer.from("\ufeffm v=1", "utf16le").subarray(0, -1);
-  assert.match(await post("/write?db=db", cut), /^400 .*UTF-16 and is cut/);
+  assert.match(await post("/write?db=db", cut), /^400 .*UTF-16 but is truncated/);
 });
 
 test("lines: UDP reads them however they were saved", async (t) => {

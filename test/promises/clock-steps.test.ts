@@ -85,7 +85,7 @@ test("a write under a clock that is a year ahead spoils nothing when it is right
   await done(db.close());
   node.die("kill");
   db = await node.open();
-  assert.match(node.warnings.join(), /The clock says .* but the newest record was written at/);
+  assert.match(node.warnings.join(), /The system time is .* but the newest record was written at/);
 
   const now = node.clock.now();
   assert.equal(await done(db.transact((tx) => tx.now)), now);

@@ -286,7 +286,8 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
   }
   await writer.expect("+OK\r\n");
   await Promise.all([published, configured]);
-  const line = /^Exclusive transaction ran into its limit: client \d+ of RESP at .* for 1\.\d s$/;
+  const line =
+    /^Exclusive transaction exceeded its time limit: client \d+ of RESP at .* for 1\.\d s$/;
   assert.ok(server.logged.some((text) => line.test(text)), server.logged.join("\n"));
   admin.ask("SLOWLOG GET");
   await admin.match(/SET\r\n\$1\r\na\r\n\$1\r\n1\r\n/);

@@ -165,7 +165,7 @@ export class Access {
   #namespaceDenial({ namespaces, below = [], listed, inOne }: AccessRequest): Denial | undefined {
     const denied = (object: string): Denial => ({ reason: "namespace", object });
     if (inOne !== undefined && !this.state.namespaces.includes("*")) {
-      return { ...denied("*"), hint: `${inOne} is about one` };
+      return { ...denied("*"), hint: `${inOne} applies to a single namespace` };
     }
     for (const name of namespaces) if (!this.mayEnter(name)) return denied(name);
     for (const name of below) if (!this.mayEnter(name)) return denied(name);

@@ -27,7 +27,7 @@ export class FairTurns {
   run<T>(owner: string, task: () => Promise<T>, waitingMax = WAITING_MAX): Promise<T> {
     const tasks = this.#waiting.get(owner) ?? new Fifo<Task>();
     if (tasks.size >= waitingMax) {
-      const text = "Too many passwords of this client wait to be checked: try again later";
+      const text = "Too many pending password checks for this client: try again later";
       return Promise.reject(new CronosError("OVERLOADED", text));
     }
     this.#waiting.set(owner, tasks);

@@ -5,12 +5,12 @@ import { CronosError } from "../../base/errors.ts";
 const reasons: Readonly<Record<string, string>> = {
   EEXIST: "it is a file",
   ENOTDIR: "a part of the path is a file",
-  ENOENT: "it cannot be made there",
+  ENOENT: "it cannot be created there",
   EACCES: "this user may not write there",
   EPERM: "this user may not write there",
   EROFS: "the file system is read-only",
   ENAMETOOLONG: "the path is too long",
-  ELOOP: "the path has a circle of links",
+  ELOOP: "the path has a symbolic link loop",
 };
 
 /** What `used` gives; rejects with INVALID_ARGUMENT when that is the fault of the path. */

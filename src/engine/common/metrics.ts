@@ -17,35 +17,36 @@ export const engineCounters = {
   eventsDelivered: "Events delivered to a consumer, counting every attempt",
   eventsAcknowledged: "Events acknowledged by a consumer",
   eventsFailed: "Events rejected by a consumer, or not acknowledged in time",
-  eventsTimedOut: "Of these, events not acknowledged in time",
-  eventsDeadLettered: "Events whose attempts are used up",
+  eventsTimedOut: "Events not acknowledged in time (also counted as failed)",
+  eventsDeadLettered: "Events that have exhausted their attempts",
   eventsRemoved: "Events removed by retention",
   scheduleRuns: "Events published by recurring schedules",
   memtableFlushes: "Memtables written into the base tree",
   transactionConflicts: "COMMITs rejected because another transaction changed what was read",
-  transactionTimeouts: "Transactions rolled back because no command came in time",
+  transactionTimeouts: "Transactions rolled back after the idle timeout",
   watchConflicts: "EXECs that did nothing because a watched key had changed",
-  damagedReads: "Reads that met damaged data in the store: see the log",
+  damagedReads: "Reads that found damaged data in the store: see the log",
   writesRefused: "Writes rejected because the database is read-only",
   loginsRefused: "Logins refused, over all protocols: wrong passwords, users and API keys",
   documentsReturned: "Documents returned by queries",
   documentsInserted: "Documents inserted",
   documentsUpdated: "Documents changed or replaced",
-  documentsDeleted: "Documents deleted, also by TTL indexes",
-  documentsExpired: "Of these, documents deleted by TTL indexes",
-  documentsExamined: "Documents read to find those that match",
-  indexKeysExamined: "Entries of indexes read for queries on documents",
-  snapshotsEnded: "Transactions and queries ended because they kept too much disk space from reuse",
+  documentsDeleted: "Documents deleted, including by TTL indexes",
+  documentsExpired: "Documents deleted by TTL indexes (also counted as deleted)",
+  documentsExamined: "Documents examined by queries",
+  indexKeysExamined: "Index entries examined by document queries",
+  snapshotsEnded:
+    "Transactions and queries aborted for preventing the reuse of too much disk space",
 } as const satisfies Record<string, string>;
 export type EngineCounter = keyof typeof engineCounters;
 
 /** Durations measured in milliseconds, each with its help text. */
 export const engineTimings = {
-  fireLag: "From an event's due time to its first delivery",
-  commit: "From a write's execution to its being durable",
-  logSync: "Making the log durable: fsync or the quorum's acknowledgement",
-  memtableFlush: "Writing a memtable into the base tree",
-  recovery: "Replaying the log when the database was opened",
+  fireLag: "Time from an event's due time to its first delivery",
+  commit: "Time from executing a write until it is durable",
+  logSync: "Time to make the log durable: fsync or the quorum's acknowledgement",
+  memtableFlush: "Time to write a memtable into the base tree",
+  recovery: "Time to replay the log when the database was opened",
 } as const satisfies Record<string, string>;
 export type EngineTiming = keyof typeof engineTimings;
 

@@ -24,7 +24,7 @@ test("transactions whose clients say nothing are told once, and counted each", a
   const db = await open(":memory:", { warn: (message) => warnings.push(message), metrics });
   for (let n = 0; n < 3; n++) await db.converse().begin();
   await db.clock.advance(60_000);
-  assert.deepEqual(warnings, ["Transaction was rolled back: no command came for 60 s"]);
+  assert.deepEqual(warnings, ["Transaction was rolled back: it was idle for 60 s"]);
   assert.equal(counted.filter((counter) => counter === "transactionTimeouts").length, 3);
   await db.close();
 });

@@ -85,7 +85,7 @@ function eventsRowName(
     return inNamespace(`topic ${nameOf(topic)}`, namespaceOf(topic));
   }
   if (!perTopicPrefixes.some((prefix) => row.startsWith(prefix)) || row.length < 6) {
-    return "what all topics share";
+    return "shared data of all topics";
   }
   const id = readKeyU32(row, 2);
   const what = eventsRows.get(row.charCodeAt(1)) ?? "state of deliveries";
@@ -99,7 +99,7 @@ const documentsRows = new Map([
   [4, "the number of documents"],
   [5, "a change of a document"],
   [9, "a vector of a document"],
-  [11, "what a write did that may come again"],
+  [11, "the result of a retryable write"],
 ]);
 
 function documentsRowName(
@@ -110,13 +110,13 @@ function documentsRowName(
     const { namespaceId, name } = readBucketKey(row);
     return inNamespace(`bucket ${name}`, namespaceId);
   }
-  return documentsRows.get(row.charCodeAt(1)) ?? "what all buckets share";
+  return documentsRows.get(row.charCodeAt(1)) ?? "shared data of all buckets";
 }
 
 function seriesRowName(row: Key): string {
   const isPoints = row.startsWith(blockPrefix) || row.startsWith(chunkPrefix);
   if (!isPoints) return row.startsWith(catalogPrefix) ? "definition of time series" : "time series";
-  if (row.startsWith(chunkPrefix) || row.length < 10) return "points that were written lately";
+  if (row.startsWith(chunkPrefix) || row.length < 10) return "recently written points";
   const { startHour } = readWindowKey(row);
   return `points from ${new Date(startHour * 3_600_000).toISOString()} on`;
 }

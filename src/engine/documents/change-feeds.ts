@@ -65,7 +65,7 @@ function tokenOf(number: number, isEnd = false): string {
 
 function numberOf(token: string): number {
   if (!/^[0-9a-f]{14}$/i.test(token)) {
-    const text = `Resume token '${token.slice(0, 40)}' is not one of this database`;
+    const text = `Resume token '${token.slice(0, 40)}' does not belong to this database`;
     throw mqlError("InvalidResumeToken", text);
   }
   return Number.parseInt(token.slice(0, 12), 16);
@@ -132,7 +132,7 @@ export class BucketFeed implements ChangeFeed {
     if (clock.monotonic() - this.#renewedAt > RENEW_MS) this.#keep();
     for (;;) {
       if (this.#isClosed || this.#parts.signal.isClosed) {
-        throw new CronosError("CLOSED", "The feed of changes was closed");
+        throw new CronosError("CLOSED", "The change feed was closed");
       }
       const found = this.#read(count);
       if (found.length > 0 || this.#isEnded) return found;

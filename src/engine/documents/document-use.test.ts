@@ -23,7 +23,9 @@ test("a cursor that nobody reads is ended when others need its memory", async ()
   await clock.advance(UNREAD_MS);
   use.returned(1, young);
   assert.deepEqual([end?.(), end?.()], [true, false]);
-  assert.deepEqual(ended, ["old: Cursor was ended for other queries: it was not read for 5 s"]);
+  assert.deepEqual(ended, [
+    "old: Cursor was closed to make room for other queries: it was idle for 5 s",
+  ]);
   assert.equal(use.openCursors, 2);
 });
 

@@ -92,7 +92,7 @@ export class DocumentUse {
       if (cursor.heldBytes === 0) continue;
       this.#unread.delete(cursor);
       const seconds = Math.floor((now - since) / 1_000);
-      const text = `Cursor was ended for other queries: it was not read for ${seconds} s`;
+      const text = `Cursor was closed to make room for other queries: it was idle for ${seconds} s`;
       cursor.endWith(mqlError("CursorKilled", text, { kind: "OVERLOADED" }));
       return true;
     }

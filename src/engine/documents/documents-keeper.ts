@@ -92,7 +92,7 @@ export class DocumentsKeeper {
       const { code, message } = toCronosError(error);
       if (!this.#isClosed && message !== this.#warned && code !== "CLOSED") {
         this.#warned = message;
-        warn(`Documents that have expired could not be deleted: ${message}`);
+        warn(`Expired documents could not be deleted: ${message}`);
       }
     }
     // Nothing to wait for: changed() begins again.

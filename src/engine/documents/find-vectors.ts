@@ -61,7 +61,7 @@ function searchFor(
   }
   const ready = vector.every(Number.isFinite) ? prepared(distance, vector) : undefined;
   if (ready === undefined) {
-    throw mqlError("BadValue", "Vector must have a direction, and numbers that fit into 32 bits");
+    throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
   return {
     bucketId: bucket.id,

@@ -183,5 +183,5 @@ export class StepReader<T> {
 }
 
 function clientGone(): CronosError {
-  return new CronosError("CLOSED", "Reading was ended: the connection was closed or reset");
+  return new CronosError("CLOSED", "Read was aborted: the connection was closed or reset");
 }

@@ -76,7 +76,7 @@ test("transactions change documents together, or conflict", async () => {
   await other.settled();
   const commit = session.commit(session.transaction ?? assert.fail());
   await assert.rejects(commit, (error) => {
-    return isCronosError(error, "CONFLICT") && error.message.endsWith("changed it: a document");
+    return isCronosError(error, "CONFLICT") && error.message.endsWith("transaction: a document");
   });
   await engine.close();
 });

@@ -121,5 +121,5 @@ function changeOf({ kind, answer }: Receipt): Change {
 }
 
 function otherWrite({ number }: WriteName): Error {
-  return mqlError("InvalidOptions", `txnNumber ${number} of this session was another command's`);
+  return mqlError("InvalidOptions", `txnNumber ${number} of this session was for another command`);
 }

@@ -101,7 +101,7 @@ for (const [name, lose] of Object.entries(losses)) {
       tx.keys().increment("done");
       assert.throws(() => tx.events.ack(event.deliveryId));
     });
-    await assert.rejects(caught, /Delivery is not with its consumer any more/);
+    await assert.rejects(caught, /Unknown or expired delivery id/);
     assert.equal(await done(), "0");
   });
 }

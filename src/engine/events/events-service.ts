@@ -327,7 +327,7 @@ export class EventsService implements ScopedEvents {
 
   takeEncoded({ topic, group, count, waitMs }: TakeOptions): EncodedTake {
     checkRange("Count", count, TAKE_COUNT_MAX);
-    if (group === "") throw new CronosError("INVALID_ARGUMENT", "Group of a take must have a name");
+    if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
     const asked = { topic, group, credits: count, batchSize: 1 };
     const request = subscribeRequest(this.#within(asked));
     // Otherwise each look at a topic that does not exist would make it and remove it again.
@@ -551,7 +551,7 @@ function checkSubscriptionId(id: string | undefined): void {
   if (typeof id === "string" && id.length <= SUBSCRIPTION_ID_CHARACTERS_MAX) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Subscription id must be a text of at most ${SUBSCRIPTION_ID_CHARACTERS_MAX} characters`,
+    `Subscription id must be a string of at most ${SUBSCRIPTION_ID_CHARACTERS_MAX} characters`,
   );
 }
 

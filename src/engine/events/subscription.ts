@@ -331,5 +331,5 @@ class LocalEvent implements TakenEvent {
 }
 
 function takenAway(reason: string): CronosError {
-  return new CronosError("CLOSED", `Event was taken away: ${reason}`);
+  return new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
 }

@@ -89,7 +89,7 @@ export class Conversation {
     }
     const { stamp } = await this.#transactions.outcomeOf(token);
     if (stamp !== undefined) return;
-    const state = "was not done, and never will be";
+    const state = "was not applied, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
   }
 

@@ -42,7 +42,7 @@ export class MachineClock implements DatabaseClock {
   async advance(): Promise<void> {
     throw new CronosError(
       "INVALID_ARGUMENT",
-      'Clock of this database is the machine\'s: open it with { clock: "simulated" } to advance it',
+      'This database uses the system clock: open it with { clock: "simulated" } to advance it',
     );
   }
 }

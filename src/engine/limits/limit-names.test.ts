@@ -12,7 +12,7 @@ test("checkLimitValues() accepts the limits in docs/reference/limits.md, and no 
     assert.equal(cells.length, kindNames.length, limit);
     for (const [at, kind] of kindNames.entries()) {
       const check = (): void => checkLimitValues(kind, { [limit]: 1 });
-      const message = new RegExp(`^Limit ${limit} is not for ${kind}: .*set`);
+      const message = new RegExp(`^Limit ${limit} does not apply to ${kind}: .*set`);
       if (cells[at]?.startsWith("no:") === true) assert.throws(check, { message });
       else check();
     }

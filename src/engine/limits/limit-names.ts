@@ -45,7 +45,7 @@ export const limitDefinitions = {
   pointsPerSecond: {
     unit: "points a second",
     kinds: ["users", "keys", "databases"],
-    instead: "time series are in no namespace: set it for their database, a user or a key",
+    instead: "time series have no namespace: set it for their database, a user or a key",
   },
   connections: {
     unit: "connections",
@@ -55,17 +55,17 @@ export const limitDefinitions = {
   pendingEvents: {
     unit: "pending events",
     kinds: ["namespaces"],
-    instead: "events belong to a namespace: set it for that, such as the home of a user",
+    instead: "events belong to a namespace: set it for one, such as a user's home namespace",
   },
   storageBytes: {
     unit: "bytes of storage",
     kinds: ["namespaces", "databases"],
-    instead: "data belongs to a namespace or a database of time series: set it for that",
+    instead: "data belongs to a namespace or a time-series database: set it there",
   },
   series: {
     unit: "series",
     kinds: ["databases"],
-    instead: "series belong to a database: set it for that",
+    instead: "series belong to a database: set it there",
   },
 } as const satisfies Record<string, LimitDefinition>;
 
@@ -89,7 +89,7 @@ export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
   for (const limit of given) {
     const { kinds, instead } = definitionOf(limit);
     if (!kinds.includes(kind)) {
-      const text = `Limit ${limit} is not for ${kind}: ${instead}`;
+      const text = `Limit ${limit} does not apply to ${kind}: ${instead}`;
       throw new CronosError("INVALID_ARGUMENT", text, { details: { field: limit } });
     }
     const value = values[limit] ?? 0;

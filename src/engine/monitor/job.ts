@@ -94,13 +94,13 @@ export function checkJob(request: JobRequest): void {
   }
   const ofLetters = (["error", "pattern"] as const).find((name) => filter[name] !== undefined);
   if (ofLetters !== undefined && !isOfDeadLetters(request)) {
-    throw invalid(`filter.${ofLetters}`, filter[ofLetters], "it only for retry and purge");
+    throw invalid(`filter.${ofLetters}`, filter[ofLetters], "none, except for retry and purge");
   }
   if (action === "move" && at === undefined) throw invalid("at", at, "the new time, for move");
 }
 
 function checkKeysFilter({ prefix, ...others }: EventFilter): void {
-  if (!prefix) throw invalid("filter.prefix", prefix, "what the keys begin with, for delete-keys");
+  if (!prefix) throw invalid("filter.prefix", prefix, "a key prefix, for delete-keys");
   checkWellFormed("Key prefix", prefix);
   const [name, value] = Object.entries(others).find(([, each]) => each !== undefined) ?? [];
   if (name !== undefined) throw invalid(`filter.${name}`, value, "only a prefix, for delete-keys");

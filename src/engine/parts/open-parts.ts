@@ -52,7 +52,7 @@ export function shardOptions(parts: EngineParts): ShardOptions {
       rare.tell("snapshots", message);
     },
     onStateChange: (cause) => {
-      if (cause === undefined) warn("Database can be written again");
+      if (cause === undefined) warn("Database is writable again");
       else warn(`Database is read-only: ${cause.message}`);
     },
   };

@@ -15,7 +15,7 @@ export function tellIfBehind({ log, clock, warn }: BehindParts): void {
   if (log.headTime - clock.now() <= BEHIND_MS_MAX) return;
   const [newest, now] = [log.headTime, clock.now()].map((ms) => new Date(ms).toISOString());
   warn(
-    `The clock says ${now}, but the newest record was written at ${newest}: one of them is ` +
-      "wrong. What that means, and what to do: docs/operations/running.md, A clock that was wrong",
+    `The system time is ${now}, but the newest record was written at ${newest}: one of them is ` +
+      'wrong. See "A clock that was wrong" in docs/operations/running.md',
   );
 }

@@ -317,12 +317,12 @@ export class Session {
   readonly #tellTimeout = (timeoutMs: number): void => {
     this.#metrics.count("transactionTimeouts");
     const time = `${timeoutMs / 1_000} s`;
-    this.#warnings.tell("timeout", `Transaction was rolled back: no command came for ${time}`);
+    this.#warnings.tell("timeout", `Transaction was rolled back: it was idle for ${time}`);
   };
 
   #heldTooLong(ms: number): void {
-    const what = `${this.owner} let all other writes wait for ${(ms / 1000).toFixed(1)} s`;
-    this.#warnings.tell("exclusive", `Exclusive transaction ran into its limit: ${what}`);
+    const what = `${this.owner} blocked all other writes for ${(ms / 1000).toFixed(1)} s`;
+    this.#warnings.tell("exclusive", `Exclusive transaction exceeded its time limit: ${what}`);
   }
 
   async #beginInTurn(turn: Turn): Promise<void> {
@@ -365,7 +365,7 @@ export class Session {
       const { key } = error.details;
       if (typeof key !== "string") throw error;
       const name = rowName(key, (id) => this.#namespaceNames.get(id));
-      throw new CronosError("CONFLICT", `Another transaction has changed it: ${name}`, {
+      throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
         cause: error,
         details: { ...error.details, name },
       });

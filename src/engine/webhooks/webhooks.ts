@@ -206,7 +206,7 @@ export class Webhooks {
 
   #hostRefusal(url: URL): string | undefined {
     const outbound = this.#outbound;
-    return outbound === undefined ? "only a server that leads posts" : outbound.refusalOf(url);
+    return outbound === undefined ? "only the leader sends webhooks" : outbound.refusalOf(url);
   }
 
   #lookSoon(): void {

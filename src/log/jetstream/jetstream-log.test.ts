@@ -185,7 +185,7 @@ test("JetstreamLog.recover() refuses when a failed record is in the stream", asy
   const other = new SimulatedStream();
   await fill((await open(other)).log, 1, 4);
   stream.apply(20, 1, must(other.messages.get(20)).data);
-  await assert.rejects(untilSettled(clock, log.recover()), /append had failed.*open the log anew/);
+  await assert.rejects(untilSettled(clock, log.recover()), /append had failed.*reopen the log/);
   await assert.rejects(untilSettled(clock, log.recover()), hasCode("FENCED"));
   assert.deepEqual(await indexes((await open(stream)).log, 1), sequence(1, 4));
 });

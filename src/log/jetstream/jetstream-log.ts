@@ -307,7 +307,7 @@ class JetstreamLog implements StreamLog {
     if (index > this.#head.index) {
       const problem = `Record ${index}, whose append had failed, is in stream ${stream.name}`;
       const details = { stream: stream.name, index };
-      this.#break(new CronosError("FENCED", `${problem}: open the log anew`, { details }));
+      this.#break(new CronosError("FENCED", `${problem}: reopen the log`, { details }));
     } else if (index < this.#head.index || crc !== this.#headCrc) {
       const problem = `acknowledged record ${this.#head.index} is gone`;
       this.#break(streamCorruption(stream.name, tail.lastSequence, problem));

@@ -18,7 +18,7 @@ test("checkConfig() names every setting that differs", () => {
       assert.ok(isCronosError(error, "INVALID_ARGUMENT"));
       assert.equal(
         error.message,
-        "Stream cronosdb-log-s-1 does not fit a log: " +
+        "Stream cronosdb-log-s-1 cannot be used as a log: " +
           'subjects is ["a","b"], not ["cronosdb.log.s-1"]; num_replicas is 1, not 3; ' +
           "max_age is 1000, not 0. Name all servers of the cluster; the number of copies is " +
           "changed with `nats stream edit cronosdb-log-s-1 --replicas 3`",

@@ -80,7 +80,7 @@ export function checkConfig(
         `\`nats stream edit ${required.name} --replicas ${required.num_replicas}\``;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Stream ${required.name} does not fit a log: ${differing.join("; ")}${way}`,
+    `Stream ${required.name} cannot be used as a log: ${differing.join("; ")}${way}`,
     { details: { stream: required.name, differing } },
   );
 }

@@ -135,7 +135,7 @@ export class HeldRecords {
 
   #checkFollows(file: DiskFile, { before }: SegmentHeader): void {
     if (before.index === this.#position?.index && before.chain === this.#position.chain) return;
-    throw corruption(file.path, 0, "it does not follow the segment before");
+    throw corruption(file.path, 0, "it does not follow the previous segment");
   }
 
   #broken(file: DiskFile, step: ScanEnd | ScanFault): CronosError {
@@ -145,7 +145,7 @@ export class HeldRecords {
 
   #missing(): CronosError {
     const { directory, indexes } = this.#segments;
-    const state = `it starts at record ${indexes[0] ?? 0}, needed is ${this.#range.after + 1}`;
+    const state = `it starts at record ${indexes[0] ?? 0}, expected ${this.#range.after + 1}`;
     return incompleteError(`Log in ${directory} is incomplete: ${state}`, directory);
   }
 }

@@ -98,7 +98,7 @@ async function holdsRecords(disk: Disk, { path, firstIndex }: NamedSegment): Pro
 function twoLogs(one: string, other: string): CronosError {
   return new CronosError(
     "CORRUPTION",
-    `There are two logs, ${one} and ${other} of an earlier version: one is not of this ` +
+    `There are two logs, ${one} and ${other} of an earlier version: one belongs to another ` +
       "database. Copy or restore into an empty directory",
     { details: { file: other } },
   );

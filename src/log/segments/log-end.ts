@@ -67,7 +67,7 @@ export function missingEnd(known: number | undefined, found: FoundEnd): string |
   const state = `Log ends at record ${index}, in ${found.file}`;
   if (known === undefined) {
     const file = logEndPath(directory);
-    return hasEnd ? `${state}, and ${file}, which shows if that is all, is missing` : undefined;
+    return hasEnd ? `${state}, and ${file}, which marks the end of the log, is missing` : undefined;
   }
   return known > index ? `${state}, but had records up to ${known}` : undefined;
 }

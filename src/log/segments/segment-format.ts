@@ -114,7 +114,7 @@ export function encodeSegmentHeader({ salt, before, hasEnd }: SegmentHeader): Bu
 /** Reads a header; a string says what is wrong with it. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   if (bytes.length < segmentHeaderBytes) return "the file is shorter than its header";
-  if (!bytes.subarray(0, magic.length).equals(magic)) return "the file does not begin as a log";
+  if (!bytes.subarray(0, magic.length).equals(magic)) return "the file does not have a log header";
   if (bytes.readUInt32LE(8) !== crc32(bytes.subarray(12, segmentHeaderBytes))) {
     return "the checksum of the header is wrong";
   }

@@ -45,7 +45,7 @@ export async function* readSegment(
     const header = await readSegmentHeader(file, segment.firstIndex);
     if (header === undefined) throw corruption(segment.path, 0, "there is no header");
     if (read.chainBefore !== undefined && read.chainBefore !== header.before.chain) {
-      throw corruption(segment.path, 0, "it does not follow the segment before");
+      throw corruption(segment.path, 0, "it does not follow the previous segment");
     }
     const { salt } = header;
     const start = await seek(file, { segment, header, read });

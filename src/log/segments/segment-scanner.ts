@@ -95,7 +95,7 @@ export class SegmentScanner {
     if (mark === undefined) {
       const end = at + Math.min(markBytes, available);
       if (isBlank(this.#buffer, at, end)) return { kind: "end", offset };
-      return this.#fault(offset, markBytes, "there is no valid mark of a write");
+      return this.#fault(offset, markBytes, "there is no valid write marker");
     }
     if (mark.firstIndex !== this.#index + 1 || mark.chain !== this.#chain) {
       const problem = `a write from record ${mark.firstIndex} on follows record ${this.#index}`;

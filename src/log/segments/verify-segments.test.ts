@@ -78,7 +78,7 @@ test("verifySegments() reports zeros and a missing segment", async () => {
   const problems = problemsOf(await verify(disk));
   assert.equal(problems.length, 2, problems.join("\n"));
   assert.match(problems[0] ?? "", new RegExp(`^${first} (8|9|10)\\d\\d `));
-  assert.match(problems[1] ?? "", /segment 0 the segment before ends with record \d+$/);
+  assert.match(problems[1] ?? "", /segment 0 the previous segment ends with record \d+$/);
 });
 
 test("verifySegments() tells a torn tail from a problem, and changes nothing", async () => {

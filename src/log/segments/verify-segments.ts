@@ -145,9 +145,9 @@ class SegmentVerification {
   #checkBefore({ before }: SegmentHeader): void {
     if (this.#before === undefined) return;
     if (this.#before.index !== before.index) {
-      this.#report(`the segment before ends with record ${this.#before.index}`);
+      this.#report(`the previous segment ends with record ${this.#before.index}`);
     } else if (this.#before.chain !== before.chain) {
-      this.#report("it does not follow the segment before");
+      this.#report("it does not follow the previous segment");
     }
   }
 

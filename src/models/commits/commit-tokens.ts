@@ -120,8 +120,7 @@ function timeOf(row: Uint8Array): number {
 function isVoid(): CronosError {
   return new CronosError(
     "CONFLICT",
-    "Transaction was given up: its token was looked up before the commit. Repeat it with " +
-      "another token",
+    "Transaction was aborted: its token was looked up before the commit. Retry it with a new token",
     { details: { reason: "void" } },
   );
 }
@@ -129,7 +128,7 @@ function isVoid(): CronosError {
 function wasDone(): CronosError {
   return new CronosError(
     "ALREADY_EXISTS",
-    "Transaction with this token was done before; nothing of this one happened",
+    "Transaction with this token was already committed; this attempt changed nothing",
     { details: { word: "DUPLICATE" } },
   );
 }

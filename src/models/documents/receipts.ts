@@ -221,7 +221,7 @@ function apart(view: ReadView, name: WriteName): Buffer {
   if (row !== undefined && numberIn(row) === name.number) return row.subarray(KIND_AT);
   throw mqlError(
     "IncompleteTransactionHistory",
-    `Write ${name.number} of this session was done, but the document of its answer is not known`,
+    `Write ${name.number} of this session was applied, but the document it returned is not known`,
   );
 }
 

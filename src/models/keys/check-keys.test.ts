@@ -52,8 +52,8 @@ test("findKeysFaults(): fields without their hash go, whatever has taken its nam
     putCounts(tx, keys.space, { keys: 5, timed: 2 });
   });
   assert.deepEqual(repaired(db), [
-    '3 fields are there without their hash "h\\u0000"',
-    '1 fields are there without their hash "s"',
+    '3 fields exist without their hash "h\\u0000"',
+    '1 fields exist without their hash "s"',
   ]);
   assert.equal(countFields(db.shard.tip, db.context(), "h"), 3);
   assert.equal(String(getString(db.shard.tip, db.context(), "s")), "v");

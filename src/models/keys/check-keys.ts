@@ -117,7 +117,7 @@ function* lostFields(view: ReadView): Generator<KeysFault, void> {
     if (header !== undefined && headerType(header) === keyTypes.hash) continue;
     const fields = countFieldRows(view, { space, tail });
     yield {
-      problem: `${fields} fields are there without their hash ${keyName(space, tail)}`,
+      problem: `${fields} fields exist without their hash ${keyName(space, tail)}`,
       repair: (tx) => tx.deleteRange(start, behind),
     };
   }

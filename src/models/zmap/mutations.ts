@@ -116,7 +116,7 @@ function stampedValue(param: Uint8Array): Merge {
     throw new CronosError(
       "INVALID_ARGUMENT",
       `Stamped value must have ${STAMP_BYTES} bytes for the stamp at its position ${position}, ` +
-        `then ${POSITION_BYTES} bytes that tell the position: it has ${param.length} bytes`,
+        `then ${POSITION_BYTES} bytes that hold the position: it has ${param.length} bytes`,
     );
   }
   return (_, stamp) => {

@@ -14,12 +14,12 @@ test("parseStages() refuses what is no pipeline", () => {
     [
       `[{"$search":{}}]`,
       "[]",
-      "31082 $search needs Atlas Search, which is not here: use $match with $text",
+      "31082 $search needs Atlas Search, which is not supported: use $match with $text",
     ],
     [
       `[{"$vectorSearch":{}}]`,
       "[]",
-      "31082 $vectorSearch needs Atlas Search, which is not here: use the command " +
+      "31082 $vectorSearch needs Atlas Search, which is not supported: use the command " +
         "BUCKET.VECTOR",
     ],
     [`[{"$foo":1}]`, "[]", "40324 Unrecognized pipeline stage name: '$foo'"],

@@ -51,7 +51,7 @@ function parseStage(stage: BsonValue): StageSpec {
   const rule = stageRules.get(name);
   if (rule === undefined && searchStages.has(name)) {
     const other = name === "$vectorSearch" ? "the command BUCKET.VECTOR" : "$match with $text";
-    const text = `${name} needs Atlas Search, which is not here: use ${other}`;
+    const text = `${name} needs Atlas Search, which is not supported: use ${other}`;
     throw mqlError(31082, text);
   }
   if (rule === undefined) throw mqlError(40324, `Unrecognized pipeline stage name: '${name}'`);

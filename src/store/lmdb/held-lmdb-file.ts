@@ -119,7 +119,7 @@ async function metaAt(file: DiskFile, position: number): Promise<Commit> {
   await file.read(bytes, position);
   const meta = decodeMeta(bytes);
   if (meta !== undefined) return { meta, bytes };
-  throw new CronosError("CORRUPTION", `Base tree ${file.path} is damaged: its head is not LMDB's`, {
+  throw new CronosError("CORRUPTION", `Base tree ${file.path} is damaged: it has no LMDB header`, {
     details: { file: file.path },
   });
 }

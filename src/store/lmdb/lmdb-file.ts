@@ -53,7 +53,7 @@ export function checkFile(file: string, readOnly: boolean): FileState {
     const { size } = fstatSync(descriptor);
     const newest = newestMeta(descriptor);
     isUnfinished = newest === undefined && size <= emptyFileBytesMax;
-    if (newest === undefined && !isUnfinished) throw damaged(file, "its head is not LMDB's");
+    if (newest === undefined && !isUnfinished) throw damaged(file, "it has no LMDB header");
     const needed = newest === undefined ? 0 : (newest.lastPage + 1) * newest.pageBytes;
     if (newest !== undefined && needed > size) {
       if (isCut(descriptor, size, newest)) {

@@ -186,14 +186,14 @@ export class LmdbTree implements BaseTree {
 
   async #openAnew(): Promise<void> {
     const { file, root } = this.#environment;
-    const state = "a write failed, and it was opened again; begin anew";
-    const lost = new CronosError("UNAVAILABLE", `Cannot read on in ${file}: ${state}`);
+    const state = "a write failed, and it was reopened; retry the read";
+    const lost = new CronosError("UNAVAILABLE", `Cannot continue reading ${file}: ${state}`);
     for (const pin of this.#pins) pin.lose(lost);
     this.#pins.clear();
     this.#lastCommit = undefined;
     this.#newestPin = undefined;
     if (this.#away === undefined) {
-      this.#away = new CronosError("UNAVAILABLE", `Cannot read ${file}: it is being opened again`);
+      this.#away = new CronosError("UNAVAILABLE", `Cannot read ${file}: it is being reopened`);
       await root.close();
     }
     try {

@@ -52,8 +52,8 @@ function limitError(attempt: string, mapBytes: number, space: AddressSpace): Cro
   const state = `${inMB(space.used)} of ${inMB(space.limit)} MB of address space are taken`;
   const wanted = inMB(space.used + 2 * mapBytes);
   const advice = space.isAdjustable
-    ? `raise the limit (ulimit -v) to ${wanted} MB at least, better to unlimited, and start again`
-    : "open fewer databases in one process, or start again to release old maps";
+    ? `raise the limit (ulimit -v) to at least ${wanted} MB, preferably unlimited, and restart`
+    : "open fewer databases in one process, or restart to release old maps";
   return new CronosError("OVERLOADED", `${attempt}: ${state}; ${advice}`);
 }
 

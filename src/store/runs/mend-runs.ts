@@ -124,7 +124,7 @@ class RunMender implements MendedRuns {
     const bytes = await this.#read(run, place);
     if (!isSound(bytes, place) && !(await this.#mendByte(run, place, bytes))) {
       const isLeaf = depth === 0;
-      const rest = isLeaf ? "" : " and behind, which cannot be read: restore them from a copy";
+      const rest = isLeaf ? "" : " and later, which cannot be read: restore them from a copy";
       this.lost.push(`Points at ${offset} of ${run.path}${rest}`);
       if (isLeaf && this.#acceptLoss) await this.#write(run, place, bytes.fill(0));
       return;
@@ -145,7 +145,7 @@ class RunMender implements MendedRuns {
     if (wrong === undefined) return false;
     if (wrong !== "checksum") bytes[wrong.at] = wrong.right;
     await this.#write(run, place, bytes);
-    this.repaired.push(`${run.path}: one wrong byte at ${place.offset} was made right`);
+    this.repaired.push(`${run.path}: one wrong byte at ${place.offset} was corrected`);
     return true;
   }
 

@@ -24,7 +24,7 @@ export function refuseLoneRuns(directory: string, names: readonly string[]): voi
   if (!names.some((name) => name.endsWith(".run"))) return;
   throw new CronosError(
     "CORRUPTION",
-    `Cannot open ${directory}: it holds runs, but not the manifest that says which count`,
+    `Cannot open ${directory}: it has run files, but not the manifest that lists them`,
     { details: { file: `${directory}/manifest` } },
   );
 }

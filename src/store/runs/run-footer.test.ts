@@ -19,7 +19,7 @@ test("decodeFooter() gives back what was encoded", () => {
 
 test("decodeFooter() says what is wrong with damaged bytes", () => {
   const bytes = encodeFooter(footer);
-  assert.match(String(decodeFooter(bytes.subarray(1))), /end is missing/);
+  assert.match(String(decodeFooter(bytes.subarray(1))), /footer is missing/);
   for (let at = 0; at < bytes.length; at++) {
     const damaged = Buffer.from(bytes);
     damaged.writeUInt8(damaged.readUInt8(at) ^ 0x10, at);

@@ -62,10 +62,10 @@ export function encodeFooter(footer: RunFooter): Buffer {
 
 /** What is wrong with the bytes, or what they say. */
 export function decodeFooter(bytes: Buffer): RunFooter | string {
-  if (bytes.length !== footerBytes) return "its end is missing";
-  if (!bytes.subarray(0, magic.length).equals(magic)) return "it does not end as a run does";
+  if (bytes.length !== footerBytes) return "its footer is missing";
+  if (!bytes.subarray(0, magic.length).equals(magic)) return "it has no valid footer";
   if (crc32(bytes.subarray(0, checksumAt)) !== bytes.readUInt32LE(checksumAt)) {
-    return "the checksum of its end does not match";
+    return "the checksum of its footer does not match";
   }
   const version = bytes.readUInt32LE(magic.length);
   if (version !== formatVersion) return `it has format ${version}, not ${formatVersion}`;

@@ -221,7 +221,7 @@ export class Run {
   /** Short reads leave zeros, which no checksum matches. */
   #read(offset: number, length: number): Buffer {
     if (offset < 0 || offset + length > this.info.fileBytes) {
-      throw this.#corruption(`a page is said to be at ${offset}, outside of it`, { offset });
+      throw this.#corruption(`a page offset, ${offset}, is outside of the file`, { offset });
     }
     const bytes = Buffer.allocUnsafeSlow(length);
     const count = this.#files.readers.read(this.path, bytes, offset);

@@ -9,7 +9,7 @@ import { ObjectId as BsonObjectId, Single, Timestamp } from "../../../bson/types
 import { Decimal128, ObjectId } from "./values.ts";
 
 /** An object that is none of these: a document, or nothing that can be stored. */
-export const notKnown = Symbol("no value of BSON");
+export const notKnown = Symbol("not a BSON value");
 
 /** The tag of an object says what it is, whichever realm it comes from. */
 export function tagOf(value: object): string {

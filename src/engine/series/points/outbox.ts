@@ -90,7 +90,7 @@ export class Outbox {
   /** Throws OVERLOADED when too many points wait. A batch must not change before the commit. */
   add(tx: Transaction, entry: OutboxEntry): void {
     if (entry.kind === "points" && this.#bytes > BYTES_MAX) {
-      throw new CronosError("OVERLOADED", "Too many points wait for a shard to take them");
+      throw new CronosError("OVERLOADED", "Too many points are waiting to be sent to a shard");
     }
     tx.atCommit((at) => {
       const record = outboxPrefix + keyU48(this.#shard.nextIndex);

@@ -142,7 +142,7 @@ export class SpreadPoints implements PointStore {
   write(tx: Transaction, batch: WriteBatch): void {
     for (const [shard, reason] of this.#refusals) {
       this.#askRefusers()?.catch(() => {});
-      throw new CronosError("DISK_FULL", `Shard ${shard} takes no points: ${reason}`);
+      throw new CronosError("DISK_FULL", `Shard ${shard} does not accept points: ${reason}`);
     }
     if (batch.rows === 0) return;
     for (const written of this.#watchers) note(written, batch);

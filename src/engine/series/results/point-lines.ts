@@ -54,7 +54,7 @@ export async function encodedPoints(points: readonly Point[]): Promise<Uint8Arra
 function lineOf({ measurement, tags = {}, fields, time }: Point): string {
   const pairs = Object.entries(tags).map(([key, given]) => {
     const value = textOfNumber(given);
-    if (typeof value !== "string") throw refused("tag value", value, "a text or a number");
+    if (typeof value !== "string") throw refused("tag value", value, "a string or a number");
     return [value === "" ? key : checkedName("tag key", key), value] as const;
   });
   const key = seriesKey(checkedName("measurement", measurement), pairs);
@@ -99,14 +99,14 @@ function timeText(time: number | bigint): string {
 /** Throws INVALID_ARGUMENT unless it is a text that is not empty. */
 export function checkedName(what: string, text: string): string {
   if (typeof text === "string" && text !== "") return text;
-  throw refused(what, text, "a text that is not empty");
+  throw refused(what, text, "a non-empty string");
 }
 
 /** The name of a field in a line. Throws INVALID_ARGUMENT. */
 export function fieldKey(name: string): string {
   const isFit = name !== "" && !name.includes("\n") && !name.endsWith("\\");
   if (isFit) return name.replaceAll(/[,= "]/g, "\\$&");
-  throw refused("field", name, "a text without newlines that does not end in a backslash");
+  throw refused("field", name, "a string without newlines that does not end in a backslash");
 }
 
 function refused(what: string, value: unknown, expected: string): CronosError {

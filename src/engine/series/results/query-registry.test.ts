@@ -96,7 +96,7 @@ test("start() ends the query that was not read for longest when all places are t
   assert.deepEqual(dropped, ["second"]);
   assert.equal(
     reasonOf(second.query.signal),
-    "query ended for others: its answer was not read for 6s",
+    "query aborted to make room for others: its result was not read for 6s",
   );
   registry.start(asked);
   assert.deepEqual(dropped, ["second", "first"]);

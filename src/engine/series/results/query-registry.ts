@@ -145,7 +145,7 @@ export class QueryRegistry {
     }
     if (longest === undefined) return false;
     const seconds = Math.floor((now - (longest.waitsSince ?? now)) / 1000);
-    const reason = `query ended for others: its answer was not read for ${seconds}s`;
+    const reason = `query aborted to make room for others: its result was not read for ${seconds}s`;
     longest.abort(queryError("OVERLOADED", reason));
     return true;
   }

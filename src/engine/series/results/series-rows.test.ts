@@ -54,7 +54,7 @@ test("collectedSeries refuses more rows than it may gather", async () => {
   const wide = rows({ ...half, columns: [], types: [], isPartial: true });
   await assert.rejects(collectedSeries(events(wide, wide, rows(piece), end)), {
     code: "TOO_LARGE",
-    message: /more than 1000000 rows: take them one by one with rows\(\)/,
+    message: /more than 1000000 rows: iterate over them with rows\(\)/,
   });
 });
 

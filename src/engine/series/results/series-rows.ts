@@ -96,7 +96,7 @@ export async function collectedSeries<Row>(
     gathered += rows.length;
     if (gathered > GATHERED_ROWS_MAX) {
       const most = `Result has more than ${GATHERED_ROWS_MAX} rows`;
-      throw new CronosError("TOO_LARGE", `${most}: take them one by one with rows()`);
+      throw new CronosError("TOO_LARGE", `${most}: iterate over them with rows()`);
     }
     if (open === undefined) {
       const statement = event.statementId;

@@ -40,7 +40,7 @@ test("RUN CONTINUOUS QUERY computes what it is asked for", async () => {
   const between = `time >= ${db.at(-590)} AND time < ${db.at(-480)}`;
   assert.equal(await db.ask(`RUN CONTINUOUS QUERY q ON db WHERE ${between}`), "");
   assert.deepEqual(await rowsOf(db, "means"), ["-600 a 1", "-540 a 2"]);
-  assert.match(await db.ask("RUN CONTINUOUS QUERY q ON db WHERE v > 3"), /conditions on time/);
+  assert.match(await db.ask("RUN CONTINUOUS QUERY q ON db WHERE v > 3"), /time conditions/);
   assert.match(await db.ask("RUN CONTINUOUS QUERY p ON db"), /continuous query not found: p/);
   await db.write('taken v="text" -600');
   for (const groups of ["time(1m)", "*"]) {
@@ -161,7 +161,7 @@ test("a group keeps its result when retention has removed a part of its points",
   // From what is left it would be 1.
   const totals = await db.ask("SELECT * FROM db.autogen.totals");
   assert.match(totals, new RegExp(`"values":\\[\\[${db.at(first)},2\\]\\]`));
-  assert.match(db.warnings.join(), /left out points: groups keep their results when retention/);
+  assert.match(db.warnings.join(), /dropped points: groups keep their results when retention/);
   await db.engine.close();
 });
 
@@ -301,7 +301,7 @@ test("CREATE CONTINUOUS QUERY warns of what cannot run, and of nothing else", as
     [`v INTO o FROM cpu ${by}`]: `${cannot} GROUP BY requires at least one aggregate function`,
     [`max(v) INTO o FROM no.cpu ${by}`]: `${cannot} retention policy not found: no`,
     [`max(v) INTO o FROM cpu ${by} HAVING mx > 1`]:
-      `${cannot} HAVING needs a selected column, mx is none`,
+      `${cannot} HAVING needs a selected column, mx is not one`,
     [`sum(s) INTO o FROM cpu ${by}`]:
       `${cannot} unsupported sum iterator type: *query.stringInterruptIterator`,
     [`max(v) INTO o FROM cpu ${by}, hots`]: "there is no field or tag hots",

@@ -381,7 +381,7 @@ export class ContinuousRunner {
         if (spans.length === 0) continue;
         this.#late.add(key, spans);
         if (removal !== undefined && !this.#removals.add(key, removal, index)) {
-          this.#tell(query, "keeps results of points that were taken back: there are too many");
+          this.#tell(query, "keeps results of points that were rolled back: there are too many");
         }
         this.#runsOf(query).lateSince ??= this.#options.clock.now();
         this.#armLate();
@@ -497,7 +497,7 @@ export class ContinuousRunner {
     const part = plan.wholePart(span, known);
     const rejection = await plan.run(span, this.#runState(query, known));
     this.#noteRejection(query, span, rejection);
-    const kept = part?.from === span.from ? undefined : `left out points: ${KEPT}`;
+    const kept = part?.from === span.from ? undefined : `dropped points: ${KEPT}`;
     if (rejection !== undefined) this.#tell(query, `could not write all: ${rejection.message}`);
     // Otherwise the reason why earlier groups are missing still stands.
     else if (this.#runsOf(query).rejectedSince === undefined) this.#tell(query, kept);

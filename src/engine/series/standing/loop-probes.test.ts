@@ -42,7 +42,7 @@ test("a subscription to its own server stops and says so; other destinations go 
   await a.write("m v=2 2");
   for (let passes = 0; passes < 12; passes++) await pass(30_000);
   assert.deepEqual(sent.toSorted(), ["a 1", "b 1", "b 1", "b 2"]);
-  const problem = "cannot send to http://a:1: stopped, since the points come back here in a loop";
+  const problem = "cannot send to http://a:1: stopped, because the points loop back to this server";
   assert.equal(errorOf(a), problem);
   assert.deepEqual(a.warnings, [`Subscription "s" on db ${problem}`]);
   await close();
@@ -56,7 +56,7 @@ test("a ring of two servers stops, and what waited is sent when it is opened", a
   await pass(0);
   await a.write("m v=2 2");
   for (let passes = 0; passes < 6; passes++) await pass(30_000);
-  assert.match(errorOf(a) ?? "", /in a loop$/);
+  assert.match(errorOf(a) ?? "", /loop back to this server$/);
   assert.deepEqual(sent, ["b 1", "a 1"]);
   await b.ask("DROP SUBSCRIPTION s ON db.autogen");
   for (let passes = 0; passes < 6; passes++) await pass(30_000);

@@ -58,7 +58,7 @@ test("SeriesStreams refuses tokens that are not its own", async () => {
   const { streams } = db.engine.seriesWork;
   for (const token of ["x", "-1", "999999"]) {
     const request = { text: "SELECT v FROM cpu", database: "db", token };
-    assert.throws(() => streams.open(request), /token is not of a stream of this database/);
+    assert.throws(() => streams.open(request), /token is not from a stream of this database/);
   }
   assert.throws(() => streams.open({ text: "SELECT v FROM cpu", database: "no" }), /not found: no/);
   await db.engine.close();

@@ -203,7 +203,7 @@ export class SeriesStreams {
     const [, record, time] = /^(\d{1,15})(?:-(-?\d{1,19}))?$/.exec(text) ?? [];
     const index = record === undefined ? -1 : Number(record);
     if (index < 0 || index > this.#options.shard.durableIndex) {
-      throw new CronosError("INVALID_ARGUMENT", `token is not of a stream of this database`, {
+      throw new CronosError("INVALID_ARGUMENT", "token is not from a stream of this database", {
         details: { field: "token", value: text },
       });
     }

@@ -181,11 +181,11 @@ export class SeriesWork {
     }
     const now = this.#now();
     const { range, rest } = splitCondition(condition, { now, zone: undefined });
-    if (rest !== undefined) throw new QueryError("RUN CONTINUOUS QUERY takes conditions on time");
+    if (rest !== undefined) throw new QueryError("RUN CONTINUOUS QUERY takes only time conditions");
     let span: TimeSpan | undefined;
     if (condition !== undefined) {
       if (range.from === undefined) {
-        throw new QueryError("RUN CONTINUOUS QUERY needs a first time: WHERE time >= ...");
+        throw new QueryError("RUN CONTINUOUS QUERY needs a start time: WHERE time >= ...");
       }
       span = { from: range.from, to: range.to === undefined ? now : range.to + 1n };
     }

@@ -12,7 +12,7 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ["SELECT v FROM (SELECT max(v) AS v FROM m)", /functions need GROUP BY time/],
   ["SELECT v FROM m LIMIT 3", /LIMIT and OFFSET need GROUP BY time/],
   ["SELECT v FROM m ORDER BY time DESC", /ORDER BY/],
-  ["SELECT derivative(mean(v)) FROM m GROUP BY time(1m)", /derivative\(\) goes over several/],
+  ["SELECT derivative(mean(v)) FROM m GROUP BY time(1m)", /derivative\(\) spans several/],
   ["SELECT", /found EOF/],
 ];
 

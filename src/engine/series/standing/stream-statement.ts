@@ -29,10 +29,10 @@ export function streamStatement(
 ): StreamStatement {
   const [statement, ...others] = parseQuery(text, parameters);
   if (statement?.kind !== "select" || others.length > 0) {
-    throw new QueryError("a stream is of one SELECT statement");
+    throw new QueryError("a stream requires exactly one SELECT statement");
   }
   if (statement.into !== undefined) {
-    throw new QueryError("a stream cannot have INTO: CREATE CONTINUOUS QUERY writes what it finds");
+    throw new QueryError("a stream cannot have INTO: use CREATE CONTINUOUS QUERY to store results");
   }
   const compiled = compileSelect(statement, now);
   const { interval } = compiled;
@@ -72,7 +72,7 @@ function checkWindows(expression: Expression): void {
   anyExpression(expression, (part) => {
     if (part.kind !== "call" || isMathFunction(part.name)) return false;
     if (part.args.some((arg) => arg.kind === "call" && isAggregate(arg))) {
-      throw new QueryError(`${part.name}() goes over several windows: a stream gives each alone`);
+      throw new QueryError(`${part.name}() spans several windows: a stream cannot compute it`);
     }
     return false;
   });

@@ -33,7 +33,7 @@ const POSITION_MS = 1000;
 const BACKOFF = { firstMs: 100, maxMs: 30_000 };
 /** Probes of others that a sender passes on at the same time. */
 const PASSED_ON_MAX = 16;
-const LOOP = "stopped, since the points come back here in a loop";
+const LOOP = "stopped, because the points loop back to this server";
 
 /** What a subscription's filter makes of a write. */
 export type SubscriptionFilter = (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
@@ -225,7 +225,7 @@ class DestinationSender {
       const select = filter(this.#subscription);
       for await (const fed of this.#reader) {
         if (fed.kind === "gap") {
-          warn(`${title} missed points: ${this.#shown} was away for too long`);
+          warn(`${title} missed points: ${this.#shown} was unreachable for too long`);
         } else {
           let lines = "";
           for await (const chunk of select(fed.batches)) lines += linesOf(chunk);

@@ -103,7 +103,7 @@ test("a query that nobody reads gives place and memory to others, and tells it",
   assert.match(await ask("SELECT v FROM m"), /^"series"/);
   const rest: QueryEvent[] = [];
   for await (const event of events) rest.push(event);
-  const error = "query ended for others: its answer was not read for 5s";
+  const error = "query aborted to make room for others: its result was not read for 5s";
   assert.deepEqual(rest, [
     { kind: "end", statementId: 0, messages: [], error, code: "OVERLOADED" },
     { kind: "end", statementId: 1, messages: [], error: "not executed" },

@@ -100,7 +100,7 @@ function columnOf(plan: SelectPlan): (leaf: Reference | Call) => Compiled<Row> {
               expression.kind === "call" && callKey(expression) === callKey(leaf),
           ) + 1;
     if (place < (leaf.kind === "call" ? 1 : 0)) {
-      throw new QueryError(`HAVING needs a selected column, ${leaf.name} is none`);
+      throw new QueryError(`HAVING needs a selected column, ${leaf.name} is not one`);
     }
     return { type: plan.types[place] ?? "unknown", evaluate: (row) => row[place] ?? null };
   };
@@ -117,7 +117,7 @@ function sortColumns(plan: SelectPlan): SortColumn[] {
     if (name.toLowerCase() === "time" && orderBy.length === 1) return [];
     if (plan.dimensions.includes(name)) return [];
     const place = name.toLowerCase() === "time" ? 0 : plan.columns.indexOf(name);
-    if (place === -1) throw new QueryError(`ORDER BY needs a selected column, ${name} is none`);
+    if (place === -1) throw new QueryError(`ORDER BY needs a selected column, ${name} is not one`);
     return [{ place, sign: isAscending ? 1 : -1 }];
   });
 }

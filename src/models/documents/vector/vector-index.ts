@@ -31,7 +31,7 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
 } {
   if (dimensions > DIMENSIONS_MAX) {
     const text = `Vector index '${name}' can have at most ${DIMENSIONS_MAX} dimensions`;
-    throw mqlError("CannotCreateIndex", `${text}: ${dimensions} were asked for`);
+    throw mqlError("CannotCreateIndex", `${text}: got ${dimensions}`);
   }
   return {
     name,
@@ -61,7 +61,7 @@ export function vectorIn(
   if (value === undefined || value.type === bsonTypes.null) return undefined;
   const vector = vectorOf(value);
   const refuse = (state: string): Error => {
-    const text = `Vector index '${name}' cannot take the field '${field}'`;
+    const text = `Vector index '${name}' cannot index the field '${field}'`;
     return mqlError("BadValue", `${text}: ${state}`);
   };
   if (vector === undefined) throw refuse("it must be an array of numbers");

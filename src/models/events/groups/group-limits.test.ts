@@ -25,7 +25,7 @@ test("checkLimits() names the field, the value and what was expected", () => {
     [{ rate: 5 }, /limits.rate must be an object with events, perMs: got 5/],
     [{ rate: { events: 5 } }, /limits.rate.perMs must be an integer .*: got undefined/],
     [{ perKey: { concurrency: 1 } }, /perKey.tag must be the name of a meta tag/],
-    [{ perKey: { tag: "a" } }, /perKey must be a concurrency or a rate beside its tag/],
+    [{ perKey: { tag: "a" } }, /perKey must be a concurrency or a rate in addition to its tag/],
     [{ perKey: { tag: "a", rate: { ...rate, per: 1 } } }, /perKey.rate must be no other fields/],
   ] as const) {
     assert.throws(() => checkLimits(limits), { message });

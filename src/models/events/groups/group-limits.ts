@@ -37,7 +37,7 @@ export function checkLimits(limits: unknown): asserts limits is GroupLimits {
   }
   checkPart("perKey", each);
   if (Object.values(each).every((value) => value === undefined)) {
-    refuse("perKey", "a concurrency or a rate beside its tag", perKey);
+    refuse("perKey", "a concurrency or a rate in addition to its tag", perKey);
   }
 }
 

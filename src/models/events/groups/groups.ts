@@ -76,7 +76,8 @@ export function checkGroupName(name: string): void {
   if (typeof name === "string" && name.length >= 1 && name.length <= GROUP_CHARACTERS_MAX) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Group must be a text of 1 to ${GROUP_CHARACTERS_MAX} characters: got ${JSON.stringify(name)}`,
+    `Group must be a string of 1 to ${GROUP_CHARACTERS_MAX} characters: ` +
+      `got ${JSON.stringify(name)}`,
   );
 }
 

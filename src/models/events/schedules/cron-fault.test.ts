@@ -9,7 +9,7 @@ const faults: readonly (readonly [line: string, fault: string])[] = [
   ["30 6", "Number of fields is 2"],
   ["6:30", "Number of fields is 1"],
   ["nonsense", "Number of fields is 1"],
-  ["TZ=Europe/Berlin 0 9 * * *", "The time zone goes into timeZone"],
+  ["TZ=Europe/Berlin 0 9 * * *", "Pass the time zone in timeZone"],
   ["@dialy", 'Did you mean "@daily"?'],
   ["daily", 'Did you mean "@daily"?'],
   ["@Minutely", 'Did you mean "* * * * *"?'],
@@ -33,10 +33,10 @@ const faults: readonly (readonly [line: string, fault: string])[] = [
   ["*/0 * * * *", "Minute can step by 1 to 60, not 0"],
   ["*/90 * * * *", "Minute can step by 1 to 60, not 90: write @every 90m"],
   ["0 */36 * * *", "Hour can step by 1 to 24, not 36: write @every 36h"],
-  ["0 22-2 * * *", "A range must go up: write 22-23,0-2"],
-  ["0 9 * * FRI-MON", "A range must go up: write FRI-SAT,SUN-MON"],
-  ["0 9 * DEC-JAN *", "A range must go up: write DEC,JAN"],
-  ["0 9 L * 6-1", "A range must go up: write 6,0-1"],
+  ["0 22-2 * * *", "A range must be ascending: write 22-23,0-2"],
+  ["0 9 * * FRI-MON", "A range must be ascending: write FRI-SAT,SUN-MON"],
+  ["0 9 * DEC-JAN *", "A range must be ascending: write DEC,JAN"],
+  ["0 9 L * 6-1", "A range must be ascending: write 6,0-1"],
 ];
 
 test("cronFault() names the first field that is wrong, and the right spelling", () => {

@@ -45,7 +45,7 @@ const foreignNicknames: Readonly<Record<string, string>> = {
 export function cronFault(line: string): string | undefined {
   const words = line.trim() === "" ? [] : line.trim().split(/\s+/);
   const [first = ""] = words;
-  if (/^(?:CRON_)?TZ=/i.test(first)) return "The time zone goes into timeZone";
+  if (/^(?:CRON_)?TZ=/i.test(first)) return "Pass the time zone in timeZone";
   if (words.length === 1 && /^@?[a-z]+$/i.test(first)) return nicknameFault(first);
   if (words.length !== 5 && words.length !== 6) return `Number of fields is ${words.length}`;
   for (const [at, field] of fields.slice(-words.length).entries()) {
@@ -106,7 +106,7 @@ function rangeFault(field: Field, from: string, to: string): string | undefined 
   const range = (low: unknown, high: unknown): string => {
     return `${low}` === `${high}` ? `${low}` : `${low}-${high}`;
   };
-  return `A range must go up: write ${range(from, last)},${range(first, to)}`;
+  return `A range must be ascending: write ${range(from, last)},${range(first, to)}`;
 }
 
 function stepFault(field: Field, step: string | undefined): string | undefined {

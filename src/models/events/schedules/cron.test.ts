@@ -148,11 +148,11 @@ const wrongLines: readonly (readonly [cron: string, reason: RegExp])[] = [
   ["2025-01-01T00:00:00", /Number of fields is 1/],
   ["60 * * * *", /Minute must be 0 to 59, not 60/],
   ["* * * * MOM", /Weekday must be .*, not MOM: did you mean MON\?/],
-  ["5-1 * * * *", /A range must go up: write 5-59,0-1/],
+  ["5-1 * * * *", /A range must be ascending: write 5-59,0-1/],
   ["@dialy", /Did you mean "@daily"\?/],
   ["@reboot", /Publish an event when your program starts instead/],
-  ["0 0 30 2 *", /No such day ever comes/],
-  ["0 0 31 2,4 *", /No such day ever comes/],
+  ["0 0 30 2 *", /This date never occurs/],
+  ["0 0 31 2,4 *", /This date never occurs/],
   [`${"1,".repeat(CRON_CHARACTERS_MAX)}1 * * * *`, /Exceeds 256 characters/],
 ];
 

@@ -142,13 +142,13 @@ function parse(cron: string, timeZone: string): Cron {
     throw invalidLine(cron, cronFault(cron) ?? reasonOf(error));
   }
   // A line repeats itself every 400 years, and sooner if it names no weekday.
-  if (first === null) throw invalidLine(cron, "No such day ever comes");
+  if (first === null) throw invalidLine(cron, "This date never occurs");
   return pattern;
 }
 
 /** Checks rules that croner does not check or accepts wrongly. */
 function checkLine(cron: unknown): void {
-  if (typeof cron !== "string") throw invalidLine(cron, "Must be a text");
+  if (typeof cron !== "string") throw invalidLine(cron, "Must be a string");
   if (cron.length > CRON_CHARACTERS_MAX) {
     throw invalidLine(cron, `Exceeds ${CRON_CHARACTERS_MAX} characters`);
   }

@@ -43,18 +43,18 @@ test("scheduleDefinition() keeps what is given, and copies it", () => {
 
 test("scheduleDefinition() names the field that is wrong", () => {
   const cases: readonly (readonly [fields: Fields, message: RegExp])[] = [
-    [{ topic: "" }, /^Schedule topic must be a text of 1 to 255 characters: got ""$/],
+    [{ topic: "" }, /^Schedule topic must be a string of 1 to 255 characters: got ""$/],
     [{ topic: "x".repeat(256) }, /^Schedule topic must be/],
-    [{ name: "" }, /^Schedule name must be a text of 1 to 100 characters: got ""$/],
+    [{ name: "" }, /^Schedule name must be a string of 1 to 100 characters: got ""$/],
     [{ name: "x".repeat(101) }, /^Schedule name must be/],
     [{ name: 7 }, /^Schedule name must be .*: got 7$/],
     [{ cron: "61 * * * *" }, /^cron must be .*: got "61 /],
     [{ timeZone: "Nowhere" }, /^timeZone must be .*: got "Nowhere"$/],
     [{ payload: "" }, /^Schedule payload must be at least 1 byte: got ""$/],
-    [{ payload: undefined }, /^Schedule payload must be bytes or a text: got undefined$/],
-    [{ meta: { a: true } }, /^Schedule meta\.a must be a text: got true$/],
+    [{ payload: undefined }, /^Schedule payload must be bytes or a string: got undefined$/],
+    [{ meta: { a: true } }, /^Schedule meta\.a must be a string: got true$/],
     [{ meta: { a: "x".repeat(65_000) } }, /^Schedule meta must be at most 65536 bytes: got "6/],
-    [{ meta: null }, /^Schedule meta must be an object of texts: got null$/],
+    [{ meta: null }, /^Schedule meta must be an object of strings: got null$/],
     [{ startAt: 1.5 }, /^startAt must be an integer from 0 to \d+: got 1\.5$/],
     [{ startAt: 9, endAt: 9 }, /^endAt must be an integer from 10 to \d+: got 9$/],
     [{ endAt: 2 ** 48 }, /^endAt must be/],

@@ -186,7 +186,7 @@ function spread(text: string): number {
 
 function payloadBytes(payload: unknown): Uint8Array {
   if (typeof payload !== "string" && !isBytes(payload)) {
-    refuse("payload", "bytes or a text", payload);
+    refuse("payload", "bytes or a string", payload);
   }
   checkWellFormed("Schedule payload", payload);
   const bytes =
@@ -202,12 +202,12 @@ function payloadBytes(payload: unknown): Uint8Array {
 }
 
 function checkedMeta(topic: string, meta: unknown): Record<string, string> {
-  if (typeof meta !== "object" || meta === null) refuse("meta", "an object of texts", meta);
+  if (typeof meta !== "object" || meta === null) refuse("meta", "an object of strings", meta);
   let bytes = Buffer.byteLength(topic) + idBytesMax;
   const tags: Record<string, string> = {};
   for (const [key, given] of Object.entries(meta)) {
     const value = textOfNumber(given);
-    if (typeof value !== "string") refuse(`meta.${key}`, "a text", value);
+    if (typeof value !== "string") refuse(`meta.${key}`, "a string", value);
     for (const text of [key, value]) checkWellFormed("Schedule meta", text);
     bytes += Buffer.byteLength(key) + Buffer.byteLength(value) + metaEntryBytes;
     tags[key] = value;
@@ -219,7 +219,7 @@ function checkedMeta(topic: string, meta: unknown): Record<string, string> {
 function checkText(field: string, value: unknown, charactersMax: number): void {
   checkWellFormed(`Schedule ${field}`, value);
   if (typeof value === "string" && value.length >= 1 && value.length <= charactersMax) return;
-  refuse(field, `a text of 1 to ${charactersMax} characters`, value);
+  refuse(field, `a string of 1 to ${charactersMax} characters`, value);
 }
 
 function checkJitter(jitterMs: number): void {

@@ -338,7 +338,8 @@ export function checkTopicName(name: string): void {
   if (typeof name === "string" && name.length >= 1 && name.length <= TOPIC_CHARACTERS_MAX) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Topic must be a text of 1 to ${TOPIC_CHARACTERS_MAX} characters: got ${JSON.stringify(name)}`,
+    `Topic must be a string of 1 to ${TOPIC_CHARACTERS_MAX} characters: ` +
+      `got ${JSON.stringify(name)}`,
   );
 }
 

@@ -132,7 +132,7 @@ function shiftRight(i: number, shift: number): void {
 /** Reads what encodeFloats() or encodeBits() wrote. Throws CORRUPTION. */
 export function decodeFloats(reader: SeriesReader, count: number): Float64Array {
   const kind = reader.u8();
-  if (kind > BITS) throw corruption(`there is no kind ${kind} of doubles`);
+  if (kind > BITS) throw corruption(`unknown encoding ${kind} of doubles`);
   if (kind === BITS) return decodeBitGroups(reader, count);
   const values = decodeIntegers(reader, count);
   if (kind === 0) return values;

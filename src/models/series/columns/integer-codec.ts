@@ -134,7 +134,7 @@ export function decodeIntegers(reader: SeriesReader, count: number): Float64Arra
     for (let i = 0; i < count; i++) values[i] = first + i * step;
     return values;
   }
-  if (kind !== GROUPS) throw corruption(`there is no kind ${kind} of integers`);
+  if (kind !== GROUPS) throw corruption(`unknown encoding ${kind} of integers`);
   decodeGroups(reader, values, first);
   return values;
 }

@@ -43,7 +43,7 @@ export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): voi
 export function decodeTexts(reader: SeriesReader, count: number): string[] {
   const kind = reader.u8();
   if (kind === PLAIN) return decodePlain(reader, count);
-  if (kind !== DICTIONARY) throw corruption(`there is no kind ${kind} of strings`);
+  if (kind !== DICTIONARY) throw corruption(`unknown encoding ${kind} of strings`);
   const size = reader.count(1, count);
   const dictionary = Array.from({ length: size }, () => reader.text());
   return Array.from(decodeIntegers(reader, count), (number) => {

@@ -147,7 +147,7 @@ export function decodeDrop(number: number, bytes: Uint8Array): Drop {
   const common = { number, head, policyIds, startHour: undefined, seriesIds: undefined };
   if (kind === POLICIES) return common;
   if (kind === WINDOW) return { ...common, startHour: reader.count(-HOUR_MAX, HOUR_MAX) };
-  if (kind !== SERIES) throw corruption(`there is no kind ${kind} of drops`);
+  if (kind !== SERIES) throw corruption(`unknown kind ${kind} of drop`);
   const seriesIds = new Uint32Array(reader.count(0, reader.left));
   let before = 0;
   for (let i = 0; i < seriesIds.length; i++) {

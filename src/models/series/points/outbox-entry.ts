@@ -47,7 +47,7 @@ export function decodeEntry(value: Uint8Array): OutboxEntry {
   const [kind, rest] = [value[0], value.subarray(1)];
   if (kind === POINTS) return { kind: "points", batch: decodeChunk(rest) };
   if (kind === DROP) return { kind: "drop", dropped: decodeDrop(0, rest) };
-  if (kind !== REMOVALS) throw corruption(`there is no kind ${kind} of entries of the outbox`);
+  if (kind !== REMOVALS) throw corruption(`unknown kind ${kind} of outbox entry`);
   return { kind: "removals", removals: readJson<StoredRemoval[]>(rest).map(removalOf) };
 }
 
