@@ -54,7 +54,7 @@ function settingsTable(): string {
     const quoted = [flag, environmentName(name), initial].map((text) => `\`${text}\``);
     return `| ${[...quoted, reload ?? "", help].join(" | ")} |`;
   });
-  const head = "| flag | variable | default | [reload](#reload) | what it does |";
+  const head = "| flag | variable | default | [reload](#reload) | description |";
   return [head, "|---|---|---|---|---|", ...rows].join("\n");
 }
 
@@ -65,14 +65,14 @@ async function metricsTable(): Promise<string> {
   const rows = [...text.matchAll(/^# HELP (cronosdb_\w+) (.+)\n# TYPE \w+ (\w+)$/gm)].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help} |`,
   );
-  return ["| metric | type | what it tells |", "|---|---|---|", ...rows].join("\n");
+  return ["| metric | type | description |", "|---|---|---|", ...rows].join("\n");
 }
 
 function pathsTable(): string {
   const rows = routes.map(({ method, path, summary }) => {
     return `| ${method} | \`${path}\` | ${summary} |`;
   });
-  return ["| | path | what it does |", "|---|---|---|", ...rows].join("\n");
+  return ["| | path | description |", "|---|---|---|", ...rows].join("\n");
 }
 
 if (isProgram(import.meta.filename)) {

@@ -29,7 +29,8 @@ import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "./serv
 type Follow = NonNullable<OpenNodeOptions["follow"]>;
 
 const pausedText =
-  "Node answers nothing: its lease was not renewed in time. The NATS servers are away or late";
+  "Node has stopped serving: its lease was not renewed in time. The NATS servers are unreachable " +
+  "or slow";
 const cutOffText = "This node is cut off from the cluster: use another node";
 
 export interface ClusterServerOptions {
@@ -138,7 +139,7 @@ export class ClusterServer {
 
   #refusal(): string | undefined {
     if (this.#isCutOff) return cutOffText;
-    return this.#isStopping ? "This node is stopping, and no node leads" : undefined;
+    return this.#isStopping ? "This node is stopping, and there is no leader" : undefined;
   }
 
   readonly #cluster = (): ClusterView => {
@@ -171,7 +172,7 @@ export class ClusterServer {
       follow: (open, rows) => this.#follow(open, rows),
       onStream: (port, stream) => this.#ports.acceptRelayed(port, stream),
       onRole: (role) => this.#hasRole(role),
-      onPause: (isPaused) => log.warn({}, isPaused ? pausedText : "Node answers again"),
+      onPause: (isPaused) => log.warn({}, isPaused ? pausedText : "Node has resumed serving"),
       onCutOff: (isCutOff) => this.#hasContact(!isCutOff),
       onError: ({ code, message }) => {
         log[code === "CORRUPTION" ? "error" : "warn"]({ code }, message);
@@ -293,7 +294,7 @@ export class ClusterServer {
 
   #noProcesses(): CronosError {
     const count = this.#shardCount;
-    const state = `The cluster has ${count} shards, so this node can only pass clients on`;
+    const state = `The cluster has ${count} shards, so this node can only forward requests`;
     return new CronosError("INVALID_ARGUMENT", `${state}: start it with --processes ${count}`);
   }
 
@@ -319,7 +320,7 @@ export class ClusterServer {
     if (role !== "stopped" || this.#isStopping) return;
     // Its rows are in an unknown state: only another process can go on with them.
     clock.soon(() => {
-      throw new Error("Node could not end what it led");
+      throw new Error("Node could not shut down its leader role");
     });
   }
 }

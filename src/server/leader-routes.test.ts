@@ -20,7 +20,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   });
   const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
-  const refused = assert.rejects(route.connect({}), /No node leads/);
+  const refused = assert.rejects(route.connect({}), /currently has no leader/);
   await clock.advance(16_000);
   await refused;
   const connecting = route.connect({});

@@ -74,7 +74,7 @@ export class LeaderRoutes {
       // Nothing of the client was sent yet, so it can be tried again.
       await sleep(this.#clock, LOOK_MS);
     }
-    throw new CronosError("UNAVAILABLE", "No node leads the database now: try again");
+    throw new CronosError("UNAVAILABLE", "The database currently has no leader: try again");
   }
 
   /** Breaks what was continued at a node that does not lead any more. */

@@ -37,7 +37,7 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   if (!isInsecure) users.publicAddress = publicAddressOf(config);
   await notePassword(users, config).catch((error: unknown) => {
     const reason = toCronosError(error).message;
-    warn(`Cannot store for later starts whether a password is needed: ${reason}`);
+    warn(`Cannot record whether later starts require a password: ${reason}`);
   });
   let stopWarning: (() => void) | undefined;
   const changePassword = (password: string): void => {

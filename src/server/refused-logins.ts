@@ -25,5 +25,5 @@ function reasonOf(users: Users, name: string): string {
   // The name is left out: people type passwords in its place.
   if (account === undefined) return "no such user";
   const text = JSON.stringify(Buffer.from(name, "latin1").toString("utf8"));
-  return account.access.state.isOn ? `wrong password for user ${text}` : `user ${text} is off`;
+  return account.access.state.isOn ? `wrong password for user ${text}` : `user ${text} is disabled`;
 }

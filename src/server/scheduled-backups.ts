@@ -159,7 +159,7 @@ export class ScheduledBackups {
       return await this.#parts.readAllRows(() => !this.#isStopped);
     } catch (error) {
       if (!isCronosError(error, "CORRUPTION")) throw error;
-      this.#tell(`The newest one has damaged rows, so older ones are kept: ${error.message}`);
+      this.#tell(`The newest backup has damaged rows, so older ones are kept: ${error.message}`);
       return false;
     }
   }

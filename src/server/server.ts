@@ -453,7 +453,7 @@ export class Server {
     if (this.#state !== "ready") return `The server is ${this.#state}`;
     const { node } = this.#parts;
     if (node?.leader !== undefined) {
-      return node.cluster().leader === undefined ? "No node leads the database" : node.notReady?.();
+      return node.cluster().leader === undefined ? "The database has no leader" : node.notReady?.();
     }
     return this.#engine.notWritable() ?? this.#shards?.notReady();
   }

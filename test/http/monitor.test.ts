@@ -119,7 +119,7 @@ test("commands have their replies as JSON", async (t) => {
   assert.match(await run("INFO", "server"), /^# Server/);
   assert.match(await run("GET", "h"), /^INVALID_ARGUMENT WRONGTYPE/);
   assert.match(await run("NOTHING"), /unknown command/);
-  assert.match(await run("GET", true), /body.command.1 true: expected a text/);
+  assert.match(await run("GET", true), /body.command.1 true: expected a string/);
   for (const name of ["subscribe", "MULTI", "BEGIN", "AUTH", "EVENT.TAKE", "SERIES.STREAM"]) {
     assert.match(await run(name, "x"), /needs a connection/, name);
   }

@@ -143,7 +143,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   const finish = (): void => {
     if (!isEnding || client.destroyed) return;
     if (trailers !== undefined) client.sendTrailers(trailers);
-    else if (upstream.destroyed) client.sendTrailers(unavailable("The node that leads is gone"));
+    else if (upstream.destroyed) client.sendTrailers(unavailable("The leader is unavailable"));
   };
   upstream.on("response", (headers, flags) => {
     if (client.destroyed) return;
@@ -162,7 +162,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   upstream.on("error", () => {});
   upstream.once("close", () => {
     const isRefused = upstream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    if (!client.headersSent) fail(client, "The node that leads is gone", isRefused ? notRun : {});
+    if (!client.headersSent) fail(client, "The leader is unavailable", isRefused ? notRun : {});
     else if (!upstream.readableEnded) client.end();
     finish();
   });

@@ -85,7 +85,7 @@ export class RelayedCalls {
 
   #sessionOf(name: string): Promise<ClientHttp2Session> {
     const peer = this.#peers.get(name);
-    if (peer === undefined) throw new Error("The client is gone");
+    if (peer === undefined) throw new Error("The client has disconnected");
     const forget = (): void => void (peer.session === opening && (peer.session = undefined));
     const opening = (peer.session ??= this.#route.connect(peer.socket).then((connection) => {
       const session = connect("http://cronosdb", { createConnection: () => connection, settings });
@@ -120,7 +120,7 @@ function passAnswers(request: ClientHttp2Stream, call: Call): void {
   call.on("drain", () => request.resume());
   const finish = (): void => {
     const isRefused = request.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    const gone = { ...unavailable("The process of shard 0 is gone"), ...(isRefused && notRun) };
+    const gone = { ...unavailable("The process of shard 0 is down"), ...(isRefused && notRun) };
     end(call, trailers ?? gone);
     // The client may still be sending.
     request.close();

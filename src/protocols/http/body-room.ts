@@ -23,7 +23,7 @@ export function limitBodies(server: FastifyInstance): void {
     const bytes = isStreamed(request) ? UNTOLD_BYTES : bytesOf(request.headers);
     if (bytes > SMALL_BYTES) {
       if (taken > 0 && taken + bytes > BODIES_BYTES_MAX) {
-        done(new CronosError("OVERLOADED", "Too many large bodies are being sent: try again"));
+        done(new CronosError("OVERLOADED", "Too many large requests are in progress: try again"));
         return;
       }
       taken += bytes;

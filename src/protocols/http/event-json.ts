@@ -118,7 +118,9 @@ export const deadLetterFields = {
   group: string(),
   attempts: integer(),
   lastError: string(),
-  stack: optional(string({ description: "Of the last error, if the consumer sent one" })),
+  stack: optional(string({
+    description: "Stack trace of the last error, if the consumer sent one",
+  })),
   deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
 };
 

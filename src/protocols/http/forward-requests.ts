@@ -24,7 +24,7 @@ export function withoutStale(url: string): string {
 
 /** Takes over the requests of a server. */
 export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSettings): void {
-  const to = { route: leader, name: "The node that leads", web };
+  const to = { route: leader, name: "The leader", web };
   passRequests(server, to, (request, url, { answer, pass }) => {
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
     if (isSession && request.headers.cookie !== undefined) {

@@ -43,5 +43,6 @@ test("a front answers what programs send all the time, and passes on the rest", 
   for (const path of ["/write", "/query", "/api/v1/topics/t/events/cancel"]) {
     assert.equal(await post(path), "meta x");
   }
-  assert.match(await post("/gone"), /The process of shard 0 is gone: the request may have been/);
+  const unknown = /The process of shard 0 is unavailable: the request may or may not/;
+  assert.match(await post("/gone"), unknown);
 });

@@ -131,7 +131,7 @@ function passedOn(rawHeaders: readonly string[]): string[] {
 }
 
 function fail({ url, response, name }: Exchange, thrown: Error): void {
-  const text = `${name} is gone: the request may have been done or not`;
+  const text = `${name} is unavailable: the request may or may not have been applied`;
   const error = isCronosError(thrown) ? thrown : new CronosError("UNAVAILABLE", text);
   const { status, body } = httpError(error);
   const isInflux = !url.startsWith("/api/") && !url.startsWith("/session");

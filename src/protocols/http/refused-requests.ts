@@ -67,7 +67,7 @@ export function unreadableUrl({ code }: FastifyError, url: string): CronosError 
 const unreadable: Readonly<Record<string, readonly [status: number, message: string]>> = {
   ERR_HTTP_REQUEST_TIMEOUT: [408, "Request did not arrive completely in time"],
   HPE_HEADER_OVERFLOW: [431, "Headers are too large"],
-  HPE_INVALID_URL: [400, "URL must be percent-encoded: it has characters that are not"],
+  HPE_INVALID_URL: [400, "URL must be percent-encoded: it contains unencoded characters"],
 };
 
 /** Answers bytes that are no request, and ends the connection. */

@@ -15,34 +15,36 @@ export const ServerStatus = object(
     startedAt: integer({ description: "Unix ms" }),
     uptimeMs: integer(),
     addresses: record(string(), {
-      description: "Of the listeners that are on: grpc, http, resp, udp, admin, mongo",
+      description: "Addresses of the enabled listeners: grpc, http, resp, udp, admin, mongo",
     }),
     dataDir: string(),
     disk: optional(
       object(
         { freeBytes: integer(), totalBytes: integer() },
-        { description: "Of the data directory; absent if the system does not answer" },
+        { description: "For the data directory; absent if the system does not report it" },
       ),
     ),
     memory: object({
       residentBytes: integer({ description: "Includes the pages of the store that are mapped" }),
       heapBytes: integer(),
-      totalBytes: integer({ description: "Of the machine, or the limit of the container" }),
+      totalBytes: integer({ description: "Memory of the machine, or the limit of the container" }),
     }),
     eventLoopDelay: object(
       { meanMs: number(), maxMs: number() },
-      { description: "How long work had to wait for its turn, in the last minute" },
+      { description: "Event loop delay in the last minute" },
     ),
     logSync: object(
       { p50Ms: number(), p99Ms: number() },
-      { description: "How long it took to make writes durable, in the last minute; 0: none were" },
+      { description: "Time to make writes durable, in the last minute; 0: no writes" },
     ),
-    lastBackupAt: optional(integer({ description: "Of the newest one in backup-dir, Unix ms" })),
-    backupFailure: optional(string({ description: "Why the last try at one has failed" })),
+    lastBackupAt: optional(integer({
+      description: "Time of the newest backup in backup-dir, Unix ms",
+    })),
+    backupFailure: optional(string({ description: "Why the last backup attempt failed" })),
     damagedReads: optional(integer({ description: "Reads of damaged rows since the start" })),
     connections: record(integer(), { description: "Open connections of each listener" }),
     settings: record(string(), {
-      description: "Those that differ from their defaults, without passwords",
+      description: "Settings that differ from their defaults, without passwords",
     }),
   },
   { title: "Server" },

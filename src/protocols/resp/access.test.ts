@@ -141,7 +141,9 @@ test("checkAccess: commands about a whole namespace need the right to it", async
   const about =
     "DBSIZE, FLUSHDB, RANDOMKEY, KEYS *, SCAN 0, WATCH a, MEMORY USAGE a, ZGET a, EXISTS a, " +
     "CLUSTER COUNTKEYSINSLOT 1, CLUSTER GETKEYSINSLOT 1 1";
-  const all = "-NOPERM this user has no permissions to access all namespaces: FLUSHDB is about one";
+  const all =
+    "-NOPERM this user has no permissions to access all namespaces: " +
+    "FLUSHDB applies to a single namespace";
   const admin = await checkRows(t, ["SET a 1", "NAMESPACE CREATE team"], [
     ...about.split(", ").map((command): Row => [rules, command, namespaceRefused.trimEnd()]),
     [rules, "INFO keyspace", "$12 # Keyspace"],

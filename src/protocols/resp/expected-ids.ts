@@ -54,7 +54,7 @@ export function checkExpected(
     throw new ReplyError(`DUPLICATE Event ${id} of topic ${topic} exists already: ${state}`);
   }
   const name = `event ${id} of topic ${topic}`;
-  throw new CronosError("CONFLICT", `Another transaction has changed it: ${name}`, {
+  throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
     details: { name },
   });
 }

@@ -28,7 +28,7 @@ export class HttpWarning {
     const now = this.#clock.monotonic();
     if (now - this.#toldAt < TOLD_MS) return;
     this.#toldAt = now;
-    const text = `Connection from ${address} was closed: it sent HTTP, maybe for a web page`;
+    const text = `Connection from ${address} was closed: it sent HTTP, possibly from a web page`;
     this.#warn(new CronosError("PERMISSION_DENIED", text));
   }
 }

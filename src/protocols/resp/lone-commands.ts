@@ -159,7 +159,7 @@ function isKept({ flags, group }: CommandSpec): boolean {
 
 function answerOf(bytes: Buffer): JsonReply {
   if (bytes.length > REPLY_BYTES_MAX) {
-    const text = `Reply of ${bytes.length} bytes is over ${REPLY_BYTES_MAX}: ask for less`;
+    const text = `Reply of ${bytes.length} bytes exceeds ${REPLY_BYTES_MAX}: request less data`;
     throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);
   }
   if (bytes[0] !== 0x2d) return jsonReply(bytes);

@@ -122,7 +122,7 @@ export function requestOf(words: readonly Buffer[]): Buffer {
 function readReplies(connection: RelayedConnection, count: number): Promise<Buffer> {
   let bytes: Buffer = Buffer.alloc(0);
   return new Promise((resolve, reject) => {
-    const closed = (): void => reject(new ReplyError("TRYAGAIN The node that leads has changed"));
+    const closed = (): void => reject(new ReplyError("TRYAGAIN The leader has changed"));
     connection.once("close", closed);
     connection.on("readable", function take() {
       for (let more = read(connection); more !== null; more = read(connection)) {

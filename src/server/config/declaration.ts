@@ -93,15 +93,15 @@ export const declaration = {
   "http-hosts": {
     form: "hosts",
     default: "off",
-    help: "Names besides localhost under which HTTP answers without a password: a.lan, *.b.lan",
+    help: "Host names besides localhost that HTTP accepts without a password: a.lan, *.b.lan",
     check: parsed(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
     reload: "yes",
   },
   "http-prefix": {
     form: "path",
     default: "off",
-    help: "Path that a proxy leaves before those of HTTP, as /ops/db; they also work without it",
-    check: parsed(parsePrefix, "off, or a path such as /ops/db, not below one of the server"),
+    help: "Path prefix used by a reverse proxy, such as /ops/db; paths also work without it",
+    check: parsed(parsePrefix, "off, or a path such as /ops/db, not under a built-in path"),
   },
   console: {
     form: "mode",
@@ -119,7 +119,7 @@ export const declaration = {
   "resp-documents": {
     form: "form",
     default: "bson",
-    help: "Documents in replies over RESP, unless a client chooses: bson, or json with hex ids",
+    help: "Default format of documents in RESP replies: bson, or json with hex ids",
     check: oneOf(["bson", "json"]),
     reload: "yes",
   },
@@ -133,7 +133,7 @@ export const declaration = {
   "mongo-public-address": {
     form: "host:port",
     default: "auto",
-    help: "Where MongoDB's clients reach this server, which tells them; auto: as they came",
+    help: "Address advertised to MongoDB clients; auto: the one that they connected to",
     check: z.string().regex(/^(?:auto|(?:\[[0-9a-f:.]+\]|[^:[\]\s,]+):\d{1,5})$/i, {
       error: "host:port or auto",
     }),
@@ -216,13 +216,13 @@ export const declaration = {
   processes: {
     form: "count",
     default: "last",
-    help: "Shards, each in a process; auto: one for each core; last: as before, at first 1",
+    help: "Number of shards, one process each; auto: one per core; last: as before, initially 1",
     check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {
     form: "port",
     default: "auto",
-    help: "First of the shards' ports for clients of Redis Cluster; auto: the one after RESP's",
+    help: "First of the shards' ports for Redis Cluster clients; auto: the RESP port plus 1",
     check: parsed(parseShardPorts, "a port, auto or off"),
   },
   cluster: {
@@ -236,7 +236,7 @@ export const declaration = {
   "advertise-host": {
     form: "host",
     default: "auto",
-    help: "Host at which clients reach this node of a cluster; auto: as it listens",
+    help: "Host advertised to clients of this cluster node; auto: the listen address",
     check: path,
   },
   "cluster-lease": {
@@ -255,7 +255,7 @@ export const declaration = {
     form: "duration",
     // Docker waits for 10 s before it kills.
     default: "4s",
-    help: "How long a node that stops reads the logs, to bring its shards to one moment",
+    help: "How long a stopping node reads the logs to bring its shards to the same point in time",
     check: duration(1_000, 3_600_000),
   },
   "cluster-tls-ca": {
@@ -279,7 +279,7 @@ export const declaration = {
   detach: {
     form: "",
     default: "false",
-    help: "Open the directory of a cluster's node alone; with cluster, complete it first",
+    help: "Run a cluster node's directory standalone; with cluster, first catch up from the log",
     check: flag,
   },
   insecure: {
@@ -306,7 +306,7 @@ export const declaration = {
   "log-keep": {
     form: "size",
     default: formatSize(engine.logKeptBytes),
-    help: "Log that is kept for backups with --since; 0B: only what the next start needs",
+    help: "Amount of log kept for backups with --since; 0B: only what the next start needs",
     check: size(0, 2 ** 42),
     plausibleMin: 2 ** 16,
   },
@@ -334,13 +334,13 @@ export const declaration = {
   "tick-ms": {
     form: "duration",
     default: formatDuration(engine.tickMs),
-    help: "Step of the scheduler: the most that an event is late on an idle server",
+    help: "Scheduler tick: the maximum delay of an event on an idle server",
     check: duration(1, 1_000),
   },
   "wheel-size": {
     form: "number",
     default: String(engine.wheelSize),
-    help: "Steps of the timing wheel",
+    help: "Number of slots in the timing wheel",
     check: integer(16, 2 ** 20),
   },
   "ack-timeout": {
@@ -369,7 +369,7 @@ export const declaration = {
   "max-credits": {
     form: "number",
     default: String(engine.maxCredits),
-    help: "Most unacknowledged deliveries of a subscription",
+    help: "Maximum unacknowledged deliveries per subscription",
     check: integer(1, 100_000),
     reload: "yes",
   },
@@ -417,7 +417,7 @@ export const declaration = {
   "query-timeout": {
     form: "duration",
     default: formatDuration(engine.queryTimeoutMs),
-    help: "Longest run time of a query of time series; 0s: no limit",
+    help: "Maximum run time of a time-series query; 0s: no limit",
     check: duration(0, 7 * day),
     plausibleMin: 1_000,
     reload: "yes",
@@ -425,7 +425,7 @@ export const declaration = {
   "query-max-concurrent": {
     form: "number",
     default: String(engine.queryConcurrentMax),
-    help: "Queries of time series that run concurrently; 0: no limit",
+    help: "Maximum concurrent time-series queries; 0: no limit",
     check: integer(0, 1_000_000),
     reload: "yes",
   },
@@ -475,7 +475,7 @@ export const declaration = {
   "rates-interval": {
     form: "duration",
     default: "10s",
-    help: "How often figures of topics and groups are written to the database _server; 0: never",
+    help: "How often topic and group statistics are written to the database _server; 0: never",
     check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
     plausibleMin: 1_000,
     reload: "yes",
@@ -490,7 +490,7 @@ export const declaration = {
   "backup-dir": {
     form: "path",
     default: "off",
-    help: "Directory, for this server alone, in which it makes backups by itself",
+    help: "Directory for automatic backups; must not be shared with other servers",
     check: path,
     reload: "yes",
   },
@@ -517,7 +517,7 @@ export const declaration = {
   "log-level": {
     form: "level",
     default: "info",
-    help: "Least severe messages written to standard error",
+    help: "Minimum severity of messages written to standard error",
     check: oneOf(logLevels),
     reload: "yes",
   },

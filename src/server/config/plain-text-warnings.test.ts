@@ -18,8 +18,12 @@ const cases: readonly (readonly [string, Flags, RegExp | undefined])[] = [
   ["nobody's password", { ...http, ...insecure }, undefined],
   ["users of time series", { ...http, ...insecure, "auth-enabled": "true" }, /^Passwords /],
   ["TLS", { ...http, ...resp, ...password, ...tls }, undefined],
-  ["authorities", { ...http, ...resp, ...tls, "tls-ca": "ca" }, /-ca at .*-http-addr \S*: .*only$/],
-  ["authorities on loopback", { ...tls, "tls-ca": "ca" }, /-ca at --grpc-addr 127\.0\.0\.1:/],
+  [
+    "authorities",
+    { ...http, ...resp, ...tls, "tls-ca": "ca" },
+    /of .*-http-addr \S* bypass .*-ca .*only$/,
+  ],
+  ["authorities on loopback", { ...tls, "tls-ca": "ca" }, /of --grpc-addr 127\.0\.0\.1:.*-ca /],
   [
     "authorities for RESP",
     { ...resp, ...tls, "tls-ca": "ca", "http-addr": "off", "grpc-addr": "off" },

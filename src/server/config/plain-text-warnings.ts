@@ -18,7 +18,7 @@ export function plainTextWarnings(values: SettingValues): readonly string[] {
   // Also on loopback: a proxy or a tunnel may listen for others there.
   const addresses = addressesOf(values, takeBoth, () => true);
   if (addresses === "") return [];
-  return [`Plain text needs no certificate of --tls-ca at ${addresses}: give --tls-only`];
+  return [`Plain-text clients of ${addresses} bypass the --tls-ca check: add --tls-only`];
 }
 
 /** Without --insecure other machines can only reach listeners that need a password. */

@@ -102,7 +102,7 @@ function certificatesIn(file: PemFile): readonly X509Certificate[] {
 function privateKeyIn(file: PemFile): KeyObject {
   const { text } = file;
   if (/BEGIN ENCRYPTED PRIVATE KEY|^Proc-Type: 4,ENCRYPTED/m.test(text)) {
-    const remove = "openssl pkey -in … -out … writes it without";
+    const remove = "remove it with openssl pkey -in … -out …";
     throw invalid(file, `it needs a passphrase, which the server cannot ask for: ${remove}`);
   }
   const hasKey = /-----END [A-Z ]*PRIVATE KEY-----/.test(text);

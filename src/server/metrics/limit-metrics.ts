@@ -21,12 +21,12 @@ export class LimitMetrics {
     this.#usedRatio = new Gauge({
       ...common,
       name: "cronosdb_limit_used_ratio_max",
-      help: "Use divided by limit, of the one that is nearest to it",
+      help: "Highest ratio of usage to limit",
     });
     this.#refused = new Counter({
       ...common,
       name: "cronosdb_limit_refusals_total",
-      help: "Requests refused by a limit; for the limit of series, points",
+      help: "Requests rejected by a limit; for the series limit, rejected points",
     });
   }
 

@@ -29,7 +29,7 @@ const gauges = {
   eventsReady: "Due events that wait for a consumer",
   eventsInFlight: "Events delivered and not acknowledged",
   deadLetters: "Dead letters",
-  documentCursors: "Cursors of queries on documents that their clients have not read to the end",
+  documentCursors: "Open cursors of document queries",
   documentWatches: "Clients that watch documents",
   indexBuilds: "Indexes of documents that are being built",
   logBytes: "Size of the log",
@@ -39,7 +39,7 @@ const gauges = {
   memtableBytes: "Size of the rows that are not yet in the base tree",
   transactionsOpen: "Open transactions (BEGIN)",
   transactionAgeMsMax: "Milliseconds since the oldest open transaction began",
-  snapshotAgeMsMax: "Age of the oldest state that a transaction or query reads, in milliseconds",
+  snapshotAgeMsMax: "Age of the oldest snapshot held by a transaction or query, in milliseconds",
   snapshotPinnedBytes: "Bytes on disk that open transactions and queries keep from being reused",
   storeBytesOnDisk: "Size of the base tree's files",
   storeBytesUsed: "Size of the rows in the base tree's files",
@@ -48,7 +48,7 @@ const gauges = {
   clockBehindMs: "Milliseconds that the machine's clock is behind the newest record",
   seriesStreams: "Open streams of time series",
   standingQueryLagMsMax: "Lag of the slowest continuous query, subscription or stream of series",
-  standingQueriesFailing: "Continuous queries, subscriptions and bindings that failed last",
+  standingQueriesFailing: "Continuous queries, subscriptions and bindings whose last run failed",
 } as const satisfies Record<keyof EngineStats, string>;
 
 const counterNames = Object.keys(engineCounters) as EngineCounter[];
@@ -73,7 +73,8 @@ const noDatagrams: UdpCounts = { datagrams: 0, points: 0, datagramsDropped: 0, p
 const udpTotals: Readonly<Record<keyof UdpCounts, string>> = {
   datagrams: "UDP datagrams received",
   points: "Points over UDP that were stored",
-  datagramsDropped: "UDP datagrams dropped: the queue was full, a limit met, or the write failed",
+  datagramsDropped:
+    "UDP datagrams dropped: the queue was full, a limit was hit, or the write failed",
   pointsDropped: "Points over UDP that were not stored, and lines that could not be parsed",
 };
 
@@ -82,15 +83,15 @@ export const clusterGauges: Readonly<
   Record<string, { readonly help: string; readonly value: (view: ClusterView) => number }>
 > = {
   cronosdb_cluster_leading: {
-    help: "1 on the node that leads, else 0",
+    help: "1 on the leader, else 0",
     value: ({ node, leader }) => (node === leader ? 1 : 0),
   },
   cronosdb_cluster_nodes: {
-    help: "Nodes that were heard of in the last seconds",
+    help: "Nodes seen in the last few seconds",
     value: ({ nodes }) => nodes.filter(({ role }) => role !== "gone").length,
   },
   cronosdb_cluster_records_behind: {
-    help: "Records that other nodes have and this one has not",
+    help: "Records by which this node lags behind other nodes",
     value: (view) => ownNode(view)?.recordsBehind ?? 0,
   },
   cronosdb_cluster_nodes_differing: {
@@ -101,7 +102,7 @@ export const clusterGauges: Readonly<
     },
   },
   cronosdb_cluster_lag_seconds: {
-    help: "How long this node has not had all records that others have",
+    help: "How long this node has been lagging behind other nodes",
     value: (view) => (ownNode(view)?.lagMs ?? 0) / 1_000,
   },
 };
@@ -126,11 +127,11 @@ export class ServerMetrics implements EngineMetrics {
   #backups: () => BackupCounts = () => noBackups;
   readonly #respDurations = new TimingHistogram(
     "cronosdb_resp_command_duration_seconds",
-    "From a RESP command's arrival to its reply, without the wait of blocking commands",
+    "Time from a RESP command's arrival to its reply, excluding time spent blocked",
   );
   readonly #mongoDurations = new TimingHistogram(
     "cronosdb_mongo_command_duration_seconds",
-    "From a command of MongoDB's protocol to its answer, without the wait for changes",
+    "Time from a MongoDB command's arrival to its reply, excluding waits for changes",
   );
   #onLogSync: ((durationMs: number) => void) | undefined;
   readonly #limitMetrics: LimitMetrics;
@@ -168,7 +169,7 @@ export class ServerMetrics implements EngineMetrics {
     });
     this.#httpDurations = new Histogram({
       name: "cronosdb_http_request_duration_seconds",
-      help: "From an HTTP request's arrival to its response",
+      help: "Time from an HTTP request's arrival to its response",
       labelNames: ["path"],
       buckets: requestBounds,
       registers,
@@ -181,7 +182,7 @@ export class ServerMetrics implements EngineMetrics {
     });
     this.#grpcDurations = new Histogram({
       name: "cronosdb_grpc_call_duration_seconds",
-      help: "From a gRPC call's start to its end; for streams, their whole duration",
+      help: "Duration of a gRPC call; for streams, their whole lifetime",
       labelNames: ["method"],
       buckets: requestBounds,
       registers,
@@ -329,7 +330,7 @@ export class ServerMetrics implements EngineMetrics {
       registers,
       collect: () => mongoClients.set(this.#mongoClients()),
     });
-    const totals = { connections: "RESP connections accepted", commands: "RESP commands done" };
+    const totals = { connections: "RESP connections accepted", commands: "RESP commands run" };
     for (const name of ["connections", "commands"] as const) {
       const counter: Counter = new Counter({
         name: `cronosdb_resp_${name}_total`,
@@ -353,7 +354,7 @@ export class ServerMetrics implements EngineMetrics {
     });
     const size: Gauge = new Gauge({
       name: "cronosdb_backup_last_bytes",
-      help: "Size of the last backup that the server made by itself since its start",
+      help: "Size of the last automatic backup since the server started",
       registers,
       collect: () => size.set(this.#backups().lastBytes),
     });

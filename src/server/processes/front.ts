@@ -54,7 +54,7 @@ async function startGrpc(address: ListenAddress, parts: FrontParts): Promise<Fro
 }
 
 function passedOn(): never {
-  throw new CronosError("INTERNAL", "Request should have been passed on to shard 0");
+  throw new CronosError("INTERNAL", "Request should have been forwarded to shard 0");
 }
 
 async function startHttp(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {

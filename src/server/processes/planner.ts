@@ -49,7 +49,7 @@ export class Planner {
     const wanted = this.#wanted(engine);
     if (wanted !== undefined) {
       await balancer.change(wanted).catch((error: unknown) => {
-        log.warn({}, `The number of shards stays as it is: ${toCronosError(error).message}`);
+        log.warn({}, `The number of shards is unchanged: ${toCronosError(error).message}`);
       });
     }
     let wasMoving = false;
@@ -57,7 +57,7 @@ export class Planner {
       const { isMoving, plan } = balancer;
       const text = isMoving ? "Keys are moving to their shards" : "All keys are on their shards";
       const about = { shards: plan.map.owners.length };
-      if (isMoving !== wasMoving) log.info(about, `${text}, and so are points`);
+      if (isMoving !== wasMoving) log.info(about, `${text} (time-series points too)`);
       wasMoving = isMoving;
       this.#tell(engine, !isMoving);
     };
@@ -87,7 +87,7 @@ export class Planner {
     if (this.#unfollowed > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return balancer.change((plan) => {
       if (this.#unfollowed === 0) return change(plan);
-      throw new CronosError("UNAVAILABLE", "Processes are being started or ended: try again");
+      throw new CronosError("UNAVAILABLE", "Processes are starting or stopping: try again");
     });
   }
 

@@ -116,7 +116,7 @@ export class SharedPorts {
       this.#continued[port]++;
       return socket.once("close", () => this.#continued[port]--);
     }
-    throw new CronosError("UNAVAILABLE", "Shard 0 is not running: the server's log says why");
+    throw new CronosError("UNAVAILABLE", "Shard 0 is not running: see the server's log");
   }
 }
 

@@ -138,7 +138,8 @@ export class Supervisor {
       const { alignAtStop } = await import("../detach.ts");
       await alignAtStop(this.#config, this.#parts);
     } catch (error) {
-      const state = "The shards stay at different moments, so --detach will need --cluster";
+      const state =
+        "The shards stopped at different points in time, so --detach will need --cluster";
       this.#parts.log.warn({}, `${state}: ${toCronosError(error).message}`);
     }
   }
@@ -180,7 +181,7 @@ export class Supervisor {
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
       const failures = child.heard("ready") === undefined ? failedStarts + 1 : 0;
       const afterMs = backoffMs(RESTART_BACKOFF, failures);
-      this.#parts.log.error({ shard, afterMs }, `${message}. It is started again`);
+      this.#parts.log.error({ shard, afterMs }, `${message}. Restarting it`);
       const alive = this.#parts.clock.keepAlive();
       const timer = this.#parts.clock.after(afterMs, () => {
         alive.cancel();
@@ -209,7 +210,7 @@ export class Supervisor {
       const { tls } = serverConfig(values);
       if (tls !== undefined) this.#parts.certificate?.reload(tls);
     } catch (err) {
-      this.#parts.log.warn({ err }, "Processes that start again get the old certificate");
+      this.#parts.log.warn({ err }, "Restarted processes will use the old certificate");
     }
   }
 

@@ -28,7 +28,7 @@ test("a process that does not answer is reported after 5 s, and ended after 30 s
   await time.advance(60_000);
   assert.deepEqual(events, [
     "5000: The process of shard 1 has not answered for 5 s",
-    "30000: The process of shard 1 has not answered for 30 s, and is ended",
+    "30000: The process of shard 1 has not answered for 30 s, and is being terminated",
     "30000: shard 1 is killed",
   ]);
 });

@@ -18,7 +18,7 @@ export function watchChildren(
     const silent = `The process of shard ${shard} has not answered for ${child.unanswered} s`;
     if (child.unanswered === REPORTED_PINGS) log.warn({ shard }, silent);
     if (child.unanswered === FATAL_PINGS) {
-      log.error({ shard }, `${silent}, and is ended`);
+      log.error({ shard }, `${silent}, and is being terminated`);
       child.kill();
     }
     child.ping();

@@ -38,7 +38,7 @@ export function encodeData(value: DataValue | void): DataValueMessage {
 
 /** The value in a message. Throws INVALID_ARGUMENT. */
 export function decodeData(message: DataValueMessage, depth = 0): DataValue {
-  if (depth > DEPTH_MAX) throw malformed(`at most ${DEPTH_MAX} values within each other`);
+  if (depth > DEPTH_MAX) throw malformed(`at most ${DEPTH_MAX} levels of nesting`);
   if (message.bytes !== undefined) return Buffer.from(message.bytes);
   if (message.text !== undefined) return message.text;
   if (message.boolean !== undefined) return message.boolean;

@@ -91,8 +91,8 @@ test("arguments that are no valid BSON are refused", async (t) => {
   const values = [{ text: "own" }, { bytes: Buffer.from("xxxxx") }];
   for (const name of ["QueryDocuments", "AggregateDocuments"]) {
     const answers = caller.read("DataService", name, { arguments: values });
-    await assert.rejects(nextOf(answers), /INVALID_ARGUMENT: Document is no valid BSON/);
+    await assert.rejects(nextOf(answers), /INVALID_ARGUMENT: Document is not valid BSON/);
   }
   const call = caller.call("DataService", "Call", { operation: "bucket.count", arguments: values });
-  await assert.rejects(call, /INVALID_ARGUMENT: Document is no valid BSON/);
+  await assert.rejects(call, /INVALID_ARGUMENT: Document is not valid BSON/);
 });

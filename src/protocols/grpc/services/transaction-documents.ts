@@ -74,7 +74,7 @@ export class TransactionCursors {
     const call = { operation, bucket: args.text(0), args: checkedArguments(args.bytes(1)) };
     gateRead({ account, namespace }, call);
     if (this.#open.size >= CURSORS_MAX) {
-      const text = `Transaction has ${CURSORS_MAX} cursors open: read or leave one first`;
+      const text = `Transaction has ${CURSORS_MAX} cursors open: exhaust or close one first`;
       throw new CronosError("OVERLOADED", text);
     }
     const batches = this.#conversation.documentsIn(namespace).read(call);

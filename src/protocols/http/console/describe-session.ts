@@ -16,24 +16,27 @@ const NAMESPACES_LOOKED_AT_MAX = 10_000;
 
 export const Session = object(
   {
-    user: optional(string({ description: "Absent: a login is needed" })),
+    user: optional(string({ description: "Absent if a login is required" })),
     isProtected: boolean({ description: "False: no password is needed" }),
     readOnly: boolean({ description: "Changes are refused, as with --console read-only" }),
     version: string(),
     node: string(),
     now: integer({ description: "The server's time, Unix ms" }),
-    expiresAt: optional(integer({ description: "When the session ends; absent: there is none" })),
-    namespace: string({ description: "The one that was asked for, or else the user's home" }),
-    namespaces: array(string(), { description: "Those that the user may use; at most 200" }),
+    expiresAt: optional(integer({
+      description: "When the session ends; absent without a session",
+    })),
+    namespace: string({ description: "The requested namespace, or else the user's home" }),
+    namespaces: array(string(), { description: "Namespaces that the user may use; at most 200" }),
     may: array(string(), {
       description:
         "The operationIds that are allowed in the namespace for at least some topic or bucket; " +
         "payloads if those are shown; startJob:cancel and so on for the actions of jobs",
     }),
     commands: array(string(), {
-      description: "Those that /api/v1/command allows, in small letters, as get or acl|setuser",
+      description:
+        "Commands that /api/v1/command allows, in lower case, such as get or acl|setuser",
     }),
-    series: oneOf(seriesLevels, { description: "The most that is allowed in some database" }),
+    series: oneOf(seriesLevels, { description: "The highest privilege in any database" }),
   },
   { title: "Session" },
 );

@@ -30,7 +30,7 @@ export const Document: Schema<object> = { json: document };
 export const jsonStyle = {
   json: optional(
     oneOf(["relaxed", "canonical"], {
-      description: "How the answer has values: canonical keeps the types of numbers",
+      description: "Format of values in the response: canonical preserves number types",
       default: "relaxed",
     }),
   ),
@@ -46,7 +46,7 @@ const jsonObject = (description: string): Schema<string> => string({ description
 export const optionFields = {
   collation: optional(jsonObject("How strings are compared, as in MongoDB")),
   hint: optional(string({ description: "Name or key of the index to use" })),
-  maxTimeMs: optional(integer({ description: "Gives up after this time", minimum: 0 })),
+  maxTimeMs: optional(integer({ description: "Time limit of the query", minimum: 0 })),
 };
 
 export const filterFields = {
@@ -56,17 +56,17 @@ export const filterFields = {
 
 const pageFields = {
   pageSize: optional(
-    integer({ description: "Answer in pages of so many documents", minimum: 1, maximum: 10_000 }),
+    integer({ description: "Page size, in documents", minimum: 1, maximum: 10_000 }),
   ),
-  after: optional(string({ description: "The next page: what the one before returned as next" })),
+  after: optional(string({ description: "Page token: the next value of the previous page" })),
 };
 
 export const findFields = {
   ...filterFields,
   sort: optional(jsonObject('Order, such as {"age": -1}')),
   projection: optional(jsonObject('Fields to return, such as {"name": 1}')),
-  skip: optional(integer({ description: "Documents to leave out first", minimum: 0 })),
-  limit: optional(integer({ description: "Most documents in all; 0: no limit", minimum: 0 })),
+  skip: optional(integer({ description: "Number of documents to skip", minimum: 0 })),
+  limit: optional(integer({ description: "Maximum number of documents; 0: no limit", minimum: 0 })),
   ...pageFields,
 };
 
@@ -118,7 +118,7 @@ export const RefusedDocuments = {
   inserted: integer(),
   failed: integer({ description: "Documents that were refused" }),
   errors: array(object({ index: integer(), code: string(), message: string() }), {
-    description: "Why, for up to 1000 of them; index counts from 0",
+    description: "The reasons, for up to 1000 of them; index counts from 0",
   }),
 };
 
@@ -133,7 +133,7 @@ export const IndexState = object(
     name: string(),
     key: { json: { type: "object", description: "Fields in their order, 1 or -1 each" } },
     state: oneOf(["building", "ready", "failed"]),
-    progress: { json: { type: "number", description: "Of a build, from 0 to 1" } },
+    progress: { json: { type: "number", description: "Progress of a build, from 0 to 1" } },
     unique: boolean(),
     sparse: boolean(),
     hidden: boolean(),

@@ -25,8 +25,8 @@ test("pages show one state of the database, until nothing is left", async () => 
     url = `${path}?after=${next}`;
   }
   assert.deepEqual(ids, rows.map(({ _id }) => 24 - _id));
-  assert.match(await ask(url), /^404 .*begin with the first one/);
-  assert.match(await ask(`${path}?after=x`), /^400 .*expected the next of an earlier page/);
+  assert.match(await ask(url), /^404 .*start from the first page/);
+  assert.match(await ask(`${path}?after=x`), /^400 .*expected a page token from next/);
   assert.match(await ask(`${path}?after=x&limit=5`), /^400 .*limit: expected only pageSize/);
   assert.match(await ask(`${path}?pageSize=5&format=ndjson`), /^400 .*query\.format/);
   await close();

@@ -64,8 +64,9 @@ export class HeldCursors {
       held.place.caller.namespace === place.caller.namespace &&
       held.place.caller.account === place.caller.account;
     if (held === undefined || !isOwn) {
-      if (!/^[\w-]{20}$/.test(name)) throw invalid("after", name, "the next of an earlier page");
-      const text = "Page was not asked for within a minute, or twice: begin with the first one";
+      if (!/^[\w-]{20}$/.test(name)) throw invalid("after", name, "a page token from next");
+      const text =
+        "Page token has expired after a minute, or was already used: start from the first page";
       throw new CronosError("NOT_FOUND", text);
     }
     this.#held.take(name);

@@ -48,7 +48,7 @@ export function timeFields(what: string) {
 }
 
 export const payloadBytesMax = optional(
-  integer({ description: "Payloads are cut to so many bytes; default: whole", minimum: 0 }),
+  integer({ description: "Truncate payloads to this many bytes; default: no limit", minimum: 0 }),
 );
 
 interface Spelled {

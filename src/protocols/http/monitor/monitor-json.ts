@@ -12,11 +12,11 @@ const count = (description: string) => optional(integer({ description }));
 export const state = oneOf(eventStates);
 
 const backlogFields = {
-  waiting: count("Events that are due and with no consumer"),
-  retrying: count("Of the waiting, those that have failed before"),
-  out: count("Events that consumers have, in work or in their buffers"),
+  waiting: count("Due events that no consumer has received"),
+  retrying: count("Waiting events that have failed before"),
+  out: count("Events that consumers are processing or buffering"),
   dead: count("Dead letters"),
-  oldestDueAt: at("When the oldest event that is waiting or out was due"),
+  oldestDueAt: at("Due time of the oldest waiting or delivered event"),
 };
 
 /** In the answers to GET. */
@@ -25,12 +25,14 @@ export const topicStandingFields = {
   nextDueAt: at("When the next pending event is due"),
   shard: count("With several shards: the one that has the topic, or its first partition"),
   partitionShards: optional(
-    array(integer(), { description: "If it is divided among shards: that of each partition" }),
+    array(integer(), {
+      description: "If the topic is divided among shards: the shard of each partition",
+    }),
   ),
   published: count("Events since the topic was created"),
-  fired: count("Of them, those that have become due"),
+  fired: count("Published events that have become due"),
   groups: optional(
-    integer({ description: "Of several, waiting and out are of the one with most" }),
+    integer({ description: "With several groups, waiting and out are the highest of any group" }),
   ),
 };
 
@@ -72,12 +74,12 @@ const noteKinds = [
 const attemptFields = {
   group: optional(string()),
   attempt: optional(integer()),
-  startedAt: at("When a handler got it"),
+  startedAt: at("When a handler received it"),
   member: optional(string()),
   error: optional(string()),
   nextAt: at("When it may be delivered again"),
-  from: at("Of a move: the time before"),
-  to: at("Of a move: the new time"),
+  from: at("For a move: the previous time"),
+  to: at("For a move: the new time"),
 };
 
 const Note = object(
@@ -91,7 +93,7 @@ export const NoticeBody = object(
     time: integer(),
     kind: oneOf(["fired", ...noteKinds]),
     ...attemptFields,
-    skipped: count("Left out before this one: the topic is too busy, or the client too slow"),
+    skipped: count("Notices dropped before this one: the topic is too busy or the client slow"),
   },
   { title: "Notice" },
 );
@@ -101,7 +103,7 @@ const GroupState = object({
   state,
   failures: count("Failed attempts"),
   lastError: optional(string()),
-  stack: optional(string({ description: "Of the last error of a dead letter" })),
+  stack: optional(string({ description: "Stack trace of a dead letter's last error" })),
   nextAt: attemptFields.nextAt,
   deadAt: at("When it became a dead letter"),
   member: optional(string({ description: "The subscription that has it" })),
@@ -118,8 +120,10 @@ export const lifeFields = {
 export const payloadBytes = integer({ description: "Length of the whole payload" });
 
 export const searchFields = {
-  scanned: integer({ description: "Events that were looked at for this page" }),
-  complete: boolean({ description: "False: 200 ms were over before the page was full; ask again" }),
+  scanned: integer({ description: "Events examined for this page" }),
+  complete: boolean({
+    description: "False if the 200 ms limit was reached before the page was full; ask again",
+  }),
 };
 
 export function lifeJson(

@@ -19,7 +19,7 @@ const Change = object(
     operation: string({ description: "A few plain words, such as: paused the group" }),
     topic: optional(string()),
     group: optional(string()),
-    id: optional(string({ description: "Of the event, if one was named" })),
+    id: optional(string({ description: "Id of the event, if one was named" })),
     detail: optional(string()),
   },
   { title: "OperatorChange" },
@@ -31,7 +31,7 @@ const listChanges = route({
   name: "listChanges",
   operation: eventOperations.listGroups,
   tag: "Monitor",
-  summary: "Who has paused, moved, deleted or configured what; newest first",
+  summary: "Audit log of pauses, moves, deletions and configuration changes, newest first",
   query: object({
     topic: optional(topicName),
     group: optional(groupName),
@@ -56,7 +56,7 @@ const Query = object(
     text: string({ description: "Without passwords; at most 4000 characters" }),
     database: string(),
     startedAt: integer(),
-    user: string({ description: "Or api key and its name; empty for the server's own" }),
+    user: string({ description: "The user, or api key and its name; empty for internal queries" }),
     client: string({ description: "Its address" }),
   },
   { title: "RunningQuery" },
@@ -67,9 +67,9 @@ const listQueries = route({
   path: queriesPath,
   name: "listQueries",
   tag: "Time series",
-  summary: "The queries of time series that run now, with user and client; oldest first",
+  summary: "Running time-series queries, with user and client, oldest first",
   responses: {
-    200: json("One's own, and those on databases one may read", object({ queries: array(Query) })),
+    200: json("Own queries, and those on readable databases", object({ queries: array(Query) })),
   },
   async handle(_request, { queries: registry, asker, clock }) {
     if (registry === undefined) {

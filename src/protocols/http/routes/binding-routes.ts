@@ -22,8 +22,10 @@ const params = object({ name: string({ description: "Name of the binding", minLe
 const placeFields = {
   topic: optional(string({ description: "The topic whose events are written" })),
   pattern: optional(string({ description: "Glob pattern of topics, such as orders.*" })),
-  bucket: string({ description: "Where the documents are" }),
-  namespace: optional(string({ description: "That of the bucket; default: that of the topic" })),
+  bucket: string({ description: "The bucket that is written to" }),
+  namespace: optional(string({
+    description: "Namespace of the bucket; default: the topic's namespace",
+  })),
 };
 const changeFields = {
   upsert: optional(boolean({ description: "Insert a document if none matches" })),
@@ -47,7 +49,9 @@ const Binding = object(
     filter: optional({ json: { type: "object" } }),
     update: optional({ json: { description: "An object, or an array of stages" } }),
     ...changeFields,
-    user: optional(string({ description: "Whose rights it has; absent: the server's" })),
+    user: optional(string({
+      description: "The user whose permissions apply; absent: the server's",
+    })),
     status: string({ description: "running, or stopped: and the reason" }),
   },
   { title: "Binding" },
@@ -133,7 +137,7 @@ const remove = route({
   path,
   name: "deleteBinding",
   tag,
-  summary: "End a binding; what it has written stays",
+  summary: "Delete a binding; the documents that it wrote remain",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { name } }, backend) {

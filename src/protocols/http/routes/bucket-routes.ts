@@ -85,7 +85,7 @@ const getBucket = route({
       object(
         {
           ...bucketFields,
-          documents: integer({ description: "How many it has" }),
+          documents: integer({ description: "Number of documents" }),
           bytes: integer({ description: "Size of the documents" }),
         },
         { title: "BucketWithSize" },
@@ -183,9 +183,9 @@ const listIndexes = route({
   name: "listIndexes",
   operation: documentOperations.listIndexes,
   tag,
-  summary: "The indexes of a bucket, and how far they are built",
+  summary: "The indexes of a bucket, with their build progress",
   params: bucketParams,
-  responses: { 200: json("Without that of _id", object({ indexes: array(IndexState) })) },
+  responses: { 200: json("Excludes the _id index", object({ indexes: array(IndexState) })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
     const indexes = await place.settled(place.documents.listIndexes(place.session, bucket));
@@ -215,10 +215,10 @@ const indexFields = {
   name: optional(string({ description: "Default: made of the key, such as city_1_age_-1" })),
   unique: optional(boolean({ description: "Refuse documents with the same values" })),
   sparse: optional(boolean({ description: "Leave out documents without any of the fields" })),
-  hidden: optional(boolean({ description: "Keep it up to date, but do not use it" })),
-  partialFilter: optional(string({ description: "Only documents that match are in it" })),
+  hidden: optional(boolean({ description: "Maintain the index, but do not use it for queries" })),
+  partialFilter: optional(string({ description: "Only matching documents are indexed" })),
   expireAfterSeconds: optional(
-    integer({ description: "Delete documents so long after the date in the field", minimum: 0 }),
+    integer({ description: "Delete documents this long after the date in the field", minimum: 0 }),
   ),
   collation: optional(string({ description: "How strings are compared" })),
 };

@@ -22,7 +22,7 @@ const runCommand = route({
   bodyBytesMax: BODY_BYTES_MAX,
   body: object({
     command: array(anything(), {
-      description: 'Words: texts, numbers or {"base64": "…"}. Or a list of such commands',
+      description: 'Arguments: strings, numbers or {"base64": "…"}. Or a list of such commands',
       minItems: 1,
       maxItems: WORDS_MAX,
     }),
@@ -33,7 +33,7 @@ const runCommand = route({
       object({
         reply: anything({
           description:
-            'Bytes that are not UTF-8 are {"base64": "…"}, integers beyond 2^53 are texts, and ' +
+            'Bytes that are not UTF-8 are {"base64": "…"}, integers beyond 2^53 are strings, and ' +
             'the error of one command of a list is {"error": "…"}',
         }),
       }),
@@ -75,5 +75,5 @@ function bytesOf(word: unknown, field: string): Buffer {
   if (typeof base64 === "string" && Object.keys(others).length === 0) {
     return base64Bytes(base64, `${field}.base64`);
   }
-  throw invalid(field, word, 'a text, a number below 2^53 or {"base64": "…"}');
+  throw invalid(field, word, 'a string, a number below 2^53 or {"base64": "…"}');
 }

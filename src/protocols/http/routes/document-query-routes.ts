@@ -101,7 +101,7 @@ function both(
   paths: { readonly get: string; readonly post: string; readonly postedName: string },
   question: Question,
 ): readonly Route[] {
-  const summary = `${question.summary}; asked in the body`;
+  const summary = `${question.summary}; parameters in the body`;
   return [
     asked(`${bucketPath}/${paths.get}`, question),
     posted(`${bucketPath}/${paths.post}`, { ...question, name: paths.postedName, summary }),
@@ -132,7 +132,7 @@ function findRequest(bucket: string, fields: RequestFields): FindRequest {
 
 const documentsAnswer = {
   200: {
-    description: "The documents; one per line in NDJSON. Pages have a next, but for the last one",
+    description: "The documents; one per line in NDJSON. Every page but the last has next",
     content: {
       "application/json": object({ documents: array(Document), next: optional(next) }).json,
       [ndjson]: Document.json,
@@ -144,7 +144,7 @@ const find: Answering = async ({ bucket, fields, form, accept }, place) => {
   const after = fields.text("after");
   const pageSize = fields.count("pageSize", 1);
   if ((pageSize ?? after) !== undefined && form.format === "ndjson") {
-    throw invalid("query.format", form.format, "json, which pages are in");
+    throw invalid("query.format", form.format, "json, the only format with pages");
   }
   if (after !== undefined) {
     checkNextPage(fields);
@@ -162,7 +162,7 @@ const find: Answering = async ({ bucket, fields, form, accept }, place) => {
 function checkNextPage(fields: RequestFields): void {
   const others = Object.keys(findFields).filter((name) => name !== "after" && name !== "pageSize");
   const other = others.find((name) => fields.has(name));
-  if (other !== undefined) throw invalid(other, undefined, "only pageSize beside after");
+  if (other !== undefined) throw invalid(other, undefined, "only pageSize together with after");
 }
 
 function isNdjson({ format }: Asked["form"], accept: string): boolean {
@@ -231,7 +231,7 @@ const queries: readonly Route[] = [
     {
       name: "distinctValues",
       operation: documentOperations.distinct,
-      summary: "The different values of a field",
+      summary: "The distinct values of a field",
       fields: { field: string({ description: "Its path, such as address.city" }), ...filterFields },
       form: jsonStyle,
       responses: { 200: json("The values", object({ values: array(anything()) })) },
@@ -318,7 +318,7 @@ const deleteMany = posted(`${bucketPath}/delete`, {
     ...optionFields,
   },
   form: {},
-  responses: { 200: json("How many there were", object({ deleted: integer() })) },
+  responses: { 200: json("Number of documents deleted", object({ deleted: integer() })) },
   async answer({ bucket, fields }, place) {
     const request = {
       bucket,

@@ -45,8 +45,8 @@ const insert = route({
   bodyForm: "text or lines",
   responses: {
     201: json(
-      "For one document its id. For many how many there were; for an array also the ids in its " +
-        "order, null for what was refused",
+      "For one document, its id. For many, their count; for an array also the ids in order, with " +
+        "null for rejected documents",
       object({
         id: optional(anyId),
         ids: optional(array(anyId)),

@@ -35,7 +35,7 @@ const watch = route({
   params: bucketParams,
   query: object({
     ...formFields,
-    after: optional(string({ description: "Go on behind this token; as Last-Event-ID does" })),
+    after: optional(string({ description: "Resume after this token, like Last-Event-ID" })),
   }),
   responses: {
     200: {

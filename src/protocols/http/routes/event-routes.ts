@@ -21,12 +21,12 @@ const topicParams = object({ topic: topicName });
 const eventParams = object({ topic: topicName, id: eventId });
 
 export const limit = integer({
-  description: "Most items to return; default 100",
+  description: "Maximum number of items; default 100",
   minimum: 1,
   maximum: pageItemsMax,
 });
 export const after = string({ description: "Start after the page that returned this as next" });
-export const next = string({ description: "The after of the next page; absent at the end" });
+export const next = string({ description: "Pass as after for the next page; absent at the end" });
 
 const selectorFields = {
   ids: optional(array(eventId, { minItems: 1, maxItems: selectedIdsMax })),
@@ -42,12 +42,12 @@ const Selector = object(selectorFields, {
 
 /** Where the events were. */
 const whereFields = {
-  pending: integer({ description: "Of them, not yet due" }),
-  ready: integer({ description: "Of them, due and waiting for a handler" }),
-  retrying: integer({ description: "Of them, failed and waiting for the next attempt" }),
-  running: integer({ description: "Of them, in progress" }),
-  finished: integer({ description: "Of the ids: acknowledged or dead, and not changed" }),
-  unknown: integer({ description: "Of the ids: no such event" }),
+  pending: integer({ description: "Affected events that were not yet due" }),
+  ready: integer({ description: "Affected events that were waiting for a handler" }),
+  retrying: integer({ description: "Affected events that were waiting for a retry" }),
+  running: integer({ description: "Affected events that were in progress" }),
+  finished: integer({ description: "Ids that were acknowledged or dead, and not changed" }),
+  unknown: integer({ description: "Ids for which no event exists" }),
 };
 const Cancelled = object({
   cancelled: integer({ description: "Events that will not be handled" }),
@@ -64,7 +64,7 @@ const State = object({
 const Life = object({ ...storedFields, ...lifeFields }, { title: "EventLife" });
 const History = object(
   { topic: string(), id: string(), ...lifeFields },
-  { title: "EventHistory", description: "Of an event that is no longer stored" },
+  { title: "EventHistory", description: "For an event that is no longer stored" },
 );
 
 const getEvent = route({
@@ -106,7 +106,7 @@ const getEventState = route({
   tag: "Events",
   summary: "The state of the event with this id",
   params: eventParams,
-  responses: { 200: json("Of several groups, the most advanced unfinished state", State) },
+  responses: { 200: json("With several groups, the most advanced unfinished state", State) },
   async handle({ params: { topic, id } }, { events }) {
     const state = await events.eventState(topic, id);
     return state === undefined ? noEvent(topic, id) : ok({ state });

@@ -20,7 +20,7 @@ const limitFields = {
   rate: optional(
     object(
       { events: integer({ minimum: 1 }), perMs: integer({ minimum: 1 }) },
-      { description: "Most events delivered within any perMs" },
+      { description: "Maximum events delivered within any perMs" },
     ),
   ),
 };
@@ -70,11 +70,13 @@ const Seek = object({
     either(
       object({
         offset: integer({
-          description: "A partition that has not reached it begins at its end; one must have",
+          description:
+            "Partitions that have not reached the offset start at their end; one must have " +
+            "reached it",
           minimum: 0,
         }),
       }),
-      object({ time: time("of the events that there are, the first one due then") }),
+      object({ time: time("the first stored event that is due at or after it") }),
       { description: '{"offset": 0} or {"time": 0}' },
     ),
     { description: '"earliest", "latest", {"offset": 0} or {"time": 0}' },

@@ -23,25 +23,25 @@ const Filter = object(
     topic: optional(topicName),
     group: optional(groupName),
     state: stateField,
-    ...timeFields("due, or of dead letters died,"),
+    ...timeFields("due, or for dead letters failed,"),
     ...contentFields,
     ...errorFields,
   },
-  { title: "JobFilter", description: "As in the searches, with a topic; of keys only a prefix" },
+  { title: "JobFilter", description: "As in the searches, with a topic; for keys only a prefix" },
 );
 
 const requestFields = {
   action: oneOf(jobActions, {
     description:
-      "cancel and move are about unfinished events, retry and purge about dead letters, " +
-      "delete-keys about the keys with a prefix",
+      "cancel and move apply to unfinished events, retry and purge to dead letters, delete-keys " +
+      "to the keys with a prefix",
   }),
   filter: Filter,
   dryRun: optional(boolean({ description: "Only counts them" })),
   perSecond: optional(number({ description: "Default: as fast as possible", minimum: 0.001 })),
-  limit: optional(integer({ description: "It ends after so many events", minimum: 1 })),
+  limit: optional(integer({ description: "Maximum number of events to change", minimum: 1 })),
   asOf: optional(
-    integer({ description: "The createdAt of a dry run: later events are left alone", minimum: 0 }),
+    integer({ description: "The createdAt of a dry run: later events are skipped", minimum: 0 }),
   ),
 };
 
@@ -52,10 +52,10 @@ const JobBody = object(
     at: optional(integer()),
     state: oneOf(jobStates),
     user: string({ description: "Who started it" }),
-    createdAt: integer({ description: "What is published or dies later is left alone" }),
+    createdAt: integer({ description: "Events published or dead-lettered later are not changed" }),
     endedAt: optional(integer()),
-    scanned: integer({ description: "Events that it has looked at" }),
-    matched: integer({ description: "Events that it has changed, or in a dry run would" }),
+    scanned: integer({ description: "Events examined" }),
+    matched: integer({ description: "Events changed, or that a dry run would change" }),
     sample: array(string(), { description: "Ids or keys of the first ten" }),
     error: optional(string({ description: "Why it has failed" })),
   },
@@ -70,7 +70,7 @@ const startJob = route({
   summary: "Start a job; the response comes when it is done, or after 200 ms",
   body: object({
     ...requestFields,
-    ...dueFields("of move the new time, else when the job begins"),
+    ...dueFields("for move the new time, otherwise when the job starts"),
   }),
   responses: { 201: json("The job", JobBody) },
   async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
@@ -85,7 +85,7 @@ const listJobs = route({
   path: "/api/v1/jobs",
   name: "listJobs",
   tag: "Jobs",
-  summary: "Jobs that are not over and the last 100 that are, newest first",
+  summary: "Unfinished jobs and the last 100 finished ones, newest first",
   responses: { 200: json("The jobs, without dry runs", object({ jobs: array(JobBody) })) },
   async handle(_request, backend) {
     return ok({ jobs: (await monitorOf(backend).jobs()).map(jobJson) });
@@ -97,7 +97,7 @@ const getJob = route({
   path: "/api/v1/jobs/{id}",
   name: "getJob",
   tag: "Jobs",
-  summary: "How far a job is",
+  summary: "The progress of a job",
   params,
   responses: { 200: json("The job", JobBody) },
   async handle({ params: { id } }, backend) {
@@ -113,7 +113,7 @@ function changing(verb: string, state: "running" | "paused" | "stopped", summary
     tag: "Jobs",
     summary,
     params,
-    responses: { 200: json("The job; one that was over is as it was", JobBody) },
+    responses: { 200: json("The job; a finished job is unchanged", JobBody) },
     async handle({ params: { id } }, backend) {
       return ok(jobJson(await monitorOf(backend).setJobState(numberOf(id), state)));
     },
@@ -126,7 +126,7 @@ export const jobRoutes: readonly Route[] = [
   getJob,
   changing("pause", "paused", "Pause a job"),
   changing("resume", "running", "Resume a paused job"),
-  changing("stop", "stopped", "End a job; what it has changed stays so"),
+  changing("stop", "stopped", "Stop a job; its changes so far remain"),
 ];
 
 function numberOf(id: string): number {

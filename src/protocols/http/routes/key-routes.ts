@@ -24,10 +24,10 @@ const listKeys = route({
   path: "/api/v1/keys",
   name: "listKeys",
   tag: "Commands",
-  summary: "Keys with a prefix and the levels below it, in byte order; looks for at most 200 ms",
+  summary: "Keys with a prefix and the levels below it, in byte order; scans for at most 200 ms",
   query: object({
     prefix: optional(string()),
-    separator: optional(string({ description: "What ends a level; default: there are none" })),
+    separator: optional(string({ description: "Separator between levels; default: none" })),
     limit: optional(limit),
     after: optional(after),
   }),
@@ -35,11 +35,11 @@ const listKeys = route({
     200: json(
       "A page of what the user may read",
       object({
-        levels: array(string(), { description: "Prefixes up to and with the next separator" }),
-        items: array(ListedKey, { description: "The keys that are in no level" }),
+        levels: array(string(), { description: "Prefixes up to and including the next separator" }),
+        items: array(ListedKey, { description: "Keys without a further separator" }),
         next: optional(next),
         before: optional(string({ description: "If nothing has the prefix: the key before it" })),
-        behind: optional(string({ description: "And the one behind it" })),
+        behind: optional(string({ description: "And the key after it" })),
       }),
     ),
   },

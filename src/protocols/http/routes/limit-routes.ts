@@ -13,7 +13,7 @@ import type { OptionalSchema } from "../schema.ts";
 
 const subjectFields = {
   kind: oneOf(kindNames),
-  name: string({ description: "Of an API key: DATABASE/KEY", minLength: 1 }),
+  name: string({ description: "For an API key: DATABASE/KEY", minLength: 1 }),
 };
 
 const Limit = object(
@@ -21,8 +21,8 @@ const Limit = object(
     ...subjectFields,
     limit: oneOf(limitNames),
     max: integer(),
-    used: integer({ description: "Now; of a rate, in the last second" }),
-    refused: integer({ description: "Since this node began to lead, or the server to run" }),
+    used: integer({ description: "Current usage; for a rate, in the last second" }),
+    refused: integer({ description: "Since this node became the leader, or the server started" }),
   },
   { title: "Limit" },
 );
@@ -41,7 +41,7 @@ const list = route({
   name: "listLimits",
   isUnlimited: true,
   tag: "Limits",
-  summary: "Limits with their use and their refusals: all, or those that apply to the caller",
+  summary: "Limits with their usage and rejections: all, or those that apply to the caller",
   responses: { 200: json("By kind, name and limit", LimitList) },
   async handle(_request, { limits, sender, seriesAccess: access }) {
     if (limits === undefined) return ok({ limits: [] });
@@ -58,7 +58,7 @@ const put = route({
   tag: "Limits",
   summary: "Replace the limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
-  body: object(valueFields, { title: "LimitValues", description: "What is absent has no limit" }),
+  body: object(valueFields, { title: "LimitValues", description: "Omitted limits do not apply" }),
   responses: { 200: json("Its limits", LimitList) },
   async handle({ params, body }, backend) {
     return ok({ limits: await changeable(backend).set(params, body) });

@@ -24,7 +24,7 @@ const DAY_MS = 24 * HOUR_MS;
 const scope = { topic: optional(topicName), group: optional(groupName) };
 const page = { limit: optional(limit), after: optional(after), payloadBytesMax };
 const bins = optional(
-  integer({ description: "At most so many; default 60", minimum: 1, maximum: 1000 }),
+  integer({ description: "Maximum number; default 60", minimum: 1, maximum: 1000 }),
 );
 const counting = boolean({ description: "False: they are still being counted; ask again" });
 
@@ -49,7 +49,7 @@ const Timeline = object({
       waiting: byBin,
       done: byBin,
       dead: byBin,
-      exact: boolean({ description: "False: some were shared among near bins by estimate" }),
+      exact: boolean({ description: "False if some counts were estimated across adjacent bins" }),
     }),
   ),
   next: optional(next),
@@ -71,7 +71,7 @@ const getTimeline = route({
       oneOf(["linear", "log"], { description: "log: bins grow with the distance from now" }),
     ),
     limit: optional(
-      integer({ description: "Most topics; default 100", minimum: 1, maximum: 1000 }),
+      integer({ description: "Maximum number of topics; default 100", minimum: 1, maximum: 1000 }),
     ),
     after: optional(after),
   }),
@@ -114,7 +114,7 @@ const searchEvents = route({
   name: "searchEvents",
   operation: eventOperations.replay,
   tag: "Monitor",
-  summary: "Events in any state by id, tags, text and due time; looks for at most 200 ms",
+  summary: "Search events in any state by id, tags, text and due time; scans for at most 200 ms",
   query: object({
     ...scope,
     state: stateField,
@@ -143,7 +143,7 @@ const watchTopic = route({
   name: "watchTopic",
   operation: eventOperations.replay,
   tag: "Monitor",
-  summary: "What fires and settles, as Server-Sent Events; nothing is taken or answered",
+  summary: "Watch events fire and settle, as Server-Sent Events, without consuming them",
   params: object({ topic: topicName }),
   responses: {
     200: {
@@ -162,7 +162,7 @@ const searchDeadLetters = route({
   name: "searchDeadLetters",
   operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
-  summary: "Dead letters of all topics, newest first; looks for at most 200 ms",
+  summary: "Dead letters of all topics, newest first; scans for at most 200 ms",
   query: object({
     ...scope,
     ...errorFields,
@@ -195,7 +195,7 @@ const DeadError = object(
     count: integer(),
     firstAt: integer(),
     lastAt: integer(),
-    example: string({ description: "The beginning of the last one" }),
+    example: string({ description: "The beginning of the latest error" }),
   },
   { title: "DeadLetterError" },
 );
@@ -217,7 +217,7 @@ const listDeadLetterErrors = route({
 });
 
 const perSecond = array(number(), { description: "Events per second" });
-const highest = array(number(), { description: "The highest figure of each bin" });
+const highest = array(number(), { description: "The maximum of each bin" });
 
 const getRates = route({
   method: "GET",
@@ -243,7 +243,7 @@ const getRates = route({
         out: highest,
         dead: highest,
         age: array(number(), {
-          description: "Of the oldest event that was waiting or out, in seconds",
+          description: "Age of the oldest waiting or delivered event, in seconds",
         }),
       }),
     ),

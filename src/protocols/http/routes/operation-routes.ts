@@ -109,14 +109,16 @@ const statsFields = {
   storeBytesOnDisk: integer(),
   storeBytesUsed: integer(),
   storeRows: integer(),
-  readOnly: integer({ description: "1 while writes are rejected: all, or all that free no space" }),
+  readOnly: integer({
+    description: "1 while writes are rejected: all, or those that free no space",
+  }),
   clockBehindMs: integer({ description: "Time that the clock is behind the newest record" }),
   seriesStreams: integer({ description: "Open streams of time series" }),
   standingQueryLagMsMax: integer({
     description: "Lag of the slowest continuous query, subscription or stream of series",
   }),
   standingQueriesFailing: integer({
-    description: "Continuous queries, subscriptions and bindings that failed last",
+    description: "Continuous queries, subscriptions and bindings whose last run failed",
   }),
 } as const satisfies Record<keyof EngineStats, Schema<number>>;
 
@@ -137,15 +139,15 @@ const cluster = route({
   path: "/api/v1/cluster",
   name: "getCluster",
   tag: "Operation",
-  summary: "The nodes that keep the database: which one leads, and how far the others are",
+  summary: "The nodes of the cluster: the leader, and the lag of the followers",
   responses: {
     200: json(
       "The cluster as this node sees it; `nodes` is empty if the database is in one process",
       object(
         {
           node: string({ description: "The node that answers" }),
-          leader: optional(string({ description: "Absent while no node leads" })),
-          epoch: integer({ description: "Larger with each new leader" }),
+          leader: optional(string({ description: "Absent while there is no leader" })),
+          epoch: integer({ description: "Increases with each new leader" }),
           leaseAgeMs: integer({ description: "Since the leader was seen to renew its lease" }),
           differing: optional(array(string({ description: "A node whose rows differ" }))),
           nodes: array(
@@ -154,8 +156,10 @@ const cluster = route({
               role: string({ description: "leading, following, joining, taking over or gone" }),
               index: integer({ description: "The newest record that it has" }),
               recordsBehind: integer(),
-              lagMs: integer({ description: "How long it has not had all records" }),
-              isFull: boolean({ description: "Its disk is: it leads only if all are" }),
+              lagMs: integer({ description: "How long it has been lagging" }),
+              isFull: boolean({
+                description: "Its disk is full: it becomes the leader only if all disks are full",
+              }),
               addresses: object({
                 grpc: optional(string()),
                 http: optional(string()),
@@ -178,7 +182,7 @@ const brokers = route({
   path: "/api/v1/cluster/brokers",
   name: "getClusterBrokers",
   tag: "Operation",
-  summary: "The NATS servers that keep the log of a cluster, and what is weak about them",
+  summary: "The NATS servers that keep the log of a cluster, with configuration warnings",
   responses: {
     200: json(
       "Each server is asked for this",
@@ -205,7 +209,7 @@ const brokers = route({
               ),
             }),
           ),
-          findings: array(string({ description: "What is weak, its effect and its remedy" })),
+          findings: array(string({ description: "Each problem, with its effect and remedy" })),
         },
         { title: "ClusterBrokers" },
       ),
@@ -231,12 +235,12 @@ const transfer = route({
   path: "/api/v1/cluster/transfer",
   name: "transferLeadership",
   tag: "Operation",
-  summary: "Let another node lead",
+  summary: "Transfer leadership to another node",
   body: object({
     to: optional(string({ description: "Default: the follower that is most up to date" })),
   }),
   isBodyOptional: true,
-  responses: { 200: json("The node that leads now", object({ leader: string() })) },
+  responses: { 200: json("The new leader", object({ leader: string() })) },
   async handle({ body }, backend) {
     if (backend.transfer === undefined) return refuseAlone();
     return ok({ leader: await backend.transfer(body.to) });
@@ -249,7 +253,7 @@ const verify = route({
   name: "verifyReplicas",
   tag: "Operation",
   summary: "Compare the rows of all nodes",
-  body: object({ after: optional(string({ description: "`next` of the answer before" })) }),
+  body: object({ after: optional(string({ description: "`next` of the previous response" })) }),
   isBodyOptional: true,
   responses: {
     200: json(
@@ -338,7 +342,7 @@ const backup = route({
   tag: "Operation",
   summary: "A backup of the whole database in one file, for `cronosdb restore`",
   query: object({
-    since: optional(integer({ description: "Only the log behind this record", minimum: 0 })),
+    since: optional(integer({ description: "Only the log after this record", minimum: 0 })),
     checksum: optional(integer({ description: "Of that record; needed with it", minimum: 0 })),
     shards: optional(
       string({ description: "The same for each further shard: shard:record:checksum,…" }),
@@ -352,7 +356,7 @@ const backup = route({
   },
   async handle({ query: { since: index, checksum: chain, shards } }, backend) {
     if (backend.backup === undefined) {
-      throw new CronosError("NOT_FOUND", "The database is not in files");
+      throw new CronosError("NOT_FOUND", "The database is not stored on disk");
     }
     if ((index === undefined) !== (chain === undefined)) {
       throw invalid("query.checksum", chain, "a checksum with since, and none without");

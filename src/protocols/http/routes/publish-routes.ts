@@ -22,7 +22,9 @@ const replace = boolean({
 
 export const receiptFields = {
   partition: integer(),
-  offset: integer({ description: "Of the event; of the first one with its id if a duplicate" }),
+  offset: integer({
+    description: "Offset of the event; for a duplicate, of the first event with its id",
+  }),
   at: integer({ description: "When the stored event is due, Unix ms" }),
   duplicate: boolean({ description: "The id was published before: nothing was stored" }),
 };

@@ -26,7 +26,7 @@ const replay = route({
     from: optional(time("schedule time at or after")),
     to: optional(time("schedule time before")),
     startOffset: optional(integer({ description: "Offset at or after", minimum: 0 })),
-    count: optional(integer({ description: "Most events to return; default all", minimum: 1 })),
+    count: optional(integer({ description: "Maximum number of events; default all", minimum: 1 })),
     speed: optional(
       number({ description: "1 = real time; 0 = as fast as possible", minimum: 0 }),
     ),

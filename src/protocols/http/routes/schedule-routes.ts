@@ -31,7 +31,7 @@ const search = optional(
 const Schedules = object({
   schedules: array(StoredScheduleBody),
   next: optional(next),
-  total: optional(integer({ description: "Of all pages; with search, limit or after" })),
+  total: optional(integer({ description: "Total of all pages; with search, limit or after" })),
 });
 const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunReceipt" });
 
@@ -83,7 +83,7 @@ const Run = object(
         "late: published a second or more after its time; missed: the server was not running; " +
         "skipped: the run before it was not finished; refused: a quota rejected it",
     }),
-    id: optional(string({ description: "Of its event" })),
+    id: optional(string({ description: "Id of its event" })),
     publishedAt: optional(integer()),
   },
   { title: "ScheduleRun" },
@@ -111,7 +111,9 @@ const listScheduleRuns = route({
     topic: optional(topicName),
     name: optional(scheduleName),
     search,
-    limit: optional(integer({ description: `Most schedules; at most ${RUN_SCHEDULES_MAX} come` })),
+    limit: optional(integer({
+      description: `Maximum number of schedules; at most ${RUN_SCHEDULES_MAX} are returned`,
+    })),
     after: optional(after),
   }),
   responses: {

@@ -40,5 +40,5 @@ export const serverRoutes: readonly Route[] = [status, reload];
 function controlFor(need: AccessRequest, { caller, server }: HttpBackend): ServerControl {
   if (caller?.account !== undefined) requireAccess(caller.account, need);
   if (server !== undefined) return server;
-  throw new CronosError("NOT_FOUND", "The database is not in a server of its own");
+  throw new CronosError("NOT_FOUND", "The database is not running as a standalone server");
 }

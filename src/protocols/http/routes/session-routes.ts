@@ -26,7 +26,7 @@ const getSession = route({
   tag,
   summary: "Who is logged in, and what that user may do; it needs no login itself",
   query,
-  responses: { 200: json("Of the cookie, or of the request's credentials", Session) },
+  responses: { 200: json("The session of the cookie, or of the request's credentials", Session) },
   async handle({ query: { namespace }, address }, backend) {
     const { users, browser } = partsOf(backend);
     const { authorization } = browser.headers;
@@ -63,7 +63,7 @@ const createSession = route({
     const account = users.authenticate(name, password);
     if (account === undefined) {
       users.refused(name, refusedLogin, address);
-      throw new CronosError("UNAUTHENTICATED", "Wrong user or password, or the user is off");
+      throw new CronosError("UNAUTHENTICATED", "Wrong user or password, or the user is disabled");
     }
     const page = URL.canParse(headers.origin ?? "") ? new URL(headers.origin ?? "") : undefined;
     const origin = page?.origin.slice(0, ORIGIN_CHARACTERS_MAX);

@@ -16,20 +16,22 @@ const node = string({ description: "The --node-id of a node of the cluster", max
 
 const Shards = object(
   {
-    isMoving: boolean({ description: "Slots, topics or leaders are not yet where they are to be" }),
-    problem: optional(string({ description: "What holds that up, or why a topic was not moved" })),
+    isMoving: boolean({ description: "Slots, topics or leaders are still being moved" }),
+    problem: optional(string({
+      description: "What blocks the move, or why a topic was not moved",
+    })),
     drainedNodes: array(string()),
     shards: array(
       object({
         shard: integer(),
         isUp: boolean(),
         slots: integer(),
-        plannedSlots: integer({ description: "When all has moved" }),
+        plannedSlots: integer({ description: "After all moves have finished" }),
         topics: integer(),
         keys: optional(integer()),
         diskBytes: optional(integer()),
-        notWritable: optional(string({ description: "Why it takes no writes" })),
-        leader: optional(string({ description: "In a cluster: the node that leads it" })),
+        notWritable: optional(string({ description: "Why it rejects writes" })),
+        leader: optional(string({ description: "In a cluster: its leader" })),
         pinnedTo: optional(string({ description: "The node that it was moved to" })),
         followers: array(string()),
       }),
@@ -37,14 +39,14 @@ const Shards = object(
   },
   { title: "Shards" },
 );
-const responses = { 200: json("The change is stored, and goes on in the background", Shards) };
+const responses = { 200: json("The change is stored and continues in the background", Shards) };
 
 const list = route({
   method: "GET",
   path: "/api/v1/shards",
   name: "getShards",
   tag,
-  summary: "The shards: their slots and sizes, and which nodes lead them",
+  summary: "The shards: their slots, sizes and leaders",
   responses: { 200: json("`shards` is empty if the server runs as one process", Shards) },
   async handle(_request, { caller, shards }) {
     if (caller?.account !== undefined) requireAccess(caller.account, serverRequest());
@@ -77,7 +79,7 @@ const drain = route({
   path: "/api/v1/shards/drain",
   name: "drainShards",
   tag,
-  summary: "Give the slots of a shard, or the shards of a node, to the others",
+  summary: "Move the slots of a shard, or the shards of a node, to the others",
   body: object({ shard: optional(shard), node: optional(node) }),
   responses,
   handle({ body }, backend) {
@@ -94,14 +96,14 @@ const move = route({
   path: "/api/v1/shards/move",
   name: "moveShards",
   tag,
-  summary: "Give slots or a topic to a shard, or a shard to a node",
+  summary: "Move slots or a topic to a shard, or a shard to a node",
   body: object({
     shard,
     slots: optional(string({ description: "One, or first-last: 0-4095", maxLength: 32 })),
     node: optional(node),
     topic: optional(string({ maxLength: 1024 })),
-    partitions: optional(string({ description: "Of the topic: 0-3. Default: all", maxLength: 32 })),
-    namespace: optional(string({ description: "Of the topic. Default: global", maxLength: 1024 })),
+    partitions: optional(string({ description: "Topic only: 0-3. Default: all", maxLength: 32 })),
+    namespace: optional(string({ description: "Topic only. Default: global", maxLength: 1024 })),
   }),
   responses,
   handle({ body }, backend) {
@@ -129,7 +131,7 @@ const rebalance = route({
   path: "/api/v1/shards/rebalance",
   name: "rebalanceShards",
   tag,
-  summary: "Give the shards equal shares of the slots, and the nodes of the shards",
+  summary: "Balance slots across shards, and shards across nodes",
   responses,
   handle: (_request, backend) => change(backend, () => ({ kind: "rebalance" })),
 });

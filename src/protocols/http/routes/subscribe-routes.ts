@@ -51,7 +51,7 @@ const subscribe = route({
     credits: optional(
       integer({
         description:
-          "Most unacknowledged deliveries; default: a few, and more for a fast consumer",
+          "Maximum unacknowledged deliveries; default: a few, and more for a fast consumer",
         minimum: 1,
         maximum: creditsMax,
       }),
@@ -145,7 +145,7 @@ const postpone = route({
   name: "postponeDelivery",
   operation: answers.postpone,
   tag: "Subscribe",
-  summary: "Postpone a delivery: it comes again after a delay, as the same attempt",
+  summary: "Postpone a delivery: it is redelivered after a delay, as the same attempt",
   params: deliveryParams,
   body: object({ delayMs: waitMs("Time until it is delivered again") }),
   responses: { 200: json("Postponed", Settled) },

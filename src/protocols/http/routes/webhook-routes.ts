@@ -17,10 +17,12 @@ const Webhook = object(
     topic: string(),
     group: string(),
     url: string({ description: "Without its password" }),
-    secret: optional(string({ description: "Only in the answer that has made it" })),
+    secret: optional(string({ description: "Only in the response that created it" })),
     concurrency: integer(),
     timeoutMs: integer(),
-    user: optional(string({ description: "Whose rights it has; absent: the server's" })),
+    user: optional(string({
+      description: "The user whose permissions apply; absent: the server's",
+    })),
     status: string({ description: "running, or stopped: and the reason" }),
   },
   { title: "Webhook" },
@@ -39,10 +41,10 @@ const putWebhook = route({
       string({ description: "whsec_ and base64; default: the present one, or a new one" }),
     ),
     concurrency: optional(
-      integer({ description: "Posts at a time; default 8", minimum: 1, maximum: 256 }),
+      integer({ description: "Concurrent requests; default 8", minimum: 1, maximum: 256 }),
     ),
     timeoutMs: optional(
-      integer({ description: "For each answer; default 15000", minimum: 1, maximum: 600_000 }),
+      integer({ description: "Per request; default 15000", minimum: 1, maximum: 600_000 }),
     ),
   }),
   responses: { 200: json("The webhook", Webhook) },
@@ -58,7 +60,7 @@ const deleteWebhook = route({
   name: "deleteWebhook",
   operation: eventOperations.createGroup,
   tag,
-  summary: "End a webhook; the events of its group wait from then on",
+  summary: "Delete a webhook; the events of its group then wait",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: name }, backend) {

@@ -139,7 +139,7 @@ function checkFields({ found, figures, misplaced, invalid, indexes }: BucketChec
   const errors: string[] = [];
   for (const { name, missing, extra } of all) {
     if (missing > 0) errors.push(`Index '${name}' lacks ${missing} entries of documents`);
-    if (extra > 0) errors.push(`Index '${name}' has ${extra} entries of no document`);
+    if (extra > 0) errors.push(`Index '${name}' has ${extra} entries without a document`);
   }
   const [counted, known] = [found, figures].map((each) => {
     return `${each.documents} documents of ${each.bytes} bytes`;

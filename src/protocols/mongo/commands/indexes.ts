@@ -142,7 +142,8 @@ function dropIndexes({ args, client, session }: Call): BsonDocument {
 const searchIndexCommands = ["createSearchIndexes", "updateSearchIndex", "dropSearchIndex"];
 
 function refuseSearchIndex(): never {
-  const text = "Search indexes need Atlas Search, which is not here: use a text index with $text";
+  const text =
+    "Search indexes need Atlas Search, which is not supported: use a text index with $text";
   throw mqlError("SearchNotEnabled", text);
 }
 

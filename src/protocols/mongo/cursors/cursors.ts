@@ -53,7 +53,7 @@ export class Cursors {
   add(options: CursorOptions): OpenCursor {
     if (this.#cursors.size >= CURSORS_MAX) {
       options.source.close();
-      const text = `Cannot open a cursor: ${CURSORS_MAX} are open, which is the most`;
+      const text = `Cannot open a cursor: the maximum of ${CURSORS_MAX} are open`;
       throw mqlError("ExceededMemoryLimit", text, { kind: "OVERLOADED" });
     }
     const cursor = { ...options, id: this.#newId(), isInUse: false };

@@ -54,7 +54,7 @@ export function rightsOf(roles: BsonArray, database: string): Rights {
   }
   const [kind = "", ...others] = kinds;
   if (others.length > 0) {
-    const text = `A user has one role for all databases: ${[...kinds].join(", ")} are several`;
+    const text = `A user has one role for all databases: got ${[...kinds].join(", ")}`;
     throw mqlError("CommandNotSupported", text);
   }
   const patterns = namespaces.has("*") ? ["*"] : [...namespaces];

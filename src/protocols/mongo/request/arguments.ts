@@ -65,7 +65,7 @@ export class CommandArguments extends Fields {
     this.#bodyBytes = body.length;
     for (const sequence of sequences.keys()) {
       if (!fields.has(sequence)) continue;
-      throw mqlError("FailedToParse", `Argument ${sequence} is there twice`);
+      throw mqlError("FailedToParse", `Argument ${sequence} is given twice`);
     }
     this.database = this.text("$db") ?? database ?? this.missing("$db");
   }

@@ -36,12 +36,12 @@ test("messages are read whatever they were compressed with, and answered alike",
 
 test("decompress() refuses what is damaged, too long or unknown", async () => {
   const cases: readonly (readonly [Buffer, RegExp])[] = [
-    [messageOf(compressedOpcode), /is cut/],
+    [messageOf(compressedOpcode), /is truncated/],
     [compressedOf(1, body.length, body), /as 1000 bytes of Snappy/],
     [compressedOf(2, body.length, body), /as 1000 bytes of zlib/],
     [compressedOf(3, body.length, body), /Compressor 3 is unknown/],
     [compressedOf(1, BYTES_MAX, packSnappy(body)), /at most 10000/],
-    [compressedOf(1, 1_001, packSnappy(body)), /has 1000 bytes: it says 1001/],
+    [compressedOf(1, 1_001, packSnappy(body)), /has 1000 bytes: expected 1001/],
   ];
   for (const [message, text] of cases) await assert.rejects(decompress(message, BYTES_MAX), text);
 });

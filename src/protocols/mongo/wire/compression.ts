@@ -36,7 +36,7 @@ export function wantsCompressed(message: Buffer): boolean {
 /** A message as it was before compression. Rejects with ProtocolError. */
 export async function decompress(message: Buffer, bytesMax: number): Promise<Buffer> {
   const dataAt = HEADER_BYTES + PREFIX_BYTES;
-  if (message.length < dataAt) throw new ProtocolError("Compressed message is cut");
+  if (message.length < dataAt) throw new ProtocolError("Compressed message is truncated");
   const length = int32At(message, HEADER_BYTES + 4);
   if (length < 0 || length + HEADER_BYTES > bytesMax) {
     throw new ProtocolError(`Compressed message has the length ${length}: at most ${bytesMax}`);
@@ -44,7 +44,7 @@ export async function decompress(message: Buffer, bytesMax: number): Promise<Buf
   const data = message.subarray(dataAt);
   const body = await original(message[dataAt - 1] as number, data, length);
   if (body.length !== length) {
-    throw new ProtocolError(`Compressed message has ${body.length} bytes: it says ${length}`);
+    throw new ProtocolError(`Compressed message has ${body.length} bytes: expected ${length}`);
   }
   const header = Buffer.from(message.subarray(0, HEADER_BYTES));
   header.writeInt32LE(HEADER_BYTES + length, 0);

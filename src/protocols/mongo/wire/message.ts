@@ -75,7 +75,7 @@ export function* checkSequences({ sequences }: Message): Iterable<undefined> {
 }
 
 function readMsg(message: Buffer): Message {
-  if (message.length < HEADER_BYTES + 4) throw new ProtocolError("Message is cut");
+  if (message.length < HEADER_BYTES + 4) throw new ProtocolError("Message is truncated");
   const set = int32At(message, HEADER_BYTES);
   const unknown = set & REQUIRED_FLAGS & ~(flags.hasChecksum | flags.hasMore);
   if (unknown !== 0) throw new ProtocolError(`Message has unknown flags: ${unknown}`);
@@ -122,7 +122,7 @@ function readSequence(message: Buffer, at: number, end: number) {
   const sequenceEnd = at + (end - at < 4 ? 0 : int32At(message, at));
   const nameEnd = message.indexOf(0, at + 4);
   if (sequenceEnd > end || nameEnd < 0 || nameEnd >= sequenceEnd) {
-    throw new ProtocolError("Message has a sequence of documents that is cut");
+    throw new ProtocolError("Message has a truncated document sequence");
   }
   const documents: Buffer[] = [];
   for (let next = nameEnd + 1; next < sequenceEnd;) {
@@ -141,7 +141,7 @@ function readQuery(message: Buffer): Message {
   const [, database] = /^([^.]*)\.\$cmd$/.exec(message.toString("utf8", nameAt, nameEnd)) ?? [];
   const bodyAt = nameEnd + 9;
   if (nameEnd < 0 || database === undefined || bodyAt > message.length) {
-    throw new ProtocolError("Message has the opcode 2004 (OP_QUERY), but is no command");
+    throw new ProtocolError("Message has the opcode 2004 (OP_QUERY), but is not a command");
   }
   const end = checkDocument(message, bodyAt);
   return {

@@ -34,7 +34,7 @@ export const bitCommands = family("string", {
     arity: 4,
     flags: writeSlow,
     since: "2.2.0",
-    summary: "Sets a bit of a string and returns what it was",
+    summary: "Sets a bit of a string and returns its previous value",
     run: setbit,
   },
   getbit: {

@@ -41,7 +41,7 @@ const rows = family("document", {
     arity: 2,
     flags: removeFast,
     since,
-    summary: "Makes a bucket unusable, until BUCKET.PURGE deletes it",
+    summary: "Marks a bucket as removed; BUCKET.PURGE deletes it",
     run: removeBucket,
   },
   "BUCKET.PURGE": {
@@ -55,7 +55,7 @@ const rows = family("document", {
     arity: -3,
     flags: writeSlow,
     since,
-    summary: "Inserts documents: all, or none",
+    summary: "Inserts documents atomically",
     run: insert,
   },
   "BUCKET.QUERY": {
@@ -84,7 +84,7 @@ const rows = family("document", {
     arity: 3,
     flags: readSlow,
     since,
-    summary: "Goes on with a query, an update or a delete",
+    summary: "Continues a query, an update or a delete",
     keys: "none",
     run: advance,
   },
@@ -115,7 +115,7 @@ const rows = family("document", {
     arity: -3,
     flags: readSlow,
     since,
-    summary: "Returns the different values of a field",
+    summary: "Returns the distinct values of a field",
     run: distinct,
   },
   "BUCKET.AGGREGATE": {
@@ -137,7 +137,7 @@ const rows = family("document", {
     arity: -3,
     flags: readSlow,
     since,
-    summary: "Returns how a query is answered",
+    summary: "Returns the plan of a query",
     run: explain,
   },
   "BUCKET.VECTOR": {

@@ -57,7 +57,7 @@ const subcommands: readonly SubcommandSpec[] = [
   {
     name: "no-touch",
     arity: 3,
-    summary: "Reads without counting as use",
+    summary: "Reads keys without updating their access time",
     handler: (client, [value], reply) => {
       client.noTouch = onOff(value);
       reply.ok();

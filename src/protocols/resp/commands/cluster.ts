@@ -62,18 +62,18 @@ export const clusterCommands: readonly CommandSpec[] = [
     flags: ["loading", "stale"],
     group: "cluster",
     since: "3.0.0",
-    summary: "Shows clients of Redis Cluster one node that has every slot",
+    summary: "Redis Cluster commands; a single node appears with all slots",
     subcommands,
     handler: subcommandHandler("cluster", subcommands),
   },
-  accepted("readonly", "Allows reads of old values from a node that follows", (client) => {
+  accepted("readonly", "Allows stale reads from a follower", (client) => {
     if (client.tracking !== undefined && client.server.leader !== undefined) throw oldReads();
     client.readsOld = true;
   }),
   accepted("readwrite", "Ends READONLY", (client) => {
     client.readsOld = false;
   }),
-  accepted("asking", "Follows a redirection: a no-op, a new owner serves at once", () => {}),
+  accepted("asking", "Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
 ];
 
 /** A command that says OK. */

@@ -207,7 +207,7 @@ test("EVENT.ACK inside MULTI counts if EXEC does", async (t) => {
   assert.equal(inFlight(), 0);
   other.ask(...start, "INCR done", "EXEC");
   const text = await other.match(/\n-.*\r\n$/);
-  assert.match(text, /-NOSUCHDELIVERY Delivery is not with its consumer any more, and nothing was/);
+  assert.match(text, /-NOSUCHDELIVERY Unknown or expired delivery id, nothing was/);
   await other.check("GET done", "$1\r\n1\r\n");
 });
 

@@ -13,15 +13,15 @@ const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
 const latencyWords: readonly SubcommandSpec[] = [
-  { name: "latest", arity: 2, summary: "Returns the newest of each event", handler: latest },
-  { name: "history", arity: 3, summary: "Returns when an event was slow", handler: history },
-  { name: "reset", arity: -2, summary: "Forgets events, all if none is named", handler: reset },
-  { name: "graph", arity: 3, summary: "Draws when an event was slow", handler: graph },
-  { name: "doctor", arity: 2, summary: "Reports events that were slow", handler: doctor },
+  { name: "latest", arity: 2, summary: "Returns each event's latest sample", handler: latest },
+  { name: "history", arity: 3, summary: "Returns the samples of an event", handler: history },
+  { name: "reset", arity: -2, summary: "Resets events, all if none is named", handler: reset },
+  { name: "graph", arity: 3, summary: "Returns a latency graph for an event", handler: graph },
+  { name: "doctor", arity: 2, summary: "Returns a latency analysis report", handler: doctor },
   {
     name: "histogram",
     arity: -2,
-    summary: "Returns how long calls of commands took",
+    summary: "Returns latency histograms of commands",
     handler: histogram,
   },
 ];
@@ -31,7 +31,7 @@ export const diagnosticCommands = family("server", {
     arity: -2,
     flags: ["admin", "noscript", "loading", "stale"],
     since: "2.8.13",
-    summary: "Returns how long commands take, and events that were slow",
+    summary: "Reports the latency of commands and events",
     keys: "none",
     subcommands: latencyWords,
     run: subcommandHandler("latency", latencyWords),
@@ -40,7 +40,7 @@ export const diagnosticCommands = family("server", {
     arity: 1,
     flags: ["admin", "noscript", "loading", "stale"],
     since: "1.0.0",
-    summary: "Shows every command that is done, until RESET or QUIT",
+    summary: "Streams every executed command, until RESET or QUIT",
     keys: "none",
     run: (client, _args, reply) => {
       client.server.clients.monitors.add(client);
@@ -81,7 +81,7 @@ function reset({ server }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 function doctor({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { latency } = server.clients;
   if (latency.thresholdMs === 0) {
-    reply.verbatim("No event is noted: use CONFIG SET latency-monitor-threshold <milliseconds>.");
+    reply.verbatim("No events recorded: use CONFIG SET latency-monitor-threshold <milliseconds>.");
     return;
   }
   const lines = latency.names.map((name) => {

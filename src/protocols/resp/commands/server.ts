@@ -30,7 +30,7 @@ export const serverCommands: readonly CommandSpec[] = [
     flags: ["fast"],
     group: "server",
     since: "0.2.0",
-    summary: "Returns the version of the database that a read sees now",
+    summary: "Returns the current read version of the database",
     handler: tick,
   },
   {
@@ -39,7 +39,7 @@ export const serverCommands: readonly CommandSpec[] = [
     flags: ["noscript"],
     group: "generic",
     since: "3.0.0",
-    summary: "Waits until so many followers have the writes, and returns how many do",
+    summary: "Waits until a number of followers have the writes; returns how many do",
     handler: wait,
   },
   {

@@ -12,30 +12,30 @@ import { wordAt } from "./arguments.ts";
 const PREFIXES_MAX = 1_000;
 
 /** From a node that follows, connections go on where the database is led, with other ids. */
-const elsewhere = "ERR REDIRECT needs connections to the node that leads: see CLUSTER NODES";
+const elsewhere = "ERR REDIRECT needs connections to the leader: see CLUSTER NODES";
 
 /** What is read from a node that follows may be old, and changes come to it silently. */
 export function oldReads(): ReplyError {
-  return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be old");
+  return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be stale");
 }
 
 export const trackingWords: readonly SubcommandSpec[] = [
   {
     name: "tracking",
     arity: -3,
-    summary: "Tells the client when keys change that it caches",
+    summary: "Notifies the client when keys that it caches change",
     handler: tracking,
   },
   {
     name: "caching",
     arity: 3,
-    summary: "Says whether the client caches what the next command reads",
+    summary: "Sets whether the keys of the next command are tracked",
     handler: caching,
   },
   {
     name: "getredir",
     arity: 2,
-    summary: "Returns the id of the client that hears instead; 0 if itself, -1 if none",
+    summary: "Returns the id of the client that is notified; 0 if itself, -1 if none",
     handler: (client, _args, reply) => reply.integer(client.tracking?.options.redirect ?? -1),
   },
   {

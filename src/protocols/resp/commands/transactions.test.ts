@@ -372,18 +372,19 @@ scenario("COMMIT TOKEN tells later, to anybody, what COMMIT answered", async (a,
   await b.check("COMMIT RETURNING committed-version TOKEN t", `${version}\r\n`);
   a.ask("BEGIN", "SET k 2", "COMMIT TOKEN t", "GET k");
   await a.expect(
-    `${ok}${ok}-DUPLICATE Transaction with this token was done before; nothing of this one ` +
-      "happened\r\n$1\r\n1\r\n",
+    `${ok}${ok}-DUPLICATE Transaction with this token was already committed; this attempt ` +
+      "changed nothing\r\n$1\r\n1\r\n",
   );
 });
 
 scenario("COMMIT TOKEN that was told not to be done never is", async (a, b) => {
-  const undone = "-NOT_COMMITTED Transaction with this token was not done, and never will be\r\n";
+  const undone =
+    "-NOT_COMMITTED Transaction with this token was not applied, and never will be\r\n";
   a.ask("BEGIN", "SET k 1");
   await a.expect(`${ok}${ok}`);
   await b.check("COMMIT TOKEN t", undone);
   a.ask("COMMIT TOKEN t", "GET k", "BEGIN", "COMMIT TOKEN t");
-  assert.match(await a.line(), /^-NOT_COMMITTED Transaction was given up/);
+  assert.match(await a.line(), /^-NOT_COMMITTED Transaction was aborted/);
   // One that wrote nothing needs no token.
   await a.expect(`$-1\r\n${ok}${ok}`);
   await b.check("COMMIT TOKEN t", undone);
@@ -395,7 +396,7 @@ scenario("COMMIT TOKEN inside MULTI is the token of EXEC", async (a, b) => {
   await b.check("COMMIT TOKEN t", ok);
   a.ask("MULTI", "SET k 2", "COMMIT TOKEN t", "EXEC", "GET k");
   await a.expect(`${ok}${queued}${queued}`);
-  assert.match(await a.line(), /^-DUPLICATE Transaction with this token was done before/);
+  assert.match(await a.line(), /^-DUPLICATE Transaction with this token was already committed/);
   await a.expect("$1\r\n1\r\n");
   a.ask("MULTI", "COMMIT", "EXEC");
   await a.expect(`${ok}-ERR COMMIT inside MULTI is not allowed\r\n`);

@@ -20,7 +20,7 @@ import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-e
 import type { ReplyWriter } from "../reply-writer.ts";
 
 const none = "TRANSACTION there is no transaction in progress.";
-const notDone = "NOT_COMMITTED Transaction with this token was not done, and never will be";
+const notDone = "NOT_COMMITTED Transaction with this token was not applied, and never will be";
 const flags = ["noscript", "loading", "stale", "fast"] as const;
 
 export const transactionCommands: readonly CommandSpec[] = [

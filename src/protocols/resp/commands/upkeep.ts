@@ -32,7 +32,7 @@ const memoryWords: readonly SubcommandSpec[] = [
     summary: "Reports memory problems: always none",
     handler: (_client, _args, reply) => reply.verbatim("Memory is bounded by the configuration."),
   },
-  { name: "stats", arity: 2, summary: "Returns figures on memory", handler: stats },
+  { name: "stats", arity: 2, summary: "Returns memory statistics", handler: stats },
   { name: "purge", arity: 2, summary: "A no-op", handler: replyOk },
 ];
 

@@ -59,7 +59,7 @@ export const indexSubcommands: readonly SubcommandSpec[] = [
   {
     name: "tasks",
     arity: 4,
-    summary: "Shows how far the build of an index is",
+    summary: "Shows the progress of an index build",
     flags: reads,
     keys: bucketKey,
     handler: tasks,
@@ -67,7 +67,7 @@ export const indexSubcommands: readonly SubcommandSpec[] = [
   {
     name: "analyze",
     arity: 4,
-    summary: "For compatibility: plans are chosen by looking into the indexes, not by statistics",
+    summary: "For compatibility: plans are chosen by probing the indexes, not by statistics",
     flags: reads,
     keys: bucketKey,
     handler: analyze,

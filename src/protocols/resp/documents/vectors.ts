@@ -103,7 +103,7 @@ function vectorIn(argument: Buffer): Float32Array {
   const floats = argument[0] === BRACKET ? numbersIn(argument) : floatsIn(argument);
   if (floats !== undefined) return floats;
   throw new ReplyError(
-    "ERR Vector must be an array of numbers, or numbers of 32 bits in little-endian order",
+    "ERR Vector must be an array of numbers, or little-endian 32-bit floats",
   );
 }
 

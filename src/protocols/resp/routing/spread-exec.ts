@@ -170,7 +170,7 @@ export class SpreadExec {
     const { client, coordinator, forwarder } = this.#parts;
     const [current] = foreseen;
     await coordinator.assume(foreseen);
-    if (!coordinator.isOpen) throw voided("its client is gone");
+    if (!coordinator.isOpen) throw voided("its client has disconnected");
     client.session.enterNamespace(current.name);
     client.session.assumed = current;
     forwarder.context++;

@@ -19,6 +19,6 @@ test("decode() passes over fields it does not know and refuses damaged bytes", (
   assert.deepEqual(writeRequest.decode(metadata), { timeseries: [] });
   const damaged = [request.subarray(0, -1), Buffer.from([0xff]), Buffer.from([7])];
   for (const bytes of damaged) {
-    assert.throws(() => writeRequest.decode(bytes), /Body is no WriteRequest of Prometheus: /);
+    assert.throws(() => writeRequest.decode(bytes), /Body is not a Prometheus WriteRequest: /);
   }
 });

@@ -80,7 +80,7 @@ function codecOf<T extends object>(name: keyof typeof fieldsOfMessages): Codec<T
         return codec.deserialize(bytes) as T;
       } catch (error) {
         const reason = isError(error) ? error.message : String(error);
-        throw new CronosError("INVALID_ARGUMENT", `Body is no ${name} of Prometheus: ${reason}`);
+        throw new CronosError("INVALID_ARGUMENT", `Body is not a Prometheus ${name}: ${reason}`);
       }
     },
   };

@@ -88,7 +88,7 @@ export async function responseOf(events: AsyncIterable<QueryEvent>): Promise<Buf
     length += piece.length;
     if (length > RESPONSE_BYTES_MAX) {
       const most = `expected at most ${RESPONSE_BYTES_MAX} bytes, query a shorter time range`;
-      throw new CronosError("TOO_LARGE", `Answer is too large: ${most}`);
+      throw new CronosError("TOO_LARGE", `Response is too large: ${most}`);
     }
     pieces.push(piece);
     if (event.series.isPartial) continue;
