@@ -27,6 +27,8 @@ export interface QueryContext {
   readonly laterVariables?: ReadonlySet<string> | undefined;
   /** For $rand and $sample: at least 0 and less than 1. */
   readonly random?: (() => number) | undefined;
+  /** A validator or view is being defined: constant patterns are checked now, not at first use. */
+  readonly isDefinition?: boolean | undefined;
   /** How long $where may sleep; absent: it is not allowed here. */
   readonly scriptMs?: number | undefined;
   /** For $text and $near; absent: there is no collection, or it is another one. */

@@ -172,7 +172,7 @@ export class BucketDefinitions {
 function settingsOf(options: BucketOptions): BucketSettings {
   const { validator, collation } = options;
   if (validator !== undefined) {
-    const filter = compileFilter(validator, { now: 0 });
+    const filter = compileFilter(validator, { now: 0, isDefinition: true });
     if (filter.distance !== undefined) throw nearNotAllowed();
   }
   const { validationLevel = "strict", validationAction = "error", others } = options;

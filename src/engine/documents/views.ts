@@ -144,7 +144,7 @@ export function checkView(
   { viewOn, pipeline }: ViewDefinition,
   { fullName, isBehind }: { readonly fullName: string; readonly isBehind: (on: string) => boolean },
 ): void {
-  const { end, start } = compilePipeline(pipeline, { now: 0 });
+  const { end, start } = compilePipeline(pipeline, { now: 0, isDefinition: true });
   if (end !== undefined || start.kind === "special") {
     const stage = end?.stage ?? (start.kind === "special" ? start.stage : "");
     const text = `The aggregation stage ${stage} cannot be used in the view definition of`;

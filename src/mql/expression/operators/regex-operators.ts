@@ -40,6 +40,10 @@ function searching(without: Value, search: (text: string, pattern: RE2JS) => Val
       return call.scope.compile(given.get(name as "input") ?? null);
     }) as [Part, Part, Part];
     const patterns = new Patterns();
+    if (call.scope.query.isDefinition === true && regex.isConstant) {
+      const constantOf = (part: Part) => part.evaluate(new Map(), undefined);
+      patterns.of(constantOf(regex), options.isConstant ? constantOf(options) : null, call);
+    }
     return combined([input, regex, options], (document, variables) => {
       const text = input.evaluate(document, variables);
       const own = regex.evaluate(document, variables);

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseExtendedDocument } from "../../bson/extended-json.ts";
+import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import { checkView } from "./views.ts";
+
+const match = '{$regexMatch: {input: "$s", regex: "^(?!admin)"}}';
+const unsupported = /\(\?! is not supported/;
+
+test("checkView() refuses a constant pattern that cannot be run, at any depth", () => {
+  const set = `{$set: {n: ${match}}}`;
+  const stages = [
+    set,
+    `{$match: {$expr: ${match}}}`,
+    '{$match: {s: {$regex: "a(?!b)"}}}',
+    '{$set: {n: {$regexFindAll: {input: "$s", regex: {$concat: ["(?!", "a)"]}, options: "$o"}}}}',
+    `{$group: {_id: ${match}}}`,
+    `{$facet: {a: [${set}]}}`,
+    `{$unionWith: {coll: "b", pipeline: [${set}]}}`,
+    `{$lookup: {from: "b", as: "c", let: {x: "$x"}, pipeline: [${set}]}}`,
+  ];
+  const place = { fullName: "d.v", isBehind: () => false };
+  for (const stage of stages) {
+    const view = { viewOn: "a", pipeline: [parseExtendedDocument(stage, { isQuery: true })] };
+    assert.throws(() => checkView(view, place), unsupported, stage);
+  }
+});
+
+test("a new validator with such a pattern is refused, and a stored one still loads", () => {
+  const validator = parseExtendedDocument(`{$expr: ${match}}`);
+  assert.throws(() => compileFilter(validator, { now: 0, isDefinition: true }), unsupported);
+  assert.doesNotThrow(() => compileFilter(validator, { now: 0 }));
+});
