@@ -116,9 +116,10 @@ export function dateInDigits(text: string, wallClock?: WallClock): CellDate | un
   return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), wallClock);
 }
 
-/** Of a text such as 10:30 or 1:05 PM: the time since midnight. */
+/** Of a text such as 10:30 or 1:05 PM: the time since midnight. 24:00 is the end of the day. */
 export function timeOfDayIn(text: string): CellDate | undefined {
-  const found = readDate(`1970-01-01 ${text}`);
+  const isEnd = /^24:00(?::00(?:[.,]0+)?)?(?![\d:.,])/.test(text);
+  const found = readDate(isEnd ? `1970-01-02 00${text.slice(2)}` : `1970-01-01 ${text}`);
   return found === "order" ? undefined : found;
 }
 

@@ -23,6 +23,9 @@ const cases: readonly (readonly [readonly object[], string])[] = [
   [[{ time: "1:05 PM", date: "20240131" }], "2024-01-31T13:05"],
   [[{ date: "2024-01-31", lap: "1:05" }], "2024-01-31T00:00"],
   [[{ date: "2024-01-31 08:00", time: "1:05" }], "2024-01-31T08:00"],
+  [[{ Date: "2024-01-31", Time: "24:00" }], "2024-02-01T00:00"],
+  [["n/a", "?", "10:30"].map((Time) => ({ Time, Date: "2024-01-31" })), "2024-01-31T10:30"],
+  [["31.02.2024", "31.01.2024"].map((Date) => ({ Date, Time: "10:30" })), "2024-01-31T10:30"],
 ];
 
 test("timeOfRow() reads dates of digits, and a day with its time of day", () => {
@@ -33,6 +36,9 @@ test("timeOfRow() refuses a row that is not like the first ones", () => {
   assert.throws(() => timeOf([{ date: 20240131 }], { date: 20240231 }), /date is 20240231: expec/);
   const day = { date: "2024-01-31" };
   assert.throws(() => timeOf([{ ...day, time: "10:30" }], day), /time is empty: expected a time/);
+  const rows = [{ ...day, time: "10:30" }];
+  assert.throws(() => timeOf(rows, { ...day, time: "24:01" }), /time is 24:01: expected a time/);
+  assert.throws(() => timeOf(rows, { date: "2024-01-31 08:00", time: "9:00" }), /expected a day/);
 });
 
 test("timeColumns() doubts numbers that are hardly Unix time", () => {

@@ -51,22 +51,37 @@ export function timeColumns(
   { others, zone, isInteger }: KnownColumns,
 ): TimeColumns {
   const names = [...new Set(sample.flatMap((document) => [...document.keys()]))];
-  const all = (name: string, holds: (value: BsonValue) => boolean): boolean => {
-    const values = sample.flatMap((document) => document.get(name) ?? []);
-    return values.length > 0 && values.every(holds);
-  };
-  const clocks = names.filter((name) => all(name, (value) => clockOf(value) !== undefined));
+  const valuesOf = (name: string) => sample.flatMap((document) => document.get(name) ?? []);
+  // An invalid cell is refused with its row, and must not change how the other rows are read.
+  const clocks = names.filter((name) => {
+    const values = valuesOf(name);
+    const count = values.filter((value) => clockOf(value) !== undefined).length;
+    return count > 0 && count >= values.filter(isTime).length;
+  });
   const time = given ?? timeColumn(names.filter((name) => !clocks.includes(name)), sample);
-  const times = sample.flatMap((document) => document.get(time) ?? []);
+  const times = valuesOf(time);
   // Few Unix times look like dates, and one mistyped date must not turn the others into Unix time.
   const dates = times.filter((value) => digitsDate(value) !== undefined);
   const hasDigits = isInteger?.(time) !== true && dates.length > times.length / 2;
-  const hasDays = hasDigits
-    ? dates.every((value) => isDay(value, true, { zone }))
-    : all(time, (value) => isDay(value, false, { zone }));
-  const clock = clocks.find((name) => hasDays && clockNames.test(name) && !others.has(name));
-  const early = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
-  return { time, clock, hasDigits, doubt: !hasDigits && all(time, isSmall) ? early : undefined };
+  const readable = hasDigits ? dates : times.filter(isTime);
+  const days = readable.filter((value) => isDay(value, hasDigits, { zone }));
+  const named = names.filter((name) => name !== time && clockNames.test(name) && !others.has(name));
+  const hasDays = days.length > readable.length / 2;
+  const clock = hasDays ? named.find((name) => clocks.includes(name)) : undefined;
+  const [unused] = names.filter((name) => name !== time && clockNames.test(name));
+  let doubt: string | undefined;
+  if (!hasDigits && times.length > 0 && times.every(isSmall)) {
+    doubt = `${time} has small numbers: as Unix time in seconds, they are before 1974`;
+  } else if (days.length > 0 && clock === undefined && unused !== undefined) {
+    doubt = `${unused} is not read as the time of day: points have only the time of ${time}`;
+  }
+  return { time, clock, hasDigits, doubt };
+}
+
+/** Whether it is a date or a number, and so can be the time of a point by itself. */
+function isTime(value: BsonValue): boolean {
+  if (value instanceof BsonDate || numberText(value) !== undefined) return true;
+  return typeof value === "string" && readDate(value.trim()) !== undefined;
 }
 
 /** Days of spreadsheets are refused one by one. */
@@ -96,7 +111,12 @@ export function timeOfRow(row: BsonDocument, columns: TimeColumns, count = uncou
     throw refusal(`${time} is ${shown(value)}: expected a date such as 20240131`);
   }
   if (hasDigits && digitsDate(value) !== undefined) count(time, "digits", shown(value));
-  if (date !== undefined && clock !== undefined) date = withClock(date, { row, clock, form });
+  if (clock !== undefined) {
+    if (date === undefined || !startsDay(date, form)) {
+      throw refusal(`${time} is ${shown(value)}: expected a day, because ${clock} has the time`);
+    }
+    date = withClock(date, { row, clock, form });
+  }
   for (const conversion of date?.conversions ?? []) count(time, conversion, shown(value));
   const result = date === undefined ? unixTime(time, value, count) : nanoseconds(date);
   if (result >= -TIME_MAX && result <= TIME_MAX) return result;
@@ -112,7 +132,7 @@ function withClock(
     throw refusal(`${clock} is ${shown(row.get(clock) ?? "empty")}: expected a time such as 10:30`);
   }
   // The zone's offset may change during the day.
-  const wall = { ...ofDay, ms: (form.zone?.wallOf(day.ms) ?? day.ms) + ofDay.ms };
+  const wall = { ...ofDay, ms: midnightOf(day, form) + ofDay.ms };
   const date = form.zone === undefined || ofDay.hasZone ? wall : inZone(wall, form.zone);
   return { ...date, conversions: [...day.conversions, ...date.conversions] };
 }
@@ -128,9 +148,20 @@ function dateOf(value: BsonValue, hasDigits: boolean, form: DateForm): CellDate 
 }
 
 function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolean {
-  if (typeof value === "string" && readDate(value) === "order") return !value.includes(":");
+  if (typeof value === "string" && readDate(value.trim()) === "order") return !value.includes(":");
   const date = dateOf(value, hasDigits, { zone });
-  return date !== undefined && (zone?.wallOf(date.ms) ?? date.ms) % DAY_MS === 0;
+  return date !== undefined && startsDay(date, { zone });
+}
+
+/** In some zones a day begins at 01:00 when daylight saving time starts. */
+function startsDay(date: Instant, form: DateForm): boolean {
+  const midnight = midnightOf(date, form);
+  return (form.zone?.timeOf(midnight) ?? midnight) === date.ms;
+}
+
+/** The local time at which the day of an instant begins. */
+function midnightOf({ ms }: Instant, { zone }: DateForm): number {
+  return Math.floor((zone?.wallOf(ms) ?? ms) / DAY_MS) * DAY_MS;
 }
 
 function digitsDate(value: BsonValue, { zone }: DateForm = {}): CellDate | undefined {

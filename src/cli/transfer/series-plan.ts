@@ -60,11 +60,14 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
   const negative = new Set<string>();
   for await (const rows of readable(source)) {
     for (const { document } of rows) {
-      if (sample.length < SAMPLE_ROWS) sample.push(document);
+      let isSampled = sample.length < SAMPLE_ROWS;
       for (const [name, value] of document) {
+        // A column such as the time of day may be empty in the first rows.
+        isSampled ||= value !== null && sample.length < 2 * SAMPLE_ROWS && !guessed.has(name);
         if (value !== null) guessed.set(name, widenedType(guessed.get(name), value));
         if (isWhole(value) && Number(value) < 0) negative.add(name);
       }
+      if (isSampled) sample.push(document);
     }
   }
   if (sample.length === 0) return undefined;
