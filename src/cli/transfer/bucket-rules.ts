@@ -5,6 +5,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { DocumentRules } from "./document-rules.ts";
 import type { ServerLink } from "./server-link.ts";
+import { parseStored } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUnchecked } from "./unchecked-limits.ts";
 
@@ -38,7 +39,7 @@ export async function bucketRules(
       body: "{}",
     };
     for await (const line of link.lines(`${path}/find`, request)) {
-      if (line !== "") yield encodeDocument(parseExtendedDocument(line));
+      if (line !== "") yield encodeDocument(parseStored(line));
     }
   }
   // It loads the query language, which a real run does not need.

@@ -20,6 +20,7 @@ import { documentDigest } from "./document-digest.ts";
 import type { DocumentRules } from "./document-rules.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { sortable, SortedLines } from "./sorted-lines.ts";
+import { parseStored } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUnchecked } from "./unchecked-limits.ts";
 
@@ -164,7 +165,7 @@ export class DocumentSink {
     try {
       for await (const line of this.#link.lines(`${bucketPath(bucket)}/find`, request)) {
         if (line === "") continue;
-        const document = parseExtendedDocument(line);
+        const document = parseStored(line);
         stored.set(idKey(document), documentDigest(document));
       }
     } catch (error) {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { csvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
@@ -76,4 +77,20 @@ test("exportTable() writes amounts as digits, and a plain table without marks", 
   };
   assert.equal(await table(false), "t,p\n'50%,12.50\n\\N,3.99\n");
   assert.equal(await table(true), "t,p\n50%,12.50\n,3.99\n");
+});
+
+test("exports count objects that look like types of Extended JSON, and continue", async () => {
+  const link = new ServerLink({});
+  link.lines = async function* () {
+    yield '{"_id":"a","v":{"$date":"x"}}';
+    yield '{"_id":"b","v":[{"$date":"2024-01-31T10:00:00Z"}]}';
+    yield '{"_id":"c","v":{"$numberDecimal":"1.5"}}';
+  };
+  const [source, parts] = [{ link, place: { bucket: "a" }, isPlain: true }, new Array<string>()];
+  const write = async (part: string): Promise<void> => void parts.push(part);
+  const table = await summaryOf((tally) => exportTable(source, write, tally));
+  assert.match(table, /^1 item written, 2 refused\nDocument "a": it has an .*\nDocument "b"/);
+  assert.equal(parts.join(""), "_id,v\nc,1.5\n");
+  const lines = await summaryOf((tally) => exportLines(source, write, tally));
+  assert.match(lines, /^2 documents with an object .*\n3 items written/);
 });

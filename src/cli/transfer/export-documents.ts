@@ -11,9 +11,14 @@ import { markedText } from "./cell-marks.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { csvColumns } from "./column-types.ts";
+import { counted } from "./counted.ts";
+import { signedText } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import type { ServerLink } from "./server-link.ts";
+import { isMisread, parseStored } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+
+const lookalike = 'an object that looks like a type of Extended JSON, such as {"$date": "x"}';
 
 export interface DocumentsPlace {
   readonly bucket: string;
@@ -27,10 +32,15 @@ export async function exportLines(
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
+  let misread = 0;
   for await (const line of documentLines(source.link, source.place)) {
+    if (isMisread(line)) misread++;
     await write(`${plainLine(line)}\n`);
     tally.wrote(1);
   }
+  if (misread === 0) return;
+  const what = `${counted(misread, "documents")} with ${lookalike}`;
+  tally.note(`${what} cannot be imported unchanged: use export mongodb`);
 }
 
 /** A plain table has bare values, and so does not show their types. */
@@ -42,6 +52,11 @@ export async function exportTable(
   const { link, place, isPlain = false } = source;
   const columns = new Map<string, ColumnContent>();
   for await (const line of documentLines(link, place)) {
+    if (isMisread(line)) {
+      const id = printExtendedValue(parseStored(line).get("_id") ?? null);
+      tally.refuse(`Document ${id}`, `it has ${lookalike}: use export mongodb`);
+      continue;
+    }
     for (const [name, value] of parseExtendedDocument(line)) {
       const known = columns.get(name) ?? { hasText: false, hasOthers: false, amounts: [] };
       if (typeof value === "string") known.hasText = true;
@@ -54,6 +69,7 @@ export async function exportTable(
   const bare = new Set([...columns].flatMap((each) => (hasBareDecimals(...each) ? each[0] : [])));
   await write(`${Array.from(columns.keys(), (name) => textCell(name, isPlain)).join(",")}\n`);
   for await (const line of documentLines(link, place)) {
+    if (isMisread(line)) continue;
     const document = parseExtendedDocument(line);
     const cells = Array.from(columns, ([name, content]) => {
       const value = document.get(name);
@@ -149,7 +165,7 @@ function cellOf(document: BsonDocument, name: string, content: ColumnContent): s
 function plainCell(value: BsonValue | undefined): string {
   if (value === undefined || value === null) return "";
   if (typeof value === "string") return textCell(value, true);
-  if (typeof value !== "object") return String(value);
+  if (typeof value !== "object") return signedText(value);
   if (value instanceof ObjectId) return value.hex;
   return value instanceof Decimal128 ? printDecimal(value) : quotedCell(valueText(value));
 }

@@ -1,6 +1,7 @@
 /** Points of a database as line protocol, and results of queries as tables or lines of JSON. */
 import { continuousQueries } from "./continuous-queries.ts";
 import { textCell } from "./export-documents.ts";
+import { signedText } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
@@ -199,7 +200,7 @@ function jsonRow(
 
 /** Whole numbers of a field with fractions keep a point, so that they are read as such. */
 function numberText(value: unknown, isFloat: boolean | undefined): string {
-  const text = typeof value === "object" ? JSON.stringify(value) : String(value);
+  const text = typeof value === "object" ? JSON.stringify(value) : signedText(value);
   return isFloat === true && /^-?\d+$/.test(text) ? `${text}.0` : text;
 }
 

@@ -19,3 +19,8 @@ function checkedName(text: string): string {
   const reason = "names and tags cannot have line ends, or end with \\";
   throw new CronosError("INVALID_ARGUMENT", `${JSON.stringify(text)}: ${reason}`);
 }
+
+/** As String(), which drops the sign of -0. */
+export function signedText(value: unknown): string {
+  return Object.is(value, -0) ? "-0" : String(value);
+}

@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { ExactDate } from "./cell-dates.ts";
 import { fitsFloat } from "./cell-numbers.ts";
 import type { CountConversion } from "./conversions.ts";
-import { escapedKey, quotedField } from "./line-protocol.ts";
+import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
 import { isWhole, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
@@ -91,7 +91,7 @@ export function fieldText(name: string, value: BsonValue, type: FieldType): stri
   if (type === "unsigned" && isWhole(value) && Number(value) >= 0) return `${String(value)}u`;
   if (type === "float" && isNumeric(value)) {
     const number = value instanceof Decimal128 ? decimalToDouble(value) : Number(plainText(value));
-    if (Number.isFinite(number)) return String(number);
+    if (Number.isFinite(number)) return signedText(number);
   }
   const how = type === "integer" ? `; --types '${name}=float' is for a new field` : "";
   throw refusal(`${name} is ${plainText(value)}, and the field has the type ${type}${how}`);
@@ -100,12 +100,12 @@ export function fieldText(name: string, value: BsonValue, type: FieldType): stri
 function plainText(value: BsonValue): string {
   if (value instanceof ObjectId) return value.hex;
   if (value instanceof Decimal128) return printDecimal(value);
-  if (value instanceof Double) return String(value.value);
+  if (value instanceof Double) return signedText(value.value);
   if (value instanceof BsonDate) {
     const ns = value instanceof ExactDate && value.ns > 0 ? String(value.ns).padStart(6, "0") : "";
     return new Date(value.ms).toISOString().replace("Z", `${ns}Z`);
   }
-  if (typeof value !== "object") return String(value);
+  if (typeof value !== "object") return signedText(value);
   throw refusal("points have no lists, objects and other types of documents");
 }
 

@@ -5,7 +5,7 @@
  * A query converts the values of a field to one type, and leaves out those that it cannot convert.
  * So where a field has several types, no query reads more than one shard group.
  */
-import { escapedKey, quotedField } from "./line-protocol.ts";
+import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { allFieldTypes, ask, firstKind, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind, MeasurementPlace, SeriesTable } from "./series-schema.ts";
@@ -189,7 +189,8 @@ function linesOf(
 function fieldText(value: unknown, kind: FieldKind | undefined): string {
   if (typeof value === "string") return quotedField(value);
   if (kind === "unsigned" && typeof value !== "boolean") return `${String(value)}u`;
-  return kind === "integer" && typeof value !== "boolean" ? `${String(value)}i` : String(value);
+  if (kind === "integer" && typeof value !== "boolean") return `${String(value)}i`;
+  return signedText(value);
 }
 
 let hour = "";
