@@ -1,5 +1,7 @@
 /** Continuous queries of a server that speaks InfluxQL, as the statements that create them. */
 import { isCronosError } from "../../base/errors.ts";
+import { ParseError } from "../../influxql/parse-error.ts";
+import { parseQuery } from "../../influxql/parse.ts";
 import { ask } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -15,24 +17,57 @@ export async function continuousQueries(link: ServerLink): Promise<ContinuousQue
   const tables = await ask(link, "SHOW CONTINUOUS QUERIES");
   return tables.flatMap(({ name: database = "", values = [] }) => {
     return values.map(([name, text]) => {
-      const place = `Continuous query ${String(name)} of ${database}`;
-      return { database, text: String(text), place };
+      return { database, text: String(text), place: placeOf(String(name), database) };
     });
   });
 }
 
-/** One that the server does not take is counted as refused. */
-export async function createQuery(
-  link: ServerLink,
-  { text, place }: Omit<ContinuousQuery, "database">,
+interface QueryTarget {
+  /** Undefined: a dry run without a server. */
+  readonly link: ServerLink | undefined;
+  readonly isDryRun: boolean;
+}
+
+type WantedQuery = Omit<ContinuousQuery, "database">;
+
+/** Returns the new ones. One that is invalid, or differs from the target's, counts as refused. */
+export async function createQueries(
+  { link, isDryRun }: QueryTarget,
+  queries: readonly WantedQuery[],
   tally: TransferTally,
-): Promise<boolean> {
-  try {
-    await ask(link, text);
-    return true;
-  } catch (error) {
-    if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
-    tally.refuse(place, error.message);
-    return false;
+): Promise<WantedQuery[]> {
+  const stored = link === undefined || queries.length === 0 ? [] : await continuousQueries(link);
+  const known = new Map(stored.map(({ place, text }) => [place, text]));
+  const created: WantedQuery[] = [];
+  for (const { text, place } of queries) {
+    try {
+      const [query] = parseQuery(text);
+      const isQuery = query?.kind === "create continuous query";
+      const other = isQuery ? known.get(placeOf(query.name, query.database)) : undefined;
+      if (other === undefined) {
+        if (link !== undefined && !isDryRun) await ask(link, text);
+        created.push({ text, place });
+      } else if (!isSame(query, parseQuery(other)[0])) {
+        tally.refuse(place, "the target has another query with this name: drop it to import this");
+      }
+    } catch (error) {
+      if (!(error instanceof ParseError || isCronosError(error, "INVALID_ARGUMENT"))) throw error;
+      tally.refuse(place, error.message);
+    }
   }
+  return created;
+}
+
+function placeOf(name: string, database: string): string {
+  return `Continuous query ${name} of ${database}`;
+}
+
+/** Compares syntax trees. A server adds the database and policy that a query leaves out. */
+function isSame(a: unknown, b: unknown): boolean {
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
+  return Object.keys({ ...a, ...b }).every((key) => {
+    const [own, other]: unknown[] = [Reflect.get(a, key), Reflect.get(b, key)];
+    const isImplied = (key === "database" || key === "policy") && (own === "" || other === "");
+    return isImplied || key === "backfill" || isSame(own, other);
+  });
 }

@@ -2,16 +2,20 @@
  * Copies databases between servers that speak InfluxQL, to or from InfluxDB 1.x: retention
  * policies, points, then continuous queries, which would otherwise run while points come in.
  */
+import { parseQuery } from "../../influxql/parse.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
 import { END_MARK } from "./checkpoint.ts";
-import { continuousQueries, createQuery } from "./continuous-queries.ts";
+import { continuousQueries, createQueries } from "./continuous-queries.ts";
+import { LinePoints } from "./line-points.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { PointsPlace } from "./read-points.ts";
-import { ask, chosenDatabases, databases, policyStatement } from "./series-schema.ts";
+import { ask, chosenDatabases, policyStatement } from "./series-schema.ts";
 import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
+import { incompleteNote, WriteRules } from "./write-rules.ts";
 
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 
@@ -21,28 +25,39 @@ export interface InfluxCopy {
   /** Undefined: all. */
   readonly database: string | undefined;
   readonly isDryRun: boolean;
+  /** Of a dry run: the target does not answer, and is assumed to be empty. */
+  readonly isAbsent?: boolean;
+}
+
+interface PlannedCopy extends InfluxCopy {
+  readonly rules: WriteRules;
 }
 
 /** Resolves with the names of the databases. */
-export async function copyInflux(copy: InfluxCopy, tally: TransferTally): Promise<string[]> {
-  const { from, database } = copy;
+export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promise<string[]> {
+  const { from, to, database, isDryRun, isAbsent = false } = given;
+  const copy = { ...given, rules: new WriteRules(to, { isEmpty: isAbsent }) };
   const names = await chosenDatabases(from, database);
   for (const name of names) {
-    const policies = await copyPolicies(copy, name);
+    const policies = await copyPolicies(copy, name, tally);
     const measurements = await valuesOf(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
     for (const policy of policies) {
       for (const [measurement = ""] of measurements) {
-        await copyPoints(copy, { database: name, policy, measurement }, tally);
+        const place = { database: name, policy, measurement };
+        await (isDryRun ? predictPoints : copyPoints)(copy, place, tally);
       }
     }
   }
-  await copyQueries(copy, names, tally);
+  if (isDryRun && !copy.rules.isComplete) tally.note(incompleteNote);
+  const queries = (await continuousQueries(from)).filter((each) => names.includes(each.database));
+  const target = { link: isAbsent ? undefined : to, isDryRun };
+  for (const { place } of await createQueries(target, queries, tally)) tally.note(place);
   return names;
 }
 
 /** The mark is the time, in nanoseconds, before which all points are stored. */
 async function copyPoints(
-  { from, to, isDryRun }: InfluxCopy,
+  { from, to }: InfluxCopy,
   place: PointsPlace,
   tally: TransferTally,
 ): Promise<void> {
@@ -57,7 +72,6 @@ async function copyPoints(
   const flush = async (): Promise<void> => {
     const [texts, reached] = [lines, mark];
     [lines, size] = [[], 0];
-    if (isDryRun) return tally.wrote(texts.length);
     const placed = () => texts.map((text) => ({ text, place: `${database}.${measurement}` }));
     const batch = { body: texts.join("\n"), count: texts.length, lines: placed };
     await ahead.send(async () => {
@@ -79,32 +93,49 @@ async function copyPoints(
   checkpoint.reach(part, END_MARK);
 }
 
-/** Creates the database with its policies; those that are there are left as they are. */
-async function copyPolicies(copy: InfluxCopy, database: string): Promise<string[]> {
-  const { from, to, isDryRun } = copy;
-  const on = quotedName(database);
-  const policies = await valuesOf(from, `SHOW RETENTION POLICIES ON ${on}`);
-  const names = policies.map(([name = ""]) => name);
-  if (isDryRun) return names;
-  const isNew = !(await databases(to)).includes(database);
-  if (isNew) await ask(to, databaseStatement(database, policies));
-  const known = await valuesOf(to, `SHOW RETENTION POLICIES ON ${on}`);
-  for (const policy of policies) {
-    const isKnown = known.some(([each]) => each === policy[0]);
-    if (isKnown && !isNew) continue;
-    await ask(to, policyStatement(isKnown ? "ALTER" : "CREATE", database, policy));
-  }
-  return names;
-}
-
-async function copyQueries(
-  { from, to, isDryRun }: InfluxCopy,
-  names: readonly string[],
+/** Counts the points that the target would accept, and refuse for their age or their types. */
+async function predictPoints(
+  { from, rules: planned }: PlannedCopy,
+  place: PointsPlace,
   tally: TransferTally,
 ): Promise<void> {
-  const known = new Set(isDryRun ? [] : (await continuousQueries(to)).map(({ place }) => place));
-  for (const query of await continuousQueries(from)) {
-    if (!names.includes(query.database) || known.has(query.place)) continue;
-    if (isDryRun || (await createQuery(to, query, tally))) tally.note(query.place);
+  const rules = await planned.of(place, place.measurement);
+  // A new database has the source's shard groups, so types cannot conflict.
+  const mayRefuse = rules.oldest > -Infinity || (await planned.exists(place.database));
+  for await (const { lines } of readPointsByTime(from, place, undefined)) {
+    if (!mayRefuse) {
+      tally.wrote(lines.length);
+      continue;
+    }
+    let end = -1;
+    const points = lines.map((text, line) => {
+      return { line, start: end + 1, end: (end += 1 + Buffer.byteLength(text)) };
+    });
+    const block = { target: place, bytes: Buffer.from(lines.join("\n")), points };
+    const reader = new LinePoints(block, 0);
+    for (const line of points) {
+      const point = reader.read(line);
+      const reason =
+        typeof point === "string" ? point : rules.refusal(point.time.seconds, point.fields);
+      if (reason === undefined) tally.wrote(1);
+      else tally.refuse(`${place.database}.${place.measurement}`, reason);
+    }
   }
+}
+
+/** Creates the database and its policies, as far as planned-database.ts allows. */
+async function copyPolicies(
+  { from, to, isDryRun, rules }: PlannedCopy,
+  database: string,
+  tally: TransferTally,
+): Promise<string[]> {
+  const policies = await valuesOf(from, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
+  const wanted = policies.map((policy) => policyStatement("CREATE", database, policy));
+  const statements = parseQuery([databaseStatement(database, policies), ...wanted].join(";"));
+  for (const statement of statements) {
+    for (const each of (await rules.define(statement, tally)) ?? []) {
+      if (!isDryRun) await ask(to, printStatement(each));
+    }
+  }
+  return policies.map(([name = ""]) => name);
 }

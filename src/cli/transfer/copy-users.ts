@@ -16,6 +16,8 @@ export interface UsersCopy {
   /** False: only users with a grant on one of them, and nobody becomes an administrator. */
   readonly isWholeServer: boolean;
   readonly isDryRun: boolean;
+  /** Of a dry run: the target does not answer. */
+  readonly isAbsent: boolean;
 }
 
 export async function copyUsers(copy: UsersCopy, tally: TransferTally): Promise<void> {
@@ -28,10 +30,10 @@ export async function copyUsers(copy: UsersCopy, tally: TransferTally): Promise<
 }
 
 async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
-  const { from, to, isWholeServer, isDryRun } = copy;
+  const { from, to, isWholeServer, isDryRun, isAbsent } = copy;
   const users = await valuesOf(from, "SHOW USERS");
   if (users.length === 0) return;
-  const known = new Set(isDryRun ? [] : (await valuesOf(to, "SHOW USERS")).map(([name]) => name));
+  const known = new Set(isAbsent ? [] : (await valuesOf(to, "SHOW USERS")).map(([name]) => name));
   const created: string[] = [];
   for (const [name = "", isAdmin] of users) {
     const user = quotedName(name);

@@ -1,10 +1,13 @@
 /** `cronosdb import influx`: points of a file, or all of a running server. */
+import { isCronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { copyUsers } from "./copy-users.ts";
 import { LineFile } from "./line-file.ts";
 import { repeatableInput } from "./repeatable-input.ts";
+import { databases as databasesOf } from "./series-schema.ts";
 import { ServerLink } from "./server-link.ts";
 import { reportSetTypes } from "./set-type-losses.ts";
+import { subscriptionsOf } from "./subscriptions.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -23,10 +26,16 @@ export async function importInflux(
   const to = new ServerLink(given);
   if (/^https?:\/\//.test(source)) {
     const from = new ServerLink({ server: source });
-    const databases = await copyInflux({ from, to, database, isDryRun }, tally);
+    const isAbsent = isDryRun && !(await answers(to, tally));
+    const databases = await copyInflux({ from, to, database, isDryRun, isAbsent }, tally);
+    const wanted = await subscriptionsOf(from, database, tally);
+    const known = isAbsent || wanted.length === 0 ? [] : await subscriptionsOf(to, database, tally);
+    for (const place of wanted.filter((each) => !known.includes(each))) {
+      tally.refuse(place, "it would send points to other hosts: use CREATE SUBSCRIPTION if needed");
+    }
     await reportSetTypes(from, database, tally);
     const isWholeServer = database === undefined;
-    return copyUsers({ from, to, databases, isWholeServer, isDryRun }, tally);
+    return copyUsers({ from, to, databases, isWholeServer, isDryRun, isAbsent }, tally);
   }
   const target = {
     isDryRun,
@@ -39,5 +48,16 @@ export async function importInflux(
     await new LineFile(to, target, tally).write(() => input.read());
   } finally {
     input.close();
+  }
+}
+
+async function answers(link: ServerLink, tally: TransferTally): Promise<boolean> {
+  try {
+    await databasesOf(link);
+    return true;
+  } catch (error) {
+    if (!isCronosError(error, "UNAVAILABLE")) throw error;
+    tally.note(`${error.message}. The dry run assumes an empty server`);
+    return false;
   }
 }

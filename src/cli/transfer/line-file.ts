@@ -1,6 +1,6 @@
 /** Writes a file of line protocol in blocks, after line-survey.ts has examined all of it. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { createQuery } from "./continuous-queries.ts";
+import { createQueries } from "./continuous-queries.ts";
 import { lineBlocks } from "./line-blocks.ts";
 import type { Definition, LineBlock } from "./line-blocks.ts";
 import { LinePoints } from "./line-points.ts";
@@ -24,8 +24,6 @@ export class LineFile {
   readonly #tally: TransferTally;
   readonly #target: LineFileTarget;
   readonly #nowMs: number;
-  /** They come last: they would run while points come in. */
-  readonly #queries: { readonly text: string; readonly place: string }[] = [];
 
   constructor(link: ServerLink, target: LineFileTarget, tally: TransferTally) {
     this.#link = link;
@@ -45,7 +43,11 @@ export class LineFile {
     if (isDryRun) tally.wrote(survey.lines.accepted);
     else await this.#sendAll(blocks(), survey);
     tally.wrote(-Math.min(survey.lines.replaced, tally.written));
-    for (const query of this.#queries) await createQuery(link, query, tally);
+    // They come last: they would run while points come in.
+    const queries = survey.definitions.filter(isQuery).map(({ statement, line }) => {
+      return { text: statement, place: `Line ${line}` };
+    });
+    await createQueries({ link, isDryRun }, queries, tally);
   }
 
   async #sendAll(blocks: AsyncIterable<LineBlock | Definition>, survey: LineSurvey): Promise<void> {
@@ -59,10 +61,7 @@ export class LineFile {
     for await (const block of blocks) {
       if ("statement" in block) {
         await ahead.end();
-        await this.#define(block).catch((cause: unknown) => {
-          if (!isCronosError(cause, "INVALID_ARGUMENT")) throw cause;
-          throw new CronosError(cause.code, `Line ${block.line}: ${cause.message}`, { cause });
-        });
+        if (!isQuery(block)) await this.#define(block, survey);
         continue;
       }
       const batches = survey.isPlain ? [wholeBatch(block)] : this.#batchesOf(block, survey);
@@ -72,6 +71,15 @@ export class LineFile {
       });
     }
     await ahead.end();
+  }
+
+  async #define({ statement, line }: Definition, { planned }: LineSurvey): Promise<void> {
+    try {
+      for (const each of planned.get(line) ?? [statement]) await ask(this.#link, each);
+    } catch (cause) {
+      if (!isCronosError(cause, "INVALID_ARGUMENT")) throw cause;
+      throw new CronosError(cause.code, `Line ${line}: ${cause.message}`, { cause });
+    }
   }
 
   /**
@@ -96,32 +104,11 @@ export class LineFile {
       return lines.length === 0 ? [] : [{ target, body, count: lines.length, lines: () => lines }];
     });
   }
-
-  /** An export has this statement for each policy, and InfluxDB refuses the second one. */
-  async #define({ statement, line }: Definition): Promise<void> {
-    if (/^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement)) {
-      return void this.#queries.push({ text: statement, place: `Line ${line}` });
-    }
-    const [, given = "", durations, policy = ""] = withPolicy.exec(statement) ?? [];
-    if (given === "") return void (await ask(this.#link, statement));
-    const database = given.startsWith('"') ? (JSON.parse(given) as string) : given;
-    if (!(await databases(this.#link)).includes(database)) {
-      return void (await ask(this.#link, statement));
-    }
-    const [table] = await ask(this.#link, `SHOW RETENTION POLICIES ON ${given}`);
-    const names = (table?.values ?? []).map(([name]) => quotedName(String(name)));
-    if (names.includes(policy.startsWith('"') ? policy : quotedName(policy))) return;
-    const rest = durations === undefined ? "DURATION INF REPLICATION 1" : `${durations} DEFAULT`;
-    await ask(this.#link, `CREATE RETENTION POLICY ${policy} ON ${given} ${rest}`);
-  }
 }
 
-const anyName = String.raw`("(?:[^"\\]|\\.)+"|\w+)`;
-const anyDurations = String.raw`(?:(DURATION \w+ REPLICATION \d+ SHARD DURATION \w+) )?`;
-const withPolicy = new RegExp(
-  `^CREATE DATABASE ${anyName} WITH ${anyDurations}NAME ${anyName};?$`,
-  "i",
-);
+function isQuery({ statement }: Definition): boolean {
+  return /^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement);
+}
 
 /** Comments between the lines are sent too, unless a quote in one could hide the next lines. */
 function wholeBatch({ target, bytes, points }: LineBlock): PointBatch {

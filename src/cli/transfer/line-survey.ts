@@ -7,8 +7,10 @@
  * ones of its series and field.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { Statement } from "../../influxql/ast.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
 import { Conversions } from "./conversions.ts";
 import { counted } from "./counted.ts";
 import type { Definition, LineBlock } from "./line-blocks.ts";
@@ -68,6 +70,9 @@ export class LineSurvey {
   untimed = 0;
   /** Whether the file can be sent as it is: all lines are valid, new enough and timestamped. */
   isPlain = true;
+  readonly definitions: Definition[] = [];
+  /** By line: the statements to run in place of one that defines a database or a policy. */
+  readonly planned = new Map<number, readonly string[]>();
   readonly #job: SurveyJob;
   readonly #rules: WriteRules;
   readonly #conversions = new Conversions();
@@ -100,8 +105,17 @@ export class LineSurvey {
   }
 
   async #define({ statement, line }: Definition): Promise<void> {
+    const { tally } = this.#job;
+    this.definitions.push({ statement, line });
     try {
-      for (const each of parseQuery(statement)) await this.#rules.define(each);
+      const [plans, refused] = [new Array<Statement[] | undefined>(), tally.refused];
+      for (const each of parseQuery(statement)) plans.push(await this.#rules.define(each, tally));
+      if (plans.every((plan) => plan !== undefined)) {
+        this.planned.set(line, plans.flat().map(printStatement));
+      } else if (tally.refused > refused) {
+        const text = "a policy differs from the target's: expected one statement per line";
+        throw new CronosError("INVALID_ARGUMENT", `Line ${line}: ${text}`);
+      }
     } catch (cause) {
       if (!(cause instanceof ParseError)) throw cause;
       throw new CronosError("INVALID_ARGUMENT", `Line ${line}: ${cause.message}`, { cause });

@@ -7,6 +7,7 @@ import { withOutput } from "./output.ts";
 import { ServerLink } from "./server-link.ts";
 import type { ServerPlace } from "./server-link.ts";
 import { reportSetTypes } from "./set-type-losses.ts";
+import { subscriptionsOf } from "./subscriptions.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface ExportGiven extends ServerPlace {
@@ -27,6 +28,9 @@ export async function runExport(
 ): Promise<void> {
   const { format, bucket, namespace, filter, query, db: database } = given;
   const link = new ServerLink(given);
+  for (const place of format === "influx" ? await subscriptionsOf(link, database, tally) : []) {
+    tally.note(`Left out: ${place}`);
+  }
   if (format === "influx" && /^https?:\/\//.test(file)) {
     const to = new ServerLink({ server: file });
     await copyInflux({ from: link, to, database, isDryRun: false }, tally);

@@ -4,12 +4,14 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Statement } from "../../influxql/ast.ts";
-import { normalShardDuration } from "../../models/series/catalog/retention-policy.ts";
 import { beyondRetention } from "../../models/series/lines/write-report.ts";
+import { autogen, PlannedDatabase, policyOf } from "./planned-database.ts";
+import type { Policy } from "./planned-database.ts";
 import type { PointTarget } from "./point-sink.ts";
 import { databases, quotedName, valuesOf } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
 import { writtenTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";
 
@@ -17,66 +19,52 @@ const SECOND_NS = 1_000_000_000n;
 /** Shard groups are counted from the year 1. */
 const ORIGIN_SECONDS = 62_135_596_800;
 
-interface Policy {
-  readonly name: string;
-  /** 0: unlimited. */
-  readonly durationNs: bigint;
-  readonly groupNs: bigint;
-}
-
-interface Database {
-  readonly policies: Map<string, Policy>;
-  defaultPolicy: string;
-  /** Those that the server has. */
-  readonly measurements: ReadonlySet<string>;
-}
-
-const autogen: Policy = {
-  name: "autogen",
-  durationNs: 0n,
-  groupNs: normalShardDuration(undefined, 0n),
-};
-
 /** The databases of a server as they will be after the statements of an import. */
 export class WriteRules {
   /** False if the user may not read policies or types: the predictions are then incomplete. */
   isComplete = true;
   readonly #link: ServerLink;
-  readonly #databases = new Map<string, Database>();
+  readonly #databases = new Map<string, PlannedDatabase>();
   #names: readonly string[] | undefined;
 
-  constructor(link: ServerLink) {
+  /** `isEmpty`: the server is assumed to have no database, and is not asked. */
+  constructor(link: ServerLink, { isEmpty = false } = {}) {
     this.#link = link;
+    if (isEmpty) this.#names = [];
   }
 
   /** Assumes that the database is created if it is missing. */
   async create(name: string, policy = autogen): Promise<void> {
     if ((await this.#database(name)) !== undefined) return;
-    const policies = new Map([[policy.name, policy]]);
-    this.#databases.set(name, { policies, defaultPolicy: policy.name, measurements: new Set() });
+    const state = { policies: [policy], defaultPolicy: policy.name };
+    this.#databases.set(name, new PlannedDatabase(name, state));
   }
 
-  /** Assumes that the statement is run, as line-file.ts runs it. */
-  async define(statement: Statement): Promise<void> {
-    if (statement.kind === "create database") {
-      const given = statement.policy;
-      if (given === undefined) return this.create(statement.name);
-      const policy = policyOf(given.name || autogen.name, given.durationNs, given.shardDurationNs);
-      await this.create(statement.name, policy);
-      const database = await this.#database(statement.name);
-      if (database === undefined || database.policies.has(policy.name)) return;
-      database.policies.set(policy.name, policy);
-      if (given.durationNs !== undefined) database.defaultPolicy = policy.name;
-    }
+  /** Whether the server has the database already. */
+  async exists(name: string): Promise<boolean> {
+    return (await this.#database(name))?.measurements !== undefined;
+  }
+
+  /**
+   * The statements to run in place of this one, which are assumed to be run. Undefined: it defines
+   * neither a database nor a policy.
+   */
+  async define(statement: Statement, tally: TransferTally): Promise<Statement[] | undefined> {
     const { kind } = statement;
-    if (kind !== "create retention policy" && kind !== "alter retention policy") return;
-    const { name, durationNs, shardDurationNs, isDefault } = statement;
-    const database = await this.#database(statement.database);
-    if (database === undefined) return;
-    const known = database.policies.get(name);
-    const groupNs = shardDurationNs ?? known?.groupNs;
-    database.policies.set(name, policyOf(name, durationNs ?? known?.durationNs, groupNs));
-    if (isDefault) database.defaultPolicy = name;
+    if (kind === "create retention policy" || kind === "alter retention policy") {
+      return (await this.#database(statement.database))?.define(statement, tally) ?? [statement];
+    }
+    if (kind !== "create database") return undefined;
+    const { policy } = statement;
+    const [database, name] = [await this.#database(statement.name), policy?.name || autogen.name];
+    if (database === undefined) {
+      const first = policyOf(name, policy?.durationNs, policy?.shardDurationNs);
+      await this.create(statement.name, first);
+      return [statement];
+    }
+    if (policy === undefined) return [];
+    // influx_inspect writes this statement for each policy, without durations.
+    return database.define({ ...policy, name, isDefault: policy.durationNs !== undefined }, tally);
   }
 
   /** Throws NOT_FOUND for a database or a policy that is missing. */
@@ -88,14 +76,14 @@ export class WriteRules {
       const what = database === undefined ? "database" : `retention policy ${name} in database`;
       throw new CronosError("NOT_FOUND", `No ${what} ${target.database}: create it first`);
     }
-    const isStored = database?.measurements.has(measurement) === true;
+    const isStored = database?.measurements?.has(measurement) === true;
     const place = { database: target.database, measurement };
     const stored = isStored ? await this.#ifAllowed(writtenTypes(this.#link, place)) : new Map();
     if (stored === undefined) this.isComplete = false;
     return new MeasurementRules(measurement, policy ?? { ...autogen, name }, stored ?? new Map());
   }
 
-  async #database(name: string): Promise<Database | undefined> {
+  async #database(name: string): Promise<PlannedDatabase | undefined> {
     this.#names ??= (await this.#ifAllowed(databases(this.#link))) ?? [];
     if (this.#databases.has(name) || !this.#names.includes(name)) return this.#databases.get(name);
     const show = async (what: string): Promise<string[][]> => {
@@ -104,13 +92,11 @@ export class WriteRules {
     };
     const rows = await show("RETENTION POLICIES");
     const policies = rows.map(([policy = "", duration = "", group = ""]) => {
-      return [policy, policyOf(policy, nanosecondsIn(duration), nanosecondsIn(group))] as const;
+      return policyOf(policy, nanosecondsIn(duration), nanosecondsIn(group));
     });
-    this.#databases.set(name, {
-      policies: new Map(policies),
-      defaultPolicy: rows.find((row) => row[4] === "true")?.[0] ?? "",
-      measurements: new Set((await show("MEASUREMENTS")).map(([each = ""]) => each)),
-    });
+    const defaultPolicy = rows.find((row) => row[4] === "true")?.[0] ?? "";
+    const measurements = new Set((await show("MEASUREMENTS")).map(([each = ""]) => each));
+    this.#databases.set(name, new PlannedDatabase(name, { policies, defaultPolicy, measurements }));
     return this.#databases.get(name);
   }
 
@@ -127,10 +113,6 @@ export class WriteRules {
 
 export const incompleteNote =
   "The stored policies, types or points cannot be read, so the input is not compared with them";
-
-function policyOf(name: string, durationNs = 0n, groupNs?: bigint): Policy {
-  return { name, durationNs, groupNs: normalShardDuration(groupNs, durationNs) };
-}
 
 /** Of a duration such as 168h0m0s. */
 function nanosecondsIn(duration: string): bigint {

@@ -1,0 +1,104 @@
+/**
+ * The retention policies of a target database, as an import plans to change them. An import adds
+ * policies, but changes neither an existing one nor the default: a shorter duration would delete
+ * the database's own points, and another default would hide them from queries. The exception is a
+ * database that is new, or empty and as a plain CREATE DATABASE leaves it.
+ */
+import type { Statement } from "../../influxql/ast.ts";
+import { printStatement } from "../../influxql/print-statement.ts";
+import { normalShardDuration } from "../../models/series/catalog/retention-policy.ts";
+import { quotedName } from "./series-schema.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+export interface Policy {
+  readonly name: string;
+  /** 0: unlimited. */
+  readonly durationNs: bigint;
+  readonly groupNs: bigint;
+}
+
+/** A policy of the source. Durations that it does not state are undefined. */
+export interface WantedPolicy {
+  readonly name: string;
+  readonly durationNs: bigint | undefined;
+  readonly shardDurationNs: bigint | undefined;
+  readonly isDefault: boolean;
+}
+
+interface DatabaseState {
+  readonly policies: readonly Policy[];
+  readonly defaultPolicy: string;
+  /** Those that the server has; undefined: the import creates the database. */
+  readonly measurements?: ReadonlySet<string>;
+}
+
+export function policyOf(name: string, durationNs = 0n, groupNs?: bigint): Policy {
+  return { name, durationNs, groupNs: normalShardDuration(groupNs, durationNs) };
+}
+
+export const autogen = policyOf("autogen");
+
+export class PlannedDatabase {
+  readonly policies: Map<string, Policy>;
+  readonly measurements: ReadonlySet<string> | undefined;
+  defaultPolicy: string;
+  readonly #name: string;
+  readonly #mayChange: boolean;
+  /** An export states its default policy twice. */
+  readonly #reported = new Set<string>();
+
+  constructor(name: string, { policies, defaultPolicy, measurements }: DatabaseState) {
+    this.#name = name;
+    this.policies = new Map(policies.map((policy) => [policy.name, policy]));
+    this.defaultPolicy = defaultPolicy;
+    this.measurements = measurements;
+    const isPlain = policies.every((each) => each.name === autogen.name && isSame(each, autogen));
+    this.#mayChange = measurements === undefined || (measurements.size === 0 && isPlain);
+  }
+
+  /** The statements that define the policy. Differences that remain are counted as refused. */
+  define(wanted: WantedPolicy, tally: TransferTally): Statement[] {
+    const { name, durationNs, shardDurationNs } = wanted;
+    const known = this.policies.get(name);
+    const groupNs = shardDurationNs || known?.groupNs;
+    const policy = policyOf(name, durationNs ?? known?.durationNs, groupNs);
+    const parts = { name, database: this.#name, replication: 1 };
+    const durations = { durationNs: policy.durationNs, shardDurationNs: policy.groupNs };
+    const alter = { kind: "alter retention policy", ...parts, ...durations } as const;
+    const statements: Statement[] = [];
+    if (known === undefined) {
+      statements.push({ ...alter, kind: "create retention policy", isDefault: false });
+    } else if (!isSame(known, policy)) {
+      const statement = { ...alter, isDefault: false };
+      const place = `Retention policy ${name} of ${this.#name}`;
+      const change = { place, stored: "has other durations", fix: printStatement(statement) };
+      if (this.#allows(change, tally)) statements.push(statement);
+    }
+    if (statements.length > 0) this.policies.set(name, policy);
+    if (!wanted.isDefault || this.defaultPolicy === name) return statements;
+    const fix = `ALTER RETENTION POLICY ${quotedName(name)} ON ${quotedName(this.#name)} DEFAULT`;
+    const place = `Default retention policy ${name} of ${this.#name}`;
+    const change = { place, stored: `has the default ${this.defaultPolicy}`, fix };
+    if (this.defaultPolicy !== "" && !this.#allows(change, tally)) return statements;
+    this.defaultPolicy = name;
+    const unchanged = { durationNs: undefined, shardDurationNs: undefined, replication: undefined };
+    return [...statements, { ...alter, ...unchanged, isDefault: true }];
+  }
+
+  #allows(
+    { place, stored, fix }: Readonly<Record<"place" | "stored" | "fix", string>>,
+    tally: TransferTally,
+  ): boolean {
+    if (this.#mayChange) {
+      if (this.measurements !== undefined) tally.note(`${place}: applies to the empty database`);
+    } else if (!this.#reported.has(place)) {
+      this.#reported.add(place);
+      tally.refuse(place, `the target ${stored}, and is left unchanged. To change it: ${fix}`);
+    }
+    return this.#mayChange;
+  }
+}
+
+function isSame(a: Policy, b: Policy): boolean {
+  return a.durationNs === b.durationNs && a.groupNs === b.groupNs;
+}

@@ -1,0 +1,24 @@
+/** Subscriptions are never copied: the target would start to send its points to other hosts. */
+import { isCronosError } from "../../base/errors.ts";
+import { ask } from "./series-schema.ts";
+import type { ServerLink } from "./server-link.ts";
+import type { TransferTally } from "./transfer-tally.ts";
+
+/** Their names for messages. Destinations are left out, because they may contain passwords. */
+export async function subscriptionsOf(
+  link: ServerLink,
+  database: string | undefined,
+  tally: TransferTally,
+): Promise<string[]> {
+  const tables = await ask(link, "SHOW SUBSCRIPTIONS").catch((error: unknown) => {
+    if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
+    tally.note("Subscriptions are not copied, and only administrators can list them");
+    return [];
+  });
+  return tables.flatMap(({ name: own = "", values = [] }) => {
+    if (database === undefined ? own === "_internal" : own !== database) return [];
+    return values.map(([policy, name]) => {
+      return `Subscription ${String(name)} of ${own}.${String(policy)}`;
+    });
+  });
+}
