@@ -1,14 +1,6 @@
 /** The HTTP interface of a server, as the user names it: http://user:password@host:8080. */
 import { CronosError } from "../base/errors.ts";
 
-export interface HttpTarget {
-  readonly origin: string;
-  /** The prefix of all routes behind a proxy, without a slash at its end; usually empty. */
-  readonly prefix: string;
-  /** The header with the user, if one is named. */
-  readonly authorization: Readonly<Record<string, string>>;
-}
-
 /** Throws INVALID_ARGUMENT; `http://` may be missing. */
 export function targetUrl(url: string): URL {
   const text = url.includes("://") ? url : `http://${url}`;
@@ -48,27 +40,6 @@ function decoded(part: string): string {
   } catch {
     const text = "Invalid user or password in the URL: expected %25 for %";
     throw new CronosError("INVALID_ARGUMENT", text);
-  }
-}
-
-/** Throws INVALID_ARGUMENT. */
-export function httpTarget(url: string, given?: GivenLogin, env?: Environment): HttpTarget {
-  const target = targetUrl(url);
-  const { origin } = target;
-  const login = loginOf(target, given, env);
-  const prefix = target.pathname.replace(/\/+$/, "");
-  if (login === undefined) return { origin, prefix, authorization: {} };
-  const basic = Buffer.from(`${login.user}:${login.password}`).toString("base64");
-  return { origin, prefix, authorization: { authorization: `Basic ${basic}` } };
-}
-
-/** Why a server refused, from the body of its answer. */
-export function reasonOf(text: string): string {
-  try {
-    const { error } = JSON.parse(text) as { readonly error?: { readonly message?: string } };
-    return error?.message ?? text;
-  } catch {
-    return text.trim();
   }
 }
 

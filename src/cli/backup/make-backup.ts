@@ -51,7 +51,7 @@ export async function makeBackup({ from, to, since }: FileBackup): Promise<Backu
   const before = since === undefined ? undefined : await readBackup(await openBackup(since));
   const end = before && endOfBackup(before);
   const chunks = (await isServer(from))
-    ? await remoteBackup(from, clock, end)
+    ? await remoteBackup(from, end)
     : await createBackup(from, { disk, clock }, end);
   const shown = withProgress(chunks, { terminal: process.stderr, clock });
   return to === "-" ? saveToStream(shown, process.stdout) : saveToFile(shown, to, disk);

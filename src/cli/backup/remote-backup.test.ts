@@ -4,7 +4,6 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { RealClock } from "../../ports/real-clock.ts";
 import { isServer } from "./backup-kind.ts";
 import { remoteBackup } from "./remote-backup.ts";
 
@@ -14,5 +13,5 @@ test("remoteBackup() keeps the path of a server behind a proxy", async (t) => {
   t.after(() => server.close());
   const url = `127.0.0.1:${(server.address() as AddressInfo).port}/db/`;
   assert.equal(await isServer(url), true);
-  assert.equal(await text(await remoteBackup(url, new RealClock())), "/db/api/v1/backup");
+  assert.equal(await text(await remoteBackup(url)), "/db/api/v1/backup");
 });

@@ -1,6 +1,7 @@
 /** The loads of `cronosdb bench shards`. Each resolves with a figure per second. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
+import { HttpClient } from "../http-client.ts";
 import { benchOptions } from "./bench-options.ts";
 import { isClean } from "./bench-result.ts";
 import { commandLoops, perSecond, placeOf, withLinks } from "./closed-loops.ts";
@@ -55,7 +56,7 @@ const events: Load = async (server, timing) => {
 };
 
 const values: Load = async (server, timing) => {
-  await post(server, "/query?q=CREATE DATABASE written");
+  await post(server, "/query?q=CREATE+DATABASE+written");
   let bodies = 0;
   const write = async (): Promise<number> => {
     await post(server, "/write?db=written&precision=s", bodyOf(bodies++));
@@ -69,7 +70,7 @@ const values: Load = async (server, timing) => {
 
 /** As double-groupby-all of TSBS: the mean of all fields by hour and host. */
 const queries: Load = async (server, timing) => {
-  await post(server, "/query?q=CREATE DATABASE asked");
+  await post(server, "/query?q=CREATE+DATABASE+asked");
   const share = Math.min(1, timing.durationMs / ALL_QUERIED_FROM_MS);
   for (let body = 0; body < QUERIED_BODIES * share; body++) {
     await post(server, "/write?db=asked&precision=s", bodyOf(body));
@@ -97,8 +98,9 @@ export async function spreadTopics(
   load: Promise<unknown>,
 ): Promise<void> {
   const state = { isOver: false };
+  const client = new HttpClient(server.http);
   const read = async <Answer>(name: string): Promise<Answer> => {
-    return (await fetch(`http://${server.http}/api/v1/${name}`)).json() as Promise<Answer>;
+    return JSON.parse(await (await client.send({ path: `/api/v1/${name}` })).text()) as Answer;
   };
   void Promise.allSettled([load]).then(() => (state.isOver = true));
   const { shards = [] } = await read<{ shards?: unknown[] }>("shards");
@@ -106,10 +108,9 @@ export async function spreadTopics(
     const { topics } = await read<{ topics: { topic: string }[] }>("topics");
     if (topics.length < count) await sleep(20);
     else {
-      const headers = { "content-type": "application/json" };
       for (const [at, { topic }] of topics.entries()) {
-        const body = JSON.stringify({ topic, shard: at % shards.length });
-        await fetch(`http://${server.http}/api/v1/shards/move`, { method: "POST", headers, body });
+        const body = { topic, shard: at % shards.length };
+        await (await client.send({ path: "/api/v1/shards/move", body })).text();
       }
       return;
     }
@@ -126,7 +127,7 @@ function commands(
 }
 
 async function post({ http }: Addresses, path: string, body = ""): Promise<void> {
-  const answer = await fetch(`http://${http}${path}`, { method: "POST", body });
+  const answer = await new HttpClient(http).send({ path, body });
   const text = await answer.text();
   if (answer.ok && !text.includes('"error"')) return;
   throw new CronosError(

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
+import { HttpClient } from "../http-client.ts";
 import { natsConfig, quoted } from "./nats-config.ts";
 import { ownPort } from "./own-port.ts";
 
@@ -266,7 +267,7 @@ function accessText(access: BrokerOptions["access"]): string {
 /** A healthy server has a leader for JetStream and is current with every stream it holds. */
 async function waitUntilHealthy(plan: ServerPlan): Promise<void> {
   await poll(`${plan.name} is healthy`, async () => {
-    const answer = await fetch(`http://127.0.0.1:${plan.monitorPort}/healthz`);
+    const answer = await new HttpClient(`127.0.0.1:${plan.monitorPort}`).send({ path: "/healthz" });
     await answer.text();
     return answer.ok;
   });
@@ -280,8 +281,8 @@ interface JetStreamState {
 /** Streams with three replicas can be made only once the leader has heard of all three servers. */
 async function waitUntilComplete(plans: readonly ServerPlan[]): Promise<void> {
   const leadsAll = async ({ monitorPort }: ServerPlan): Promise<boolean> => {
-    const answer = await fetch(`http://127.0.0.1:${monitorPort}/jsz`);
-    const others = ((await answer.json()) as JetStreamState).meta_cluster?.replicas ?? [];
+    const answer = await new HttpClient(`127.0.0.1:${monitorPort}`).send({ path: "/jsz" });
+    const others = (JSON.parse(await answer.text()) as JetStreamState).meta_cluster?.replicas ?? [];
     return others.filter(({ current }) => current).length === serverCount - 1;
   };
   await poll("JetStream knows all servers", async () => {

@@ -1,7 +1,9 @@
 /** A running cluster, as seen through the HTTP interface of one of its nodes. */
-import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { httpTarget, reasonOf, shownTarget as shown } from "../http-target.ts";
+import { errorIn } from "../http-answer.ts";
+import { HttpClient } from "../http-client.ts";
+import type { HttpRequest } from "../http-client.ts";
+import { loginOf, shownTarget as shown, targetUrl } from "../http-target.ts";
 import type { StreamCopy } from "../../cluster/broker-findings.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
@@ -35,9 +37,9 @@ export interface ClusterStatus extends ClusterView {
 }
 
 export async function readCluster(url: string): Promise<ClusterStatus> {
-  const view = (await ask(url, "/api/v1/cluster", { method: "GET" })) as ClusterView;
+  const view = (await ask(url, "/api/v1/cluster")) as ClusterView;
   if (view.nodes.length > 0) {
-    const brokers = await ask(url, "/api/v1/cluster/brokers", { method: "GET" });
+    const brokers = await ask(url, "/api/v1/cluster/brokers");
     return { ...view, brokers: brokers as ClusterBrokers };
   }
   throw new CronosError("INVALID_ARGUMENT", `The server at ${shown(url)} is not part of a cluster`);
@@ -45,21 +47,17 @@ export async function readCluster(url: string): Promise<ClusterStatus> {
 
 /** Resolves with the node that leads then. */
 export async function transferLeadership(url: string, to: string | undefined): Promise<string> {
-  const body = JSON.stringify(to === undefined ? {} : { to });
-  const headers = { "content-type": "application/json" };
-  const answer = await ask(url, "/api/v1/cluster/transfer", { method: "POST", body, headers });
+  const answer = await ask(url, "/api/v1/cluster/transfer", { body: { to } });
   return String((answer as { readonly leader?: unknown }).leader);
 }
 
 /** Compares all rows of all nodes. Resolves with what to show, and whether they are equal. */
 export async function verifyCluster(url: string): Promise<{ text: string; isEqual: boolean }> {
-  const headers = { "content-type": "application/json" };
   const problems = new Set<string>();
   let rows = 0;
   let after: string | undefined;
   do {
-    const request = { method: "POST", body: JSON.stringify({ after }), headers };
-    const step = (await ask(url, "/api/v1/cluster/verify", request)) as Verification;
+    const step = (await ask(url, "/api/v1/cluster/verify", { body: { after } })) as Verification;
     for (const node of step.differing) problems.add(`${node}: its rows differ from the others'`);
     for (const node of step.notCompared) problems.add(`${node}: ${NOT_COMPARED}`);
     rows += step.rows;
@@ -75,7 +73,7 @@ const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 /** A table, one line per node; then the NATS servers. */
 export function shownCluster(status: ClusterStatus): string {
   const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
-  const lease = leader === undefined ? "There is no leader" : `${leader} leads`;
+  const lease = leader === undefined ? "No node leads" : `${leader} leads`;
   const servers = brokers.servers.map(({ address, version, problem = "" }) => {
     return `NATS ${address}  ${version ?? problem}`;
   });
@@ -83,7 +81,7 @@ export function shownCluster(status: ClusterStatus): string {
   const table = tableOf([columns, ...nodes.map(rowOf)]);
   const diverged = nodes.filter(({ role }) => role === "diverged");
   const alarms = [
-    ...differing.map((name) => `${name} has different rows from the other nodes`),
+    ...differing.map((name) => `${name} has other rows than the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
   ].map((text) => `ALARM: ${text}; see Emergencies in docs/operations/cluster.md`);
   const streams = brokers.streams?.map(streamRow) ?? [];
@@ -115,23 +113,13 @@ function rowOf(node: NodeView): string[] {
   return [name, role, String(index), String(recordsBehind), `${lagMs} ms`, grpc, http, resp];
 }
 
-export async function ask(url: string, path: string, request: RequestInit): Promise<unknown> {
-  const { origin, prefix, authorization } = httpTarget(url);
-  const headers = { ...request.headers, ...authorization };
-  const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-  let answer: Response;
-  let text: string;
-  try {
-    answer = await fetch(origin + prefix + path, { ...request, headers, signal });
-    text = await answer.text();
-  } catch (error) {
-    const { cause = error } = error as Error;
-    const reason = isError(cause) ? cause.message : String(cause);
-    const isOtherPort = /HTTP\/1\.1 protocol|other side closed/.test(reason);
-    const hint = isOtherPort ? ". Is that the HTTP port?" : "";
-    const message = `No answer from ${shown(url)}: ${reason}${hint}`;
-    throw new CronosError("UNAVAILABLE", message, { cause });
-  }
+type AskOptions = Pick<HttpRequest, "method" | "body">;
+
+export async function ask(url: string, path: string, request: AskOptions = {}): Promise<unknown> {
+  const client = new HttpClient(url, { login: loginOf(targetUrl(url)) });
+  const limits = { answerMs: ANSWER_MS_MAX, silenceMs: ANSWER_MS_MAX };
+  const answer = await client.send({ path, ...request, ...limits });
+  const text = await answer.text();
   if (answer.ok) return JSON.parse(text);
-  throw new CronosError("UNAVAILABLE", `${shown(url)} answers ${answer.status}: ${reasonOf(text)}`);
+  throw new CronosError("UNAVAILABLE", `${shown(url)} answers ${answer.status}: ${errorIn(text)}`);
 }

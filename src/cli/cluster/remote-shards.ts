@@ -15,12 +15,11 @@ const PROBLEM_MS = 10_000;
 export type ShardAction = "add" | "drain" | "move" | "rebalance";
 
 export async function readShards(url: string): Promise<ShardsStatus> {
-  return (await ask(url, "/api/v1/shards", { method: "GET" })) as ShardsStatus;
+  return (await ask(url, "/api/v1/shards")) as ShardsStatus;
 }
 
 export async function changeShards(url: string, action: ShardAction, wanted: object) {
-  const body = { body: JSON.stringify(wanted), headers: { "content-type": "application/json" } };
-  const request = { method: "POST", ...(action === "rebalance" ? {} : body) };
+  const request = { method: "POST", body: action === "rebalance" ? undefined : wanted } as const;
   return (await ask(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
 }
 

@@ -1,5 +1,6 @@
 /** The ways in which a command ends early, and the exit status of each. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { NoConnection } from "../no-connection.ts";
 
 export const statuses = {
   ok: 0,
@@ -26,9 +27,6 @@ export class Refusal extends Error {
 
 /** No language of the shell has such a command. */
 export class UnknownCommand extends Error {}
-
-/** The server cannot be reached, or was lost before its answer was complete. */
-export class NoConnection extends Error {}
 
 /** The user has ended the command: Ctrl-C, or no to a question. */
 export class Interrupted extends Error {}

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { NoConnection } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
 import { apiPath, HttpLink } from "./http-link.ts";
 
 test("HttpLink sends a change once, and tells each kind of failure", async (t) => {

@@ -1,7 +1,8 @@
 /** The shell at a terminal: the greeting, and one command after the other until the user leaves. */
 import { CommandBuffer } from "./commands-in.ts";
 import { completeLine } from "./complete-line.ts";
-import { Interrupted, NoConnection, ReadEnough, Refusal, UnknownCommand } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
+import { Interrupted, ReadEnough, Refusal, UnknownCommand } from "./failures.ts";
 import { History, historyFile } from "./history.ts";
 import type { Interpreter } from "./interpreter.ts";
 import { askOverHttp } from "./redis-commands.ts";
@@ -49,8 +50,8 @@ export class Prompt {
     const { session, signal, screen } = run;
     const { link, zone } = session;
     const answer = await link.open({ path: "/ping", signal });
-    answer.resume();
-    const version = answer.headers["x-cronosdb-version"];
+    answer.message.resume();
+    const version = answer.message.headers["x-cronosdb-version"];
     if (version === undefined) throw new NoConnection(`${link.url.host} is not CronosDB`);
     await this.#logIn(run);
     const user = link.login?.user ?? "default";

@@ -8,7 +8,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { NoConnection, Refusal, wrongUse } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
+import { Refusal, wrongUse } from "./failures.ts";
 import { apiPath } from "./http-link.ts";
 import type { Login } from "../http-target.ts";
 import { pushLine, replyLines } from "./reply-lines.ts";

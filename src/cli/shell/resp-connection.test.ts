@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { NoConnection } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 test("RespConnection tells pushes from replies, and is over after an abort", async (t) => {

@@ -7,8 +7,8 @@ import { connect, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { NoConnection, Refusal, wrongUse } from "./failures.ts";
-import { CONNECT_MS_MAX, KEEP_ALIVE_MS, reasonOf } from "./http-link.ts";
+import { CONNECT_MS_MAX, KEEP_ALIVE_MS, NoConnection, reasonOf } from "../no-connection.ts";
+import { Refusal, wrongUse } from "./failures.ts";
 import type { Login } from "../http-target.ts";
 import { ReplyFrames } from "./reply-frames.ts";
 

@@ -41,7 +41,7 @@ export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer
   const query = { db, rp, chunked: true, chunk_size: CHUNK_ROWS };
   const body = new URLSearchParams({ q });
   const answer = await link.open({ method: "POST", path: "/query", query, body, signal });
-  for await (const lines of link.lines(answer, signal)) {
+  for await (const lines of answer.lines()) {
     for (const line of lines.filter((each) => each !== "")) {
       const chunk = exactJson(line) as Chunk;
       for (const result of chunk.results ?? [chunk]) {
@@ -73,7 +73,7 @@ export async function insertPoints(run: Run, body: string): Promise<void> {
     body,
     signal,
   });
-  await link.text(answer, signal);
+  await answer.text();
   if (run.format === "table") await run.screen.print(["OK"]);
 }
 

@@ -11,7 +11,8 @@ import { loginOf } from "../http-target.ts";
 import { Interrupted, ReadEnough, Refusal, wrongUse } from "./failures.ts";
 import type { Format } from "./formats.ts";
 import { HttpLink } from "./http-link.ts";
-import type { HttpRequest, Query } from "./http-link.ts";
+import type { Query } from "../http-client.ts";
+import type { ShellRequest } from "./http-link.ts";
 import { Keyboard } from "./keyboard.ts";
 import type { Machine } from "./machine.ts";
 import { safeLine } from "./safe-text.ts";
@@ -164,7 +165,7 @@ export class Run implements View {
   }
 
   /** A route below /api, in the session's namespace. */
-  ask<Body>(request: Omit<HttpRequest, "signal">): Promise<Body> {
+  ask<Body>(request: Omit<ShellRequest, "signal">): Promise<Body> {
     const { link, namespace } = this.session;
     return link.json({ ...request, query: { namespace, ...request.query }, signal: this.signal });
   }

@@ -1,5 +1,6 @@
 /** What `cronosdb shell` and the subcommands do. Each resolves with the exit status. */
-import { NoConnection, statuses, statusOf } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
+import { statuses, statusOf } from "./failures.ts";
 import type { Machine } from "./machine.ts";
 import { runWord } from "./run-word.ts";
 import { Session } from "./session.ts";

@@ -1,6 +1,7 @@
 /** Waiting for the server: until it has counted, or until it is back. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { NoConnection, Refusal } from "./failures.ts";
+import { NoConnection } from "../no-connection.ts";
+import { Refusal } from "./failures.ts";
 import type { Run } from "./session.ts";
 
 const POLL_MS = 100;

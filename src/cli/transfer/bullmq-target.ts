@@ -4,7 +4,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
-import { errorIn, ServerLink } from "./server-link.ts";
+import { errorIn } from "../http-answer.ts";
+import { ServerLink } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

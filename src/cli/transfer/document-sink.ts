@@ -5,7 +5,7 @@
  * document, the place among the rows, and the document itself.
  */
 import { createHash } from "node:crypto";
-import { errorIn } from "./server-link.ts";
+import { errorIn } from "../http-answer.ts";
 import type { ServerLink } from "./server-link.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";

@@ -179,10 +179,9 @@ async function readRows(
 /** If it exists, that is an error. The first documents report any other. */
 async function createNamespace(given: RowsGiven): Promise<void> {
   if (given.namespace === undefined) return;
-  const body = JSON.stringify({ command: ["NAMESPACE", "CREATE", given.namespace] });
-  const headers = { "content-type": "application/json" };
-  const answer = await new ServerLink(given).ask("/api/v1/command", { headers, body });
-  await answer.arrayBuffer();
+  const body = { command: ["NAMESPACE", "CREATE", given.namespace] };
+  const answer = await new ServerLink(given).ask("/api/v1/command", { body });
+  await answer.text();
 }
 
 type Types = ReadonlyMap<string, ColumnType>;

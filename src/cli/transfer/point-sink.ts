@@ -2,7 +2,7 @@
  * Writes line protocol. Of lines that the server refuses the first ones are found by writing halves
  * of them again, which changes nothing about those that are stored if every line has a timestamp.
  */
-import { errorIn } from "./server-link.ts";
+import { errorIn } from "../http-answer.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

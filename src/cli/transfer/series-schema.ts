@@ -33,9 +33,8 @@ export async function ask(
   db?: string,
 ): Promise<readonly SeriesTable[]> {
   // Not in the URL, which proxies log: a statement may have a password.
-  const body = new URLSearchParams({ q }).toString();
-  const headers = { "content-type": "application/x-www-form-urlencoded" };
-  const answer = await link.text("/query", { body, headers, query: { db } });
+  const body = new URLSearchParams({ q });
+  const answer = await link.text("/query", { body, query: { db } });
   const { results } = JSON.parse(answer) as QueryAnswer;
   const error = results.find((result) => result.error !== undefined)?.error;
   if (error !== undefined) throw link.refusal(400, error);

@@ -7,15 +7,21 @@
  * sends only the credentials that it is given.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isError } from "../../base/any-realm.ts";
+import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { httpTarget, loginOf, shownTarget, targetUrl } from "../http-target.ts";
+import { backoffMs } from "../../ports/backoff.ts";
+import { errorIn } from "../http-answer.ts";
+import type { HttpAnswer } from "../http-answer.ts";
+import { HttpClient } from "../http-client.ts";
+import type { HttpRequest } from "../http-client.ts";
+import { loginOf, targetUrl } from "../http-target.ts";
 import type { Login } from "../http-target.ts";
+import { NoConnection } from "../no-connection.ts";
 import { rateWaitMs } from "./rate-wait.ts";
 import { checkLastChunk, wholeAnswer } from "./whole-answer.ts";
 
-const TRIES_MAX = 6;
-const PAUSE_MS = 250;
+const RETRIES_MAX = 5;
+const backoff = { firstMs: 500, maxMs: 8000 };
 const QUERY_PATH = "/query";
 
 /** Where a server is; what is missing comes from CRONOS_URL, or is the default. */
@@ -27,13 +33,7 @@ export interface ServerPlace {
   readonly defaultPassword?: string | undefined;
 }
 
-export interface LinkRequest {
-  readonly query?: Readonly<Record<string, string | undefined>>;
-  readonly headers?: Readonly<Record<string, string>>;
-  /** Default: POST with a body, otherwise GET. */
-  readonly method?: "PUT";
-  readonly body?: string | Buffer;
-}
+export type LinkRequest = Omit<HttpRequest, "path">;
 
 export function serverUrl({ server }: ServerPlace): string {
   return server ?? process.env["CRONOS_URL"] ?? "http://127.0.0.1:8080";
@@ -44,24 +44,16 @@ export function serverLogin(place: ServerPlace): Login | undefined {
 }
 
 export class ServerLink {
-  readonly #base: string;
-  /** InfluxDB also takes the user and password from the parameters `u` and `p`. */
-  readonly #search: string;
+  readonly #client: HttpClient;
   readonly #shown: string;
-  readonly #headers: Readonly<Record<string, string>>;
 
   constructor(place: ServerPlace) {
-    const url = serverUrl(place);
-    const env = { CRONOS_PASSWORD: place.defaultPassword };
-    const { origin, prefix, authorization } = httpTarget(url, place, env);
-    this.#base = origin + prefix;
-    this.#search = targetUrl(url).search;
-    this.#shown = shownTarget(url).replace(/\?.*/, "");
-    this.#headers = authorization;
+    this.#client = new HttpClient(serverUrl(place), { login: serverLogin(place) });
+    this.#shown = this.#client.shown;
   }
 
   /** The answer, whatever its status is. It waits for a rate, and throws for another limit. */
-  async ask(path: string, given: LinkRequest = {}): Promise<Response> {
+  async ask(path: string, given: LinkRequest = {}): Promise<HttpAnswer> {
     for (;;) {
       const answer = await this.#askUntilReady(path, given);
       if (answer.status !== 429) return answer;
@@ -72,29 +64,23 @@ export class ServerLink {
     }
   }
 
-  async #askUntilReady(path: string, given: LinkRequest): Promise<Response> {
-    const { query = {}, headers, body } = given;
-    const url = new URL(this.#base + path);
-    for (const [name, value] of new URLSearchParams(this.#search)) {
-      if (name === "u" || name === "p") url.searchParams.set(name, value);
-    }
-    if (path === QUERY_PATH) url.searchParams.set("chunked", "true");
-    for (const [name, value] of Object.entries(query)) {
-      if (value !== undefined) url.searchParams.set(name, value);
-    }
-    const method = given.method ?? (body === undefined ? "GET" : "POST");
-    const request = { method, headers: { ...this.#headers, ...headers }, body: body ?? null };
-    for (let tries = 1; ; tries++) {
-      const isLast = tries === TRIES_MAX;
+  async #askUntilReady(path: string, given: LinkRequest): Promise<HttpAnswer> {
+    // InfluxDB also takes the user and password from the parameters `u` and `p`.
+    const { u, p } = Object.fromEntries(this.#client.url.searchParams);
+    const query = { u, p, chunked: path === QUERY_PATH || undefined, ...given.query };
+    const headers = { "accept-encoding": "gzip", ...given.headers };
+    for (let retries = 0; ; retries++) {
+      const isLast = retries === RETRIES_MAX;
       try {
-        const answer = await fetch(url, request as RequestInit);
+        const answer = await this.#client.send({ ...given, path, query, headers });
         if (answer.status !== 503 || isLast) return answer;
-        await answer.arrayBuffer();
+        await answer.text();
       } catch (error) {
         // Without a first answer the address is probably wrong.
-        if (isLast || reasonOfFailure(error).includes("ECONNREFUSED")) throw this.#lost(error);
+        const isLost = error instanceof NoConnection && systemCode(error.cause) !== "ECONNREFUSED";
+        if (isLast || !isLost) throw error;
       }
-      await sleep(PAUSE_MS * 2 ** tries);
+      await sleep(backoffMs(backoff, retries));
     }
   }
 
@@ -110,26 +96,12 @@ export class ServerLink {
   async *lines(path: string, request: LinkRequest = {}): AsyncGenerator<string, void, undefined> {
     const answer = await this.ask(path, request);
     if (!answer.ok) throw this.refusal(answer.status, await answer.text());
-    const decoder = new TextDecoder();
-    let [begun, last] = ["", ""];
-    try {
-      for await (const chunk of answer.body ?? []) {
-        const text = decoder.decode(chunk as Uint8Array, { stream: true });
-        const end = text.lastIndexOf("\n");
-        if (end === -1) {
-          begun += text;
-          continue;
-        }
-        const lines = (begun + text.slice(0, end)).split("\n");
-        begun = text.slice(end + 1);
-        last = lines.findLast((line) => line !== "") ?? last;
-        yield* lines;
-      }
-    } catch (error) {
-      throw this.#lost(error);
+    let last = "";
+    for await (const lines of answer.lines()) {
+      last = lines.findLast((line) => line !== "") ?? last;
+      yield* lines;
     }
-    if (path === QUERY_PATH) checkLastChunk(begun === "" ? last : begun, this.#shown);
-    if (begun !== "") yield begun;
+    if (path === QUERY_PATH) checkLastChunk(last, this.#shown);
   }
 
   refusal(status: number, text: string): CronosError {
@@ -143,29 +115,5 @@ export class ServerLink {
       status >= 500 ? "UNAVAILABLE" : code,
       `${this.#shown} answers ${reason}`,
     );
-  }
-
-  #lost(error: unknown): CronosError {
-    const text = `No answer from ${this.#shown}: ${reasonOfFailure(error)}`;
-    return new CronosError("UNAVAILABLE", text, { cause: error });
-  }
-}
-
-function reasonOfFailure(error: unknown): string {
-  if (!isError(error)) return String(error);
-  const { cause } = error;
-  if (!isError(cause)) return error.message;
-  return cause.message === "" ? String(Reflect.get(cause, "code")) : cause.message;
-}
-
-/** The message in a JSON answer, of this server's routes or InfluxDB's. */
-export function errorIn(text: string): string {
-  try {
-    const { error } = JSON.parse(text) as {
-      readonly error?: string | { readonly message: string };
-    };
-    return typeof error === "object" ? error.message : (error ?? text);
-  } catch {
-    return text.trim();
   }
 }

@@ -1,7 +1,7 @@
 /** Which events a word is about, as the searches and the jobs of the server take it. */
 import type { Arguments } from "../arguments.ts";
 import { wrongUse } from "../failures.ts";
-import type { Query } from "../http-link.ts";
+import type { Query } from "../../http-client.ts";
 
 export interface TimeRange {
   readonly from: number | undefined;

@@ -5,7 +5,7 @@ import { countColumn, payloadText, printList, tagsText } from "../columns.ts";
 import { textColumn, timeColumn } from "../columns.ts";
 import { wrongUse } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import type { Query } from "../http-link.ts";
+import type { Query } from "../../http-client.ts";
 import { counted } from "../people-text.ts";
 import type { Run } from "../session.ts";
 import type { Column } from "../table.ts";

@@ -2,7 +2,8 @@
 import type { NoteAnswer, ResultAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import { textColumn, timeColumn } from "../columns.ts";
-import { NoConnection, Refusal } from "../failures.ts";
+import { NoConnection } from "../../no-connection.ts";
+import { Refusal } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
 import { counted } from "../people-text.ts";
 import { exactJson, SeriesTables } from "../series-tables.ts";
@@ -39,7 +40,7 @@ function watchTopic(run: Run, given: Arguments): Promise<void> {
   return reconnecting(run, async (begun) => {
     const answer = await link.open({ path, query: { namespace }, signal });
     begun();
-    for await (const lines of link.lines(answer, signal)) {
+    for await (const lines of answer.lines()) {
       const notes = lines
         .filter((line) => line.startsWith("data: "))
         .map((line) => {
@@ -65,7 +66,7 @@ function watchQuery(run: Run, q: string): Promise<void> {
     const query = { db, rp, q, token, stream: "ndjson" };
     const answer = await link.open({ path: "/query", query, signal });
     begun();
-    for await (const lines of link.lines(answer, signal)) {
+    for await (const lines of answer.lines()) {
       for (const line of lines.filter((each) => each !== "")) {
         const item = exactJson(line) as StreamItem;
         if (item.error !== undefined) throw new Refusal(item.error);

@@ -1,0 +1,92 @@
+/** An answer of HttpClient. Its body is read once, as fast as the caller takes it. */
+import type { IncomingMessage } from "node:http";
+import { pipeline } from "node:stream";
+import type { Readable } from "node:stream";
+import { createGunzip } from "node:zlib";
+import { CronosError } from "../base/errors.ts";
+import { NoConnection, reasonOf } from "./no-connection.ts";
+
+/** Of an answer, or a line of one. The server's are a few times smaller. */
+const TEXT_CHARS_MAX = 256 * 1024 * 1024;
+
+interface Reading {
+  readonly shown: string;
+  readonly signal: AbortSignal | undefined;
+  readonly silenceMs: number;
+}
+
+export class HttpAnswer {
+  readonly message: IncomingMessage;
+  readonly status: number;
+  readonly ok: boolean;
+  readonly #reading: Reading;
+
+  constructor(message: IncomingMessage, reading: Reading) {
+    this.message = message;
+    this.status = message.statusCode ?? 0;
+    this.ok = this.status >= 200 && this.status < 300;
+    this.#reading = reading;
+  }
+
+  async text(): Promise<string> {
+    let text = "";
+    for await (const part of this.#parts<string>("utf8")) text = bounded(text + part);
+    return text;
+  }
+
+  /** The whole lines that have arrived. */
+  async *lines(): AsyncGenerator<string[]> {
+    let begun = "";
+    for await (const part of this.#parts<string>("utf8")) {
+      const lines = part.split("\n");
+      lines[0] = begun + lines[0];
+      begun = bounded(lines.pop() ?? "");
+      if (lines.length > 0) yield lines;
+    }
+    if (begun !== "") yield [begun];
+  }
+
+  bytes(): AsyncGenerator<Buffer> {
+    return this.#parts();
+  }
+
+  /** Throws NoConnection and the signal's reason. Time in the caller's loop is not silence. */
+  async *#parts<Part>(encoding?: "utf8"): AsyncGenerator<Part> {
+    const [{ message }, { shown, signal, silenceMs }] = [this, this.#reading];
+    const isPacked = message.headers["content-encoding"] === "gzip" && this.status !== 204;
+    const body: Readable = isPacked ? pipeline(message, createGunzip(), () => {}) : message;
+    const end = () => body.destroy(new Error(`nothing came for ${silenceMs / 1000} s`));
+    const watch = () => (silenceMs > 0 ? setTimeout(end, silenceMs) : undefined);
+    let timer = watch();
+    try {
+      for await (const part of encoding === undefined ? body : body.setEncoding(encoding)) {
+        clearTimeout(timer);
+        yield part as Part;
+        timer = watch();
+      }
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw new NoConnection(`The connection to ${shown} is lost: ${reasonOf(error)}`, error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+function bounded(text: string): string {
+  if (text.length <= TEXT_CHARS_MAX) return text;
+  const message = `The answer has more than ${TEXT_CHARS_MAX} characters: ask for less`;
+  throw new CronosError("LIMIT_EXCEEDED", message);
+}
+
+/** The message in a JSON answer, of this server's routes or InfluxDB's. */
+export function errorIn(text: string): string {
+  try {
+    const { error } = JSON.parse(text) as {
+      readonly error?: string | { readonly message: string };
+    };
+    return typeof error === "object" ? error.message : (error ?? text);
+  } catch {
+    return text.trim();
+  }
+}

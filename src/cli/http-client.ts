@@ -1,0 +1,142 @@
+/**
+ * The HTTP client of all commands. It uses node:http, because fetch() takes twice the processor
+ * time for a large body. It never sends a change twice, and sends only the login that it is given,
+ * to the origin of its URL.
+ */
+import { once } from "node:events";
+import * as http from "node:http";
+import { systemCode } from "../base/any-realm.ts";
+import { CronosError } from "../base/errors.ts";
+import { HttpAnswer } from "./http-answer.ts";
+import { shownTarget, targetUrl } from "./http-target.ts";
+import type { Login } from "./http-target.ts";
+import { CONNECT_MS_MAX, KEEP_ALIVE_MS, NoConnection, reasonOf } from "./no-connection.ts";
+
+const SILENCE_MS_MAX = 300_000;
+const REDIRECTS_MAX = 5;
+
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+export interface HttpRequest {
+  /** Default: POST with a body, otherwise GET. */
+  readonly method?: "GET" | "POST" | "PUT" | "DELETE";
+  readonly path: string;
+  readonly query?: Query;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** An object other than a Buffer or URLSearchParams is sent as JSON. */
+  readonly body?: object | string | undefined;
+  readonly signal?: AbortSignal;
+  /** Until the answer begins, and between its parts. 0: no limit. */
+  readonly answerMs?: number;
+  readonly silenceMs?: number;
+  /** How many are followed. */
+  readonly redirects?: number;
+}
+
+interface ClientOptions {
+  readonly login?: Login | undefined;
+  /** For a pool of its own. Default: the connections of the process are shared. */
+  readonly pool?: http.AgentOptions;
+}
+
+export class HttpClient {
+  readonly url: URL;
+  /** The server in messages. */
+  shown: string;
+  login: Login | undefined;
+  readonly #pool: http.AgentOptions | undefined;
+  #agent: http.Agent | undefined;
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(address: string, { login, pool }: ClientOptions = {}) {
+    this.url = targetUrl(address);
+    this.shown = shownTarget(address).replace(/\?.*/, "");
+    this.login = login;
+    this.#pool = pool;
+    if (/^https?:$/.test(this.url.protocol)) return;
+    const expected = "that of the HTTP interface, as http://host:8080";
+    throw new CronosError("INVALID_ARGUMENT", `Invalid URL ${this.shown}: expected ${expected}`);
+  }
+
+  /** The answer, whatever its status is. Throws NoConnection and the signal's reason. */
+  async send(asked: HttpRequest): Promise<HttpAnswer> {
+    const { body, signal, silenceMs = SILENCE_MS_MAX, redirects = REDIRECTS_MAX } = asked;
+    const request = { method: body === undefined ? "GET" : "POST", ...asked } as const;
+    const message = await this.#exchange(request);
+    const { statusCode: status = 0, headers } = message;
+    const moves = request.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
+    if (redirects === 0 || headers.location === undefined || !moves.includes(status)) {
+      return new HttpAnswer(message, { shown: this.shown, signal, silenceMs });
+    }
+    message.destroy();
+    const { origin, pathname, search } = new URL(headers.location, this.url);
+    const next = new HttpClient(origin, origin === this.url.origin ? { login: this.login } : {});
+    return next.send({ ...asked, path: pathname + search, query: {}, redirects: redirects - 1 });
+  }
+
+  close(): void {
+    this.#agent?.destroy();
+  }
+
+  async #exchange(asked: HttpRequest): Promise<http.IncomingMessage> {
+    const { method, signal, answerMs = SILENCE_MS_MAX } = asked;
+    const sent = await this.#start(asked);
+    let isConnected = false;
+    let timer: NodeJS.Timeout | undefined;
+    const limit = (ms: number): void => {
+      clearTimeout(timer);
+      const end = () => sent.destroy(new Error(`nothing came for ${ms / 1000} s`));
+      if (ms > 0) timer = setTimeout(end, ms);
+    };
+    const connected = (): void => {
+      isConnected = true;
+      limit(answerMs);
+    };
+    sent.once("socket", (socket) => {
+      socket.setKeepAlive(true, KEEP_ALIVE_MS);
+      if (!socket.connecting) return connected();
+      limit(CONNECT_MS_MAX);
+      socket.once(this.url.protocol === "https:" ? "secureConnect" : "connect", connected);
+    });
+    try {
+      return ((await once(sent, "response")) as [http.IncomingMessage])[0];
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (method === "GET" && sent.reusedSocket && systemCode(error) === "ECONNRESET") {
+        return await this.#exchange(asked);
+      }
+      const doubt = isConnected && method !== "GET" ? "; the command may have been run" : "";
+      throw new NoConnection(`No answer from ${this.shown}: ${reasonOf(error)}${doubt}`, error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #start({ method, path, query = {}, headers, body, signal }: HttpRequest) {
+    const { protocol, origin, pathname } = this.url;
+    const { Agent, request } = protocol === "https:" ? await import("node:https") : http;
+    if (this.#pool !== undefined) this.#agent ??= new Agent(this.#pool);
+    const given = Object.entries(query).filter(([, value]) => value !== undefined);
+    const search = new URLSearchParams(
+      given.map(([name, value]) => [name, String(value)] as [string, string]),
+    );
+    const [type, content] = body === undefined ? [] : contentOf(body);
+    const sent = request(origin, {
+      agent: this.#agent,
+      method,
+      // Not through URL, which would resolve the id "..". A proxy may have the server below a path.
+      path: pathname.replace(/\/+$/, "") + path + (given.length === 0 ? "" : `?${search}`),
+      auth: this.login === undefined ? null : `${this.login.user}:${this.login.password}`,
+      headers: { ...(type === undefined ? {} : { "content-type": type }), ...headers },
+      signal,
+    });
+    // Later errors come with the answer.
+    return sent.on("error", () => {}).end(content);
+  }
+}
+
+function contentOf(body: object | string): readonly [type: string, content: string | Buffer] {
+  if (typeof body === "string" || Buffer.isBuffer(body)) return ["text/plain; charset=utf-8", body];
+  if (body instanceof URLSearchParams) return ["application/x-www-form-urlencoded", String(body)];
+  return ["application/json", JSON.stringify(body)];
+}
