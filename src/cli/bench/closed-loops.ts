@@ -1,6 +1,7 @@
 /** Clients that send their next request when the last one is answered, and how fast they are. */
 import { performance } from "node:perf_hooks";
-import { RespError, RespLink } from "../transfer/resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import { RespLink } from "../transfer/resp-link.ts";
 import type { RespCommand, RespPlace } from "../transfer/resp-link.ts";
 
 export interface Timing {

@@ -1,16 +1,13 @@
 /**
- * A connection of RESP3, for the commands that HTTP cannot carry. Its replies are the same JSON as
- * those of HTTP. It also takes pushes, which the link of the imports does not.
+ * A session of RESP3, for the commands that HTTP cannot carry. Its replies are the same JSON as
+ * those of HTTP.
  */
-import { once } from "node:events";
-import { connect, isIP } from "node:net";
-import type { Socket } from "node:net";
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { CONNECT_MS_MAX, KEEP_ALIVE_MS, NoConnection, reasonOf } from "../no-connection.ts";
-import { Refusal, wrongUse } from "./failures.ts";
 import type { Login } from "../http-target.ts";
-import { ReplyFrames } from "./reply-frames.ts";
+import { CONNECT_MS_MAX, NoConnection } from "../no-connection.ts";
+import { RespLink } from "../transfer/resp-link.ts";
+import { Refusal, wrongUse } from "./failures.ts";
 
 export interface RespAddress {
   readonly host: string;
@@ -33,37 +30,22 @@ const asOverHttp = [
 ] as const;
 
 export class RespConnection {
-  readonly #socket: Socket;
-  readonly #shown: string;
-  readonly #frames = new ReplyFrames();
-  /** Whole replies that nobody has taken. While there are some, the socket is not read. */
-  #arrived: Buffer[] = [];
-  #lost: string | undefined;
-  #wake = (): void => {};
+  readonly #link: RespLink;
 
-  private constructor(socket: Socket, shown: string) {
-    this.#socket = socket;
-    this.#shown = shown;
-    socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
-    socket.on("data", (part: Buffer) => this.#receive(part));
-    socket.on("error", (error) => this.#lose(reasonOf(error)));
-    socket.on("close", () => this.#lose("the server has closed it"));
+  private constructor(link: RespLink) {
+    this.#link = link;
   }
 
   /** Logged in and in its namespace. Throws NoConnection, Refusal and the signal's reason. */
   static async open(start: RespStart, signal: AbortSignal): Promise<RespConnection> {
-    const { host, port, isTls, login, namespace } = start;
-    const tls = isTls ? await import("node:tls") : undefined;
-    const name = isIP(host) === 0 ? { servername: host } : {};
-    const socket = tls?.connect({ host, port, ...name }) ?? connect({ host, port });
-    const connection = new RespConnection(socket, `${host}:${port}`);
-    const timer = setTimeout(() => socket.destroy(new Error("no answer")), CONNECT_MS_MAX);
+    const { host, port, login, namespace } = start;
+    const link = await RespLink.open(start, { isRaw: true, signal }).catch((error: unknown) => {
+      if (!(error instanceof NoConnection)) throw error;
+      throw new NoConnection(`${error.message}; say where it is with --resp`);
+    });
+    const connection = new RespConnection(link);
+    const timer = setTimeout(() => link.close("no answer"), CONNECT_MS_MAX);
     try {
-      await once(socket, isTls ? "secureConnect" : "connect", { signal }).catch((error) => {
-        signal.throwIfAborted();
-        const told = `No Redis protocol at ${host}:${port}: ${reasonOf(error)}`;
-        throw new NoConnection(`${told}; set its address with --resp`);
-      });
       const auth = login === undefined ? [] : ["AUTH", login.user, login.password];
       await connection.ask(["HELLO", "3", ...auth, "SETNAME", "shell"], signal);
       if (namespace !== undefined) await connection.ask(["NAMESPACE", "USE", namespace], signal);
@@ -86,7 +68,7 @@ export class RespConnection {
   }
 
   get isOpen(): boolean {
-    return this.#lost === undefined;
+    return this.#link.isOpen;
   }
 
   /** The reply; pushes before it go to `onPush`. An error reply is thrown as a Refusal. */
@@ -104,9 +86,7 @@ export class RespConnection {
   }
 
   send(command: readonly (Buffer | string)[]): void {
-    const words = command.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, "\r\n"]);
-    const parts = [`*${command.length}\r\n`, ...words].map((part) => Buffer.from(part));
-    this.#socket.write(Buffer.concat(parts));
+    this.#link.send([command]);
   }
 
   /** The next reply or push. */
@@ -115,7 +95,7 @@ export class RespConnection {
   }
 
   close(): void {
-    this.#lose("it was closed");
+    this.#link.close();
   }
 
   /** An abort closes the connection: the reply would come later, as that of another command. */
@@ -123,36 +103,12 @@ export class RespConnection {
     const close = (): void => this.close();
     signal.addEventListener("abort", close);
     try {
-      for (;;) {
-        if (signal.aborted) close();
-        signal.throwIfAborted();
-        const frame = this.#arrived.shift();
-        if (this.#arrived.length === 0) this.#socket.resume();
-        if (frame !== undefined) return frame;
-        if (this.#lost !== undefined) {
-          throw new NoConnection(`The connection to ${this.#shown} is lost: ${this.#lost}`);
-        }
-        await new Promise<void>((resolve) => (this.#wake = resolve));
-      }
+      if (signal.aborted) close();
+      const [frame] = await this.#link.take(1).finally(() => signal.throwIfAborted());
+      return frame as Buffer;
     } finally {
       signal.removeEventListener("abort", close);
     }
-  }
-
-  #receive(part: Buffer): void {
-    try {
-      this.#arrived = this.#arrived.concat(this.#frames.add(part));
-    } catch (error) {
-      this.#lose(reasonOf(error));
-    }
-    if (this.#arrived.length > 0) this.#socket.pause();
-    this.#wake();
-  }
-
-  #lose(reason: string): void {
-    this.#lost ??= reason;
-    this.#socket.destroy();
-    this.#wake();
   }
 }
 

@@ -1,7 +1,7 @@
 /** What a job of BullMQ has besides its data and due time, and what an import does with it. */
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { counted } from "./counted.ts";
-import { RespError } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 
 /** The summary's line for each change. JOBS stands for "2 jobs of mails". */

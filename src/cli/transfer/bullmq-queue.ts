@@ -5,7 +5,7 @@
  * the one after. `marker` wakes workers up.
  */
 import { SCORES_PER_MS } from "./import-bullmq.ts";
-import { RespError } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
 /**

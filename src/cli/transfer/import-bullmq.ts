@@ -27,8 +27,9 @@ import { BullmqTarget } from "./bullmq-target.ts";
 import type { JobEvent } from "./bullmq-target.ts";
 import { counted } from "./counted.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import { RespError } from "./resp-link.ts";
-import type { RespLink, RespReply } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import type { RespReply } from "../reply-reader.ts";
+import type { RespLink } from "./resp-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

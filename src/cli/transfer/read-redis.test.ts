@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readRedis } from "./read-redis.ts";
-import { RespError } from "./resp-link.ts";
-import type { RespCommand, RespLink, RespReply } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import type { RespReply } from "../reply-reader.ts";
+import type { RespCommand, RespLink } from "./resp-link.ts";
 
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));
 

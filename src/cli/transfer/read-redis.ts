@@ -1,8 +1,9 @@
 /** Reads all keys of a running Redis server, some hundred at a time. */
 import { EXPIRING_FIELDS } from "./redis-keys.ts";
 import type { RedisKey, RedisKeys } from "./redis-keys.ts";
-import { RespError } from "./resp-link.ts";
-import type { RespCommand, RespLink, RespReply } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import type { RespReply } from "../reply-reader.ts";
+import type { RespCommand, RespLink } from "./resp-link.ts";
 
 const KEYS = 500;
 const FIELDS = 1000;

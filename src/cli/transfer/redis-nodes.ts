@@ -4,8 +4,10 @@ import { keySlot, SLOTS } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { targetUrl } from "../http-target.ts";
 import { openRedis, placeOf } from "./redis-links.ts";
-import { RespError, RespLink } from "./resp-link.ts";
-import type { RespCommand, RespReply } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import { RespLink } from "./resp-link.ts";
+import type { RespReply } from "../reply-reader.ts";
+import type { RespCommand } from "./resp-link.ts";
 
 interface SlotRange {
   readonly from: number;

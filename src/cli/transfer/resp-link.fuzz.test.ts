@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { RespLink } from "./resp-link.ts";
-import type { RespReply } from "./resp-link.ts";
+import type { RespReply } from "../reply-reader.ts";
 
 const { reply } = fc.letrec<{ reply: RespReply }>((tie) => ({
   reply: fc.oneof(

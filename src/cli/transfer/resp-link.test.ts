@@ -4,7 +4,8 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { Authority } from "../../../test/support/certificates.ts";
-import { RespError, RespLink } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
+import { RespLink } from "./resp-link.ts";
 
 const answer = "+OK\r\n:7\r\n$-1\r\n$5\r\na\r\nbc\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n-ERR no\r\n";
 

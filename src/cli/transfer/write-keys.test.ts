@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { RespError } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 import { writeKeys } from "./write-keys.ts";
 

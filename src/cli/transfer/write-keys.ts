@@ -5,7 +5,7 @@ import { counted } from "./counted.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { shownKey } from "./redis-keys.ts";
 import type { OtherKey, RedisKey } from "./redis-keys.ts";
-import { RespError } from "./resp-link.ts";
+import { RespError } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rounds, seeds } from "../../../test/support/torture.ts";
-import { ReplyFrames } from "./reply-frames.ts";
+import { rounds, seeds } from "../../test/support/torture.ts";
+import { ReplyReader } from "./reply-reader.ts";
 
 const { reply } = fc.letrec<{ reply: string }>((tie) => ({
   reply: fc.oneof(
@@ -22,12 +22,12 @@ const { reply } = fc.letrec<{ reply: string }>((tie) => ({
 }));
 
 for (const seed of seeds(1, 20)) {
-  test(`ReplyFrames finds each reply in parts of any size, seed ${seed}`, () => {
+  test(`ReplyReader finds each reply in parts of any size, seed ${seed}`, () => {
     const isFound = (replies: string[], size: number): void => {
       const [frames, bytes, found] = [
-        new ReplyFrames(),
+        new ReplyReader({ isRaw: true }),
         Buffer.from(replies.join("")),
-        [] as Buffer[],
+        [] as unknown[],
       ];
       for (let at = 0; at < bytes.length; at += size)
         found.push(...frames.add(bytes.subarray(at, at + size)));
@@ -38,8 +38,8 @@ for (const seed of seeds(1, 20)) {
   });
 }
 
-test("ReplyFrames refuses another protocol", () => {
+test("ReplyReader refuses another protocol", () => {
   for (const text of ["HTTP/1.1 400 Bad Request\r\n", "\n", "$x\r\n", "*1\r\n".repeat(200)]) {
-    assert.throws(() => new ReplyFrames().add(Buffer.from(text)), /not the Redis protocol/);
+    assert.throws(() => new ReplyReader().add(Buffer.from(text)), /not the Redis protocol/);
   }
 });
