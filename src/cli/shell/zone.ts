@@ -48,17 +48,17 @@ export class Zone {
     return townOf(this.name).replaceAll("_", " ");
   }
 
-  get #zone(): TimeZone {
+  get rules(): TimeZone {
     return (this.#rules ??= must(namedZone(this.name)));
   }
 
   wallOf(time: number): number {
-    return time + this.#zone.offsetAt(time);
+    return time + this.rules.offsetAt(time);
   }
 
   /** The inverse of wallOf(): see timeOfLocal(). */
   timeOf(wall: number): number {
-    return timeOfLocal(this.#zone, wall);
+    return timeOfLocal(this.rules, wall);
   }
 
   /** The wall time at which the day of `time` begins. */

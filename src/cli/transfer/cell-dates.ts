@@ -5,6 +5,9 @@
  *   2024-01-31 10:30:00.5+01:00    2024/01/31    31.01.2024 10:30    31 Jan 2024    Jan 31, 2024
  *   31/01/2024 or 1/31/2024 1:05 PM: the order must be known
  */
+import { DAY_MS, daysInMonth, daysOf } from "../../base/calendar.ts";
+import { timeOfLocal } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { Conversion } from "./conversions.ts";
 
@@ -27,19 +30,12 @@ export class ExactDate extends BsonDate {
   }
 }
 
-/** A time zone. A wall time is what its clocks show, counted in ms as if it were UTC. */
-export interface WallClock {
-  wallOf(time: number): number;
-  /** Of an hour that occurs twice the first; a skipped time is moved forward. */
-  timeOf(wall: number): number;
-}
-
 export interface DateForm {
   readonly dates?: DayOrder | undefined;
   /** Whether `dates` is inferred from dates that are written differently. */
   readonly isOrderAssumed?: boolean | undefined;
   /** Of dates without one; default: UTC. */
-  readonly zone?: WallClock | undefined;
+  readonly zone?: TimeZone | undefined;
 }
 
 export interface CellDate extends Instant {
@@ -63,24 +59,21 @@ const nameAndDay = new RegExp(String.raw`^([a-z]{3,9})\.? (\d\d?),? (\d{4})${clo
 
 /** Years of two digits are from 1970 to 2069. */
 const PIVOT = 70;
-const DAY_MS = 86_400_000;
-/** The calendar repeats after 400 years. */
-const CYCLE = { years: 400, ms: 146_097 * DAY_MS } as const;
 
 /** "order": day and month could be either way round. Undefined: it is no date. */
 export function readDate(text: string, form: DateForm = {}): CellDate | "order" | undefined {
   // Quicker than the patterns, for cells that are something else.
   if (text.length < 6 || text.length > 45 || !/\d/.test(text)) return undefined;
-  const { zone: wallClock } = form;
+  const { zone: timeZone } = form;
   let found = yearFirst.exec(text);
-  if (found !== null) return instant([found[1], found[3], found[4]], found.slice(5), wallClock);
+  if (found !== null) return instant([found[1], found[3], found[4]], found.slice(5), timeZone);
   found = dayAndName.exec(text);
   if (found !== null) {
-    return instant([found[3], monthNamed(found[2]), found[1]], found.slice(4), wallClock);
+    return instant([found[3], monthNamed(found[2]), found[1]], found.slice(4), timeZone);
   }
   found = nameAndDay.exec(text);
   if (found !== null) {
-    return instant([found[3], monthNamed(found[1]), found[2]], found.slice(4), wallClock);
+    return instant([found[3], monthNamed(found[1]), found[2]], found.slice(4), timeZone);
   }
   found = yearLast.exec(text);
   return found === null ? undefined : dateWithYearLast(found, form);
@@ -111,9 +104,9 @@ function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "o
 const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(?:(\d\d)(\d\d)?)?)?$/;
 
 /** 20240131, also with hours, minutes and seconds, where a date is expected and no number. */
-export function dateInDigits(text: string, wallClock?: WallClock): CellDate | undefined {
+export function dateInDigits(text: string, timeZone?: TimeZone): CellDate | undefined {
   const found = digitsOnly.exec(text);
-  return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), wallClock);
+  return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), timeZone);
 }
 
 /** Of a text such as 10:30 or 1:05 PM: the time since midnight. 24:00 is the end of the day. */
@@ -147,7 +140,7 @@ function monthNamed(name = ""): string {
 function instant(
   date: readonly (string | undefined)[],
   parts: readonly (string | undefined)[],
-  wallClock: WallClock | undefined,
+  timeZone: TimeZone | undefined,
 ): CellDate | undefined {
   const [year = 0, month = 0, day = 0] = date.map(Number);
   const [hours, minutes = "0", seconds = "0", fraction = "", half, offset] = parts;
@@ -157,15 +150,13 @@ function instant(
     hour = (hour % 12) + (half.toLowerCase() === "pm" ? 12 : 0);
   }
   if (hour > 23 || Number(minutes) > 59 || Number(seconds) > 59) return undefined;
-  // Date.UTC() reads the years 0 to 99 as 1900 to 1999.
-  const later = new Date(Date.UTC(year + CYCLE.years, month - 1, day));
-  if (later.getUTCMonth() !== month - 1 || later.getUTCDate() !== day) return undefined;
+  if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) return undefined;
   const nanos = Number(fraction.padEnd(9, "0"));
   const ofDay = ((hour * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
-  const wall = later.getTime() - CYCLE.ms + ofDay + Math.floor(nanos / 1e6);
+  const wall = daysOf({ year, month, day }) * DAY_MS + ofDay + Math.floor(nanos / 1e6);
   const ns = nanos % 1e6;
   if (offset === undefined) {
-    if (wallClock !== undefined) return inZone({ ms: wall, ns }, wallClock);
+    if (timeZone !== undefined) return inZone({ ms: wall, ns }, timeZone);
     return { ms: wall, ns, conversions: hours === undefined ? [] : ["noZone"], hasZone: false };
   }
   const ahead = /^[+-]/.test(offset) ? offsetMs(offset) : 0;
@@ -181,11 +172,11 @@ export function offsetMs(text: string): number | undefined {
 }
 
 /** The instant at which the clocks of a zone show a wall time. */
-export function inZone({ ms: wall, ns }: Instant, wallClock: WallClock): CellDate {
-  const ms = wallClock.timeOf(wall);
+export function inZone({ ms: wall, ns }: Instant, timeZone: TimeZone): CellDate {
+  const ms = timeOfLocal(timeZone, wall);
   const date = { ms, ns, hasZone: false };
-  if (wallClock.wallOf(ms) !== wall) return { ...date, conversions: ["skippedHour"] };
-  const byNextOffset = wall - (wallClock.wallOf(ms + DAY_MS) - (ms + DAY_MS));
-  const isRepeated = byNextOffset !== ms && wallClock.wallOf(byNextOffset) === wall;
+  if (ms + timeZone.offsetAt(ms) !== wall) return { ...date, conversions: ["skippedHour"] };
+  const later = wall - timeZone.offsetAt(ms + DAY_MS);
+  const isRepeated = later !== ms && later + timeZone.offsetAt(later) === wall;
   return { ...date, conversions: isRepeated ? ["repeatedHour"] : [] };
 }

@@ -2,7 +2,8 @@
  * Chooses the types of a table's columns from their profiles. A column is converted only if no cell
  * loses anything; otherwise it stays text, and the summary names the cell that prevents it.
  */
-import type { DayOrder, WallClock } from "./cell-dates.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
+import type { DayOrder } from "./cell-dates.ts";
 import type { CellForm } from "./cell-values.ts";
 import type { ColumnProfile, Example } from "./column-profile.ts";
 import { shownCell } from "./conversions.ts";
@@ -11,7 +12,7 @@ import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 export interface ColumnOptions {
   readonly decimal?: "." | "," | undefined;
   readonly dates?: DayOrder | undefined;
-  readonly zone?: WallClock | undefined;
+  readonly zone?: TimeZone | undefined;
   readonly types?: ReadonlyMap<string, ColumnType> | undefined;
   /** Whether the rows become points, which have no decimals and no JSON. */
   readonly isSeries?: boolean | undefined;

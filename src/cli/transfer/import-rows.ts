@@ -1,9 +1,11 @@
 /** `cronosdb import csv` and `ndjson`: rows of a file become documents or points. */
 import { CronosError } from "../../base/errors.ts";
+import { fixedZone } from "../../base/time-zone.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { Zone } from "../shell/zone.ts";
 import { offsetMs } from "./cell-dates.ts";
-import type { DayOrder, WallClock } from "./cell-dates.ts";
+import type { DayOrder } from "./cell-dates.ts";
 import { Conversions } from "./conversions.ts";
 import { counted } from "./counted.ts";
 import { columnTypes } from "./csv-columns.ts";
@@ -46,7 +48,7 @@ interface RowsImport {
   readonly format: "csv" | "ndjson";
   readonly given: RowsGiven;
   readonly types: Types;
-  readonly zone: WallClock | undefined;
+  readonly zone: TimeZone | undefined;
   readonly link: ServerLink;
   readonly tally: TransferTally;
   readonly conversions: Conversions;
@@ -199,11 +201,10 @@ function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
   throw new CronosError("INVALID_ARGUMENT", text);
 }
 
-function zoneOf(name: string | undefined): WallClock | undefined {
+function zoneOf(name: string | undefined): TimeZone | undefined {
   if (name === undefined) return undefined;
   const ahead = offsetMs(name);
-  if (ahead === undefined) return Zone.named(name);
-  return { wallOf: (time) => time + ahead, timeOf: (wall) => wall - ahead };
+  return ahead === undefined ? Zone.named(name).rules : fixedZone(ahead);
 }
 
 function typesOf(text = ""): Types {

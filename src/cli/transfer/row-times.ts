@@ -1,5 +1,7 @@
 /** Finds the columns with the times of points, and reads them. The first rows decide how. */
+import { DAY_MS, daysAt } from "../../base/calendar.ts";
 import { CronosError } from "../../base/errors.ts";
+import { timeOfLocal, utc } from "../../base/time-zone.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, Double } from "../../bson/types.ts";
@@ -10,7 +12,6 @@ import { uncounted } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
 import { isDayNumber } from "./csv-columns.ts";
 
-const DAY_MS = 86_400_000;
 const TIME_MAX = 2n ** 63n - 2n;
 /** Unix time in seconds has been larger since 1973. */
 const SECONDS_USUAL_MIN = 100_000_000;
@@ -155,13 +156,12 @@ function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolea
 
 /** In some zones a day begins at 01:00 when daylight saving time starts. */
 function startsDay(date: Instant, form: DateForm): boolean {
-  const midnight = midnightOf(date, form);
-  return (form.zone?.timeOf(midnight) ?? midnight) === date.ms;
+  return timeOfLocal(form.zone ?? utc, midnightOf(date, form)) === date.ms;
 }
 
 /** The local time at which the day of an instant begins. */
-function midnightOf({ ms }: Instant, { zone }: DateForm): number {
-  return Math.floor((zone?.wallOf(ms) ?? ms) / DAY_MS) * DAY_MS;
+function midnightOf({ ms }: Instant, { zone = utc }: DateForm): number {
+  return daysAt(ms + zone.offsetAt(ms)) * DAY_MS;
 }
 
 function digitsDate(value: BsonValue, { zone }: DateForm = {}): CellDate | undefined {

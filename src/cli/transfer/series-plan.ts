@@ -3,8 +3,8 @@
  * of every other column, and which rows overwrite each other or points of the server.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { WallClock } from "./cell-dates.ts";
 import { CountedPart } from "./checkpoint.ts";
 import { uncounted } from "./conversions.ts";
 import { counted } from "./counted.ts";
@@ -27,7 +27,7 @@ const SECOND_NS = 1_000_000_000n;
 
 export interface SeriesTarget extends MeasurementPlace {
   readonly time?: string | undefined;
-  readonly zone?: WallClock | undefined;
+  readonly zone?: TimeZone | undefined;
   readonly types: ReadonlyMap<string, ColumnType>;
   /** The tags and fields that the measurement has already. */
   readonly stored: ReadonlyMap<string, FieldType>;
