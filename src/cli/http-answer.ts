@@ -75,7 +75,7 @@ export class HttpAnswer {
 
 function bounded(text: string): string {
   if (text.length <= TEXT_CHARS_MAX) return text;
-  const message = `The answer has more than ${TEXT_CHARS_MAX} characters: ask for less`;
+  const message = `The response exceeds ${TEXT_CHARS_MAX} characters: request less data`;
   throw new CronosError("LIMIT_EXCEEDED", message);
 }
 

@@ -18,6 +18,6 @@ export function reasonOf(error: unknown): string {
   if (code === "ECONNREFUSED") return "nothing listens there";
   if (code === "ECONNRESET") return "the connection was closed";
   if (code === "ENOTFOUND") return "there is no such host";
-  if (code?.startsWith("HPE_") === true) return "it is not the port of HTTP";
+  if (code?.startsWith("HPE_") === true) return "it is not the HTTP port";
   return isError(error) && error.message !== "" ? error.message.trim() : String(code ?? error);
 }

@@ -23,7 +23,7 @@ export async function remoteBackup(
     throw new NoConnection(`${error.message}; ${hint}`, error.cause);
   });
   const { status, message } = answer;
-  message.setTimeout(SILENCE_MS_MAX, () => message.destroy(new Error("nothing comes any more")));
+  message.setTimeout(SILENCE_MS_MAX, () => message.destroy(new Error("no more data arrives")));
   if (status === 200) return answer.bytes();
   const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
   throw new CronosError(code, `${client.shown} answers ${status}: ${errorIn(await answer.text())}`);

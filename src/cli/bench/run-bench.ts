@@ -133,7 +133,7 @@ class Bench {
     if (this.#tally.stored === 0 && job.lastFailure !== undefined) throw job.lastFailure;
   }
 
-  /** Until everything stored is received and acknowledged, or nothing comes any more. */
+  /** Until everything stored is received and acknowledged, or no more data arrives. */
   async #waitForTheRest(): Promise<void> {
     if (this.#subscribers.length === 0) return;
     let progressAt = Date.now() + this.#options.delayMs;

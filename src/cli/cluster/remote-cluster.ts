@@ -73,7 +73,7 @@ const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 /** A table, one line per node; then the NATS servers. */
 export function shownCluster(status: ClusterStatus): string {
   const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
-  const lease = leader === undefined ? "No node leads" : `${leader} leads`;
+  const lease = leader === undefined ? "There is no leader" : `${leader} leads`;
   const servers = brokers.servers.map(({ address, version, problem = "" }) => {
     return `NATS ${address}  ${version ?? problem}`;
   });
@@ -81,7 +81,7 @@ export function shownCluster(status: ClusterStatus): string {
   const table = tableOf([columns, ...nodes.map(rowOf)]);
   const diverged = nodes.filter(({ role }) => role === "diverged");
   const alarms = [
-    ...differing.map((name) => `${name} has other rows than the other nodes`),
+    ...differing.map((name) => `${name} has different rows from the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
   ].map((text) => `ALARM: ${text}; see Emergencies in docs/operations/cluster.md`);
   const streams = brokers.streams?.map(streamRow) ?? [];
