@@ -30,8 +30,10 @@ const forms: readonly Form[] = [
 test("every command has a role in transactions, and no other name has", () => {
   const names = forms.flatMap(({ name, second }) => [name, `${name}|${second}`]);
   const known = new Set(names.map((name) => name.toLowerCase()));
-  for (const { name, second } of forms) {
-    assert.ok(transactionRole(name, second), `${name} must be in the table of in-transaction.ts`);
+  const listed = new Set(decidedNames);
+  for (const { name, group } of commandTable.all) {
+    if (["string", "hash", "generic", "zmap", "document"].includes(group)) continue;
+    assert.ok(listed.has(name.toLowerCase()), `${name} must be in the table of in-transaction.ts`);
   }
   assert.deepEqual([...decidedNames].filter((name) => !known.has(name)), []);
 });

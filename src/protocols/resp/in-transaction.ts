@@ -8,6 +8,8 @@
  *   own        done at once             done at once: it begins or ends one, or the session
  *   open       refused                  done at once, outside of the transaction
  *   refused    refused                  refused
+ *
+ * Commands on keys, ordered maps and documents are "part" unless they are listed below.
  */
 import type { CommandSpec, RespClient } from "./command.ts";
 import { ReplyError } from "./reply-error.ts";
@@ -18,17 +20,7 @@ export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 /** Names in small letters; a second word that differs from its command is `command|word`. */
 const names: Readonly<Record<TransactionRole, string>> = {
   part: `
-    append bitcount bitfield bitfield_ro bitop bitpos copy dbsize decr decrby del exists expire
-    expireat expiretime flushall flushdb get getbit getdel getex getrange getset hdel hexists hget
-    hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx hstrlen hvals
-    incr incrby incrbyfloat keys lcs mget move mset msetnx object persist pexpire pexpireat
-    pexpiretime psetex pttl randomkey rename renamenx scan set setbit setex setnx setrange strlen
-    substr touch ttl type unlink
-    zdel zdelrange zget zget.d128 zget.f64 zget.i64 zgetkey zgetrange zgetrangesize zinc.d128
-    zinc.f64 zinc.i64 zmutate zset zset.d128 zset.f64 zset.i64
-    bucket.advance bucket.aggregate bucket.close bucket.count bucket.create bucket.cursors
-    bucket.delete bucket.distinct bucket.explain bucket.findandmodify bucket.index bucket.insert
-    bucket.list bucket.locate bucket.purge bucket.query bucket.remove bucket.update bucket.vector
+    dbsize flushall flushdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
     publish spublish commit|token`,
   // Changes by NAMESPACE are part of MULTI, but not of BEGIN: see commands/namespace.ts.
@@ -57,9 +49,9 @@ const roles: ReadonlyMap<string, TransactionRole> = new Map(
 export const decidedNames: Iterable<string> = roles.keys();
 
 /** The role of a command, or of one of its second words. */
-export function transactionRole(name: string, second?: string): TransactionRole | undefined {
+export function transactionRole(name: string, second?: string): TransactionRole {
   const command = name.toLowerCase();
-  return roles.get(`${command}|${second}`) ?? roles.get(command);
+  return roles.get(`${command}|${second}`) ?? roles.get(command) ?? "part";
 }
 
 /** Whether MULTI rejects it; `name` may be `command|word`. */
