@@ -99,11 +99,6 @@ function nameAt(bytes: Buffer, at: number, end: number): string {
   return name;
 }
 
-/** The length of the document at `at`, with its length and its end. */
-export function documentBytes(bytes: Buffer, at = 0): number {
-  return int32At(bytes, at);
-}
-
 /** The element of this name in the document at `at`; the name is UTF-8. */
 export function findElement(bytes: Buffer, at: number, name: Uint8Array): Elements | undefined {
   const elements = new Elements(bytes, at);

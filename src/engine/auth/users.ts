@@ -233,13 +233,6 @@ export class Users {
     return { salt: keys[0]?.salt ?? decoySalt(this.#secret, name), keys };
   }
 
-  /** Whether some password has no keys for SCRAM yet. */
-  get lacksScram(): boolean {
-    return this.some(({ access: { state } }) => {
-      return state.passwords.some((stored) => state.scram?.[stored] === undefined);
-    });
-  }
-
   /** After a wrong proof of a password: makes guessing as slow as verify() does. */
   slowDown(client: string): Promise<void> {
     return this.#passwords.waste(client.replace(/:\d+$/, ""));

@@ -47,10 +47,3 @@ export function parseInt64(text: Uint8Array, error: string = notInteger): bigint
   if (!isInt64(value)) throw new KeyError(error);
   return value;
 }
-
-/** The same as a number, for arguments such as counts and times; out of 2^53 is out of range. */
-export function parseSafeInteger(text: Uint8Array, error: string = notInteger): number {
-  const value = Number(parseInt64(text, error));
-  if (!Number.isSafeInteger(value)) throw new KeyError(error);
-  return value;
-}

@@ -532,11 +532,6 @@ export type SettingValues = {
 
 export const settingNames = Object.keys(declaration) as SettingName[];
 
-/** Whether a setting of this name exists. */
-export function isSettingName(text: string): text is SettingName {
-  return Object.hasOwn(declaration, text);
-}
-
 /** The environment variable of a setting: data-dir -> CRONOS_DATA_DIR. */
 export function environmentName(setting: string): string {
   return `CRONOS_${setting.toUpperCase().replaceAll("-", "_")}`;

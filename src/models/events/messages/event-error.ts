@@ -22,7 +22,6 @@ export const eventError = {
   atInSeconds: 12,
   priorityWrong: 13,
 } as const;
-export type EventErrorNumber = (typeof eventError)[keyof typeof eventError];
 
 /** Longest message id, in characters. */
 export const ID_CHARACTERS_MAX = 128;

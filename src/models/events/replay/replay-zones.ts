@@ -9,12 +9,8 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import {
-  firedRowEnd,
-  firedRowSpans,
-  firedRowScheduledFrom,
-  firedRowTime,
-} from "../topics/fired.ts";
+import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firedRowEnd, firedRowSpans, firedRowScheduledFrom } from "../topics/fired.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import { firedKeySequence } from "../topics/rows.ts";
@@ -158,20 +154,6 @@ export class ReplayZones {
  * and rows fire in the order of shard time.
  */
 function firstFiredFrom(view: ReadView, partition: Partition, time: number): number {
-  let low = 0;
-  let high = time <= 0 ? 0 : partition.nextSequence;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    const row = rowUpTo(view, partition, middle);
-    if (row !== undefined && firedRowTime(row) >= time) high = firedKeySequence(row[0]);
-    else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEnd(row));
-  }
-  return low;
-}
-
-/** The last row that starts at or before `sequence`. */
-function rowUpTo(view: ReadView, partition: Partition, sequence: number): Row | undefined {
-  const end = partition.firedPrefix + keyU48(sequence + 1);
-  for (const row of view.range(partition.firedPrefix, end, { reverse: true, limit: 1 })) return row;
-  return undefined;
+  const high = time <= 0 ? 0 : partition.nextSequence;
+  return firstSequenceSince(view, partition, { time, low: 0, high });
 }

@@ -16,8 +16,6 @@ test("DataArguments gives each argument as its type", () => {
   assert.deepEqual(args.bytes(1), Buffer.of(1));
   assert.equal(args.text(0), "text");
   assert.equal(args.number(2), 5);
-  assert.equal(args.integer(3), 7n);
-  assert.equal(args.optionalInteger(9), undefined);
   assert.equal(args.word(0, ["other", "text"]), "text");
   assert.deepEqual(args.options(4, { limit: "number", begin: "bytes" }), { limit: 3, begin: "a" });
   assert.deepEqual(args.options(9, {}), {});
@@ -29,7 +27,6 @@ test("DataArguments names what is wrong with an argument", () => {
   assert.throws(() => args.text(1), /expected text/);
   assert.throws(() => args.text(9), /expected text/);
   assert.throws(() => args.number(3), /expected a number/);
-  assert.throws(() => args.integer(2), /expected an integer/);
   assert.throws(() => args.word(0, ["a", "b"]), /one of a, b/);
   assert.throws(() => args.options(4, { limit: "text", begin: "bytes" }), /limit to be text/);
   assert.throws(() => args.options(4, { other: "text" }), /no option limit/);

@@ -51,15 +51,6 @@ export class DataArguments {
     return typeof value === "number" ? value : this.#refuse(at, "a number");
   }
 
-  integer(at: number): bigint {
-    const value = this.#values[at];
-    return typeof value === "bigint" ? value : this.#refuse(at, "an integer");
-  }
-
-  optionalInteger(at: number): bigint | undefined {
-    return this.#values[at] === undefined ? undefined : this.integer(at);
-  }
-
   /**
    * The options that are present, each of the type given in `kinds`. Others are an error.
    */
