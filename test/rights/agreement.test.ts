@@ -189,10 +189,10 @@ test("changes have the same audit entry over every protocol", async () => {
     if (byKind.has(request.kind)) continue;
     const own = { ...place, names: { ...place.names, topic: `audited-${++userCount}` } };
     await server.manage({ http: auditFixture }, own);
-    const before = await newest();
+    const old = await newest();
     await server.ask(request, administrator, own);
-    const after = await newest();
-    const [, entry = ""] = after === before ? [] : (/"operation":"([^"]+)"/.exec(after) ?? []);
+    const now = await newest();
+    const [, entry = ""] = now === old ? [] : (/"operation":"([^"]+)"/.exec(now) ?? []);
     entries.set(row, byKind.set(request.kind, entry));
   }
   const texts = Array.from(entries.values(), (byKind) => [...new Set(byKind.values())]);

@@ -21,8 +21,8 @@ test("a backup of busy shards has each transaction whole or not at all", async (
   const working = Promise.all([0, 1, 2].map(work));
   const backups: { readonly least: number; readonly chunks: Buffer[] }[] = [];
   const parts = { disk: all.asOneDisk(), clock: all.time };
-  const backup = createBackup("data", parts, { index: 1, chain: 1 });
-  await assert.rejects(backup, /previous backup has one shard/);
+  const increment = createBackup("data", parts, { index: 1, chain: 1 });
+  await assert.rejects(increment, /previous backup has one shard/);
   for (let count = 0; count < 6; count++) {
     await all.time.advance(7);
     const backup = { least: state.acknowledged, chunks: [] as Buffer[] };

@@ -252,11 +252,11 @@ export const libraryEventOperations = {
   ...groups,
 } satisfies Record<keyof EventsApi, EventOperation>;
 
-const { publish: _one, publishBatch: _many, ...others } = libraryEventOperations;
-
 /** Those whose arguments and result are plain data: one request and one answer. */
 export const plainEventOperations: Readonly<Record<string, EventOperation>> = Object.fromEntries(
-  Object.entries(others).filter(([, { isAtOnce }]) => !isAtOnce),
+  Object.entries(libraryEventOperations).filter(([, { isAtOnce, rule }]) => {
+    return !isAtOnce && rule !== publish;
+  }),
 );
 
 /** Protocols check these arguments while they decode them. */

@@ -86,9 +86,9 @@ export function statementsWrite(statements: readonly Statement[]): boolean {
 }
 
 /** The same for its text. One that cannot be parsed fails before it writes anything. */
-export function queryWrites(text: string, params?: Parameters<typeof parseQuery>[1]): boolean {
+export function queryWrites(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
   try {
-    return statementsWrite(parseQuery(text, params));
+    return statementsWrite(parseQuery(source, params));
   } catch {
     return false;
   }
