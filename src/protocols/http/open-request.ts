@@ -25,14 +25,15 @@ export interface OpenRequestsOptions {
 /** Time that a query has to end after its user was deleted. */
 const ANSWER_MS = 1000;
 
+const listed = new WeakMap<FastifyRequest, OpenRequest>();
+
 /** Registers each request of the server as a client, until it is answered or aborted. */
 export function listRequests(server: FastifyInstance, options: OpenRequestsOptions): void {
   const { clients } = options;
-  server.decorateRequest("client", null);
   server.addHook("onRequest", (request, reply, done) => {
     const client = new OpenRequest(request, options);
     clients.add(client);
-    request.setDecorator("client", client);
+    listed.set(request, client);
     reply.raw.once("close", () => {
       client.closed();
       clients.remove(client);
@@ -43,7 +44,7 @@ export function listRequests(server: FastifyInstance, options: OpenRequestsOptio
 
 /** To be awaited before the request runs: CLIENT PAUSE may hold it. Undefined: it does not. */
 export function beforeRunning(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
-  return request.getDecorator<OpenRequest>("client").admit(writes);
+  return listed.get(request)?.admit(writes);
 }
 
 class OpenRequest implements Client {
