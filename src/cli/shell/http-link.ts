@@ -38,11 +38,11 @@ export class HttpLink extends HttpClient {
     if (answer.ok || status === asked.alsoTaken) return answer;
     const reason = errorIn(await answer.text()).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";
-    const told = isOurs ? reason : `${this.shown} answers with the status ${status}`;
+    const message = isOurs ? reason : `${this.shown} answers with the status ${status}`;
     const seconds = Number(headers["retry-after"]);
-    if (Number.isNaN(seconds)) throw new Refusal(told, status);
-    const when = told.includes("retry after") ? "" : ` (try again in ${seconds} s)`;
-    throw new Refusal(told + when, status, seconds * 1000);
+    if (Number.isNaN(seconds)) throw new Refusal(message, status);
+    const when = message.includes("retry after") ? "" : ` (try again in ${seconds} s)`;
+    throw new Refusal(message + when, status, seconds * 1000);
   }
 
   async json<Body>(asked: ShellRequest): Promise<Body> {

@@ -40,7 +40,7 @@ export function runTransfer(
     await run(tally);
     if (isDryRun && scope !== undefined) await noteUncheckedLimits(given, scope, tally);
   };
-  return told(new TransferTally(what, terminalProgress()), whole, { tell, isDryRun });
+  return runAndReport(new TransferTally(what, terminalProgress()), whole, { tell, isDryRun });
 }
 
 /** The same for an import that can be resumed. */
@@ -75,7 +75,7 @@ export async function runImport(
     return [signal, end] as const;
   });
   try {
-    return await told(tally, run, { tell, checkpoint });
+    return await runAndReport(tally, run, { tell, checkpoint });
   } finally {
     for (const [signal, end] of watched) process.off(signal, end);
   }
@@ -101,7 +101,7 @@ interface Telling {
   readonly checkpoint?: CheckpointFile;
 }
 
-async function told(
+async function runAndReport(
   tally: TransferTally,
   run: Run,
   { tell, isDryRun = false, checkpoint }: Telling,

@@ -257,7 +257,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (!isReading && !isOwn) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
       checkVisit(each, request);
       const { "last-event-id": lastEventId } = request.headers;
-      const told = {
+      const sender = {
         address: senderOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
@@ -269,7 +269,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
         chargeBytes(scoped, untoldBytes(request));
       }
-      const asked = { ...checkedRequest(request, each), ...told };
+      const asked = { ...checkedRequest(request, each), ...sender };
       const args = each.argumentsOf?.(asked) ?? [];
       gateBucket(each, { asked, args }, scoped);
       const writes = each.operation?.writes(args) ?? isChanging(each);

@@ -216,7 +216,7 @@ export const declaration = {
   processes: {
     form: "count",
     default: "last",
-    help: "Number of shards, one process each; auto: one per core; last: as before, initially 1",
+    help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
     check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {
