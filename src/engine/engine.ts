@@ -212,6 +212,8 @@ export class Engine implements Database, StatsSource {
 
   /** What only a leader does. */
   #startWork(): void {
+    // First, so that quotas apply to the work that became due while the database was closed.
+    if (this.#parts.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
     this.documents.start();
     this.documentBindings.start();

@@ -50,7 +50,8 @@ export async function gatherShards(
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
   // What keeps it from its end is thrown, and the open() behind it tells the rest.
   const [{ warn }, quiet] = [reporting(options), { info: () => {}, warn: () => {} }];
-  const own = { ...options, ...quiet, settings, clock: "real", isShard: true } as const;
+  const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
+  const own = { ...options, ...quiet, ...ofShard };
   const engines = new Map<number, Engine>();
   const alive = new RealClock().keepAlive();
   try {

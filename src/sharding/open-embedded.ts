@@ -12,5 +12,5 @@ export async function openEmbedded(path: string, options: OpenOptions = {}): Pro
     const { gatherShards } = await import("./gather-shards.ts");
     await gatherShards(path, options);
   }
-  return open(path, options);
+  return open(path, { ...options, ignoresQuotas: true });
 }

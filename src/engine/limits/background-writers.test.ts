@@ -14,7 +14,6 @@ async function setUp(t: TestContext) {
   const warnings: string[] = [];
   const { engine } = await memoryEngine(clock, (message) => warnings.push(message));
   t.after(() => engine.close());
-  engine.limits.start();
   await engine.namespaces.create("team");
   const limit = () => engine.limits.list()[0] ?? assert.fail();
   const refusals = () => warnings.filter((each) => each.includes("Limit of"));

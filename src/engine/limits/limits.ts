@@ -94,7 +94,7 @@ export class Limits {
     this.isOn = this.#subjects.size > 0;
   }
 
-  /** From now on quotas are measured and kept: in a server, on the node that leads. */
+  /** Measures usage and enforces quotas from now on. Harmless when repeated. */
   start(): void {
     this.#quotas.start();
   }

@@ -12,7 +12,6 @@ async function setUp(t: TestContext) {
   const { engine, time } = await limitedEngine();
   t.after(() => engine.close());
   const { limits } = engine;
-  limits.start();
   await engine.namespaces.create("team.a");
   return {
     engine,

@@ -60,6 +60,8 @@ const LOOK_MS = 1_000;
 /** A pause is so many times as long as the step before it: measuring takes 5% of the time. */
 const PAUSE_FACTOR = 19;
 const FAILURE_PAUSE_MS = 60_000;
+/** Steps of the first measurement that delay a start: about a millisecond each. */
+const START_STEPS_MAX = 250;
 
 export class Quotas {
   readonly #parts: QuotasParts;
@@ -81,7 +83,9 @@ export class Quotas {
     this.#namespacesVersion = parts.namespaces.version;
   }
 
+  /** Measures usage before it returns, because overdue background work writes at once. */
   start(): void {
+    if (this.#isRunning) return;
     this.#isRunning = true;
     const databases = this.#subjects.of("databases");
     this.#parts.seriesWrites.limitSeries({
@@ -89,6 +93,7 @@ export class Quotas {
       refused: ({ name }) => databases.get(name)?.countRefusal("series"),
     });
     this.changed();
+    for (let steps = 0; steps < START_STEPS_MAX; steps++) if (!this.#step()) break;
   }
 
   close(): void {
@@ -231,7 +236,8 @@ export class Quotas {
     if (this.#measures.length > 0) this.#timer = this.#parts.clock.after(ms, () => this.#step());
   }
 
-  #step(): void {
+  /** Schedules the next step. Returns whether it has measured something. */
+  #step(): boolean {
     const { clock, warnings } = this.#parts;
     const began = clock.monotonic();
     try {
@@ -241,9 +247,11 @@ export class Quotas {
       measure?.step();
       const pauseMs = Math.max(1, (clock.monotonic() - began) * PAUSE_FACTOR);
       this.#wait(measure === undefined ? LOOK_MS : pauseMs);
+      return measure !== undefined;
     } catch (error) {
       warnings.tell("quotas", `Storage could not be measured: ${toCronosError(error).message}`);
       this.#wait(FAILURE_PAUSE_MS);
+      return false;
     }
   }
 }

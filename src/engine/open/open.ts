@@ -63,6 +63,8 @@ export interface OpenOptions {
 export interface ShardOpenOptions extends OpenOptions {
   /** It may be one of several shards of a database: the caller knows what it does not see. */
   readonly isShard?: boolean;
+  /** Quotas are not enforced, as in the embedded library. */
+  readonly ignoresQuotas?: boolean | undefined;
 }
 
 /** The parts that a simulation passes in instead of the machine's. */
@@ -157,6 +159,7 @@ export async function openDirectory(
       settings,
       ...reporting(options),
       sendPoints: options.sendPoints,
+      ignoresQuotas: options.ignoresQuotas,
       release: unlock,
       marks: openMarks(disk, `${path}/in-work`, reporting(options).warn),
       freeBytes: () => disk.freeBytes(path),

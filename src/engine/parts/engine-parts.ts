@@ -34,6 +34,8 @@ export interface EngineParts {
   readonly marks?: FileWriter | undefined;
   /** The base tree belongs to somebody else, who closes it. */
   readonly isBaseLent?: boolean;
+  /** Quotas are not enforced, as in the embedded library. */
+  readonly ignoresQuotas?: boolean | undefined;
   /** Limits the time of queries, where `clock` wakes nobody. Default: `clock`. */
   readonly queryClock?: Clock | undefined;
 }
