@@ -7,6 +7,7 @@
 import { toCronosError } from "../base/errors.ts";
 import type { Service } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
+import { allEnded } from "../engine/common/all-ended.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
@@ -142,8 +143,7 @@ export class Balancer {
     const { map } = this.#own.routes;
     if (!map.isMoving) return this.#maps.finish();
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
-    await Promise.allSettled(drains);
-    await Promise.all(drains);
+    await allEnded(drains);
     await this.#store(map.settled());
   }
 

@@ -16,6 +16,7 @@ import { isTextKey } from "../../models/documents/text-definition.ts";
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { allEnded } from "../common/all-ended.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Documents, IndexInfo, IndexRequest, Soon } from "./documents-api.ts";
@@ -56,8 +57,7 @@ export function beginIndexes(
 
 async function build(parts: IndexParts, session: Session, ids: readonly number[]): Promise<void> {
   await session.settled();
-  const results = await Promise.allSettled(ids.map((id) => parts.builder.build(id, true)));
-  for (const result of results) if (result.status === "rejected") throw result.reason;
+  await allEnded(ids.map((id) => parts.builder.build(id, true)));
 }
 
 interface AddedIndexes {
@@ -269,4 +269,3 @@ export function indexOf(bucket: Bucket, index: string | BsonDocument): Index {
   const text = isName ? `index not found with name [${index}]` : "can't find index";
   throw mqlError("IndexNotFound", text, { kind: "NOT_FOUND" });
 }
-

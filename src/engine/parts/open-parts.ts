@@ -3,6 +3,7 @@ import { epoch } from "../../base/ids.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
+import { allEnded } from "../common/all-ended.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { FireLag } from "../events/fire-lag.ts";
 import { modelListener } from "../events/model-listener.ts";
@@ -15,10 +16,7 @@ const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 export async function closeParts(parts: EngineParts): Promise<void> {
   const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
   marks?.close();
-  const closing = [log.close(), isBaseLent ? undefined : base.close()];
-  const results = await Promise.allSettled(closing);
-  await release();
-  for (const result of results) if (result.status === "rejected") throw result.reason;
+  await allEnded([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
 }
 
 export function shardOptions(parts: EngineParts): ShardOptions {

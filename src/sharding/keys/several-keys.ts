@@ -1,5 +1,6 @@
 /** Operations on keys that may be on several shards, for whoever has a coordinator. */
 import type { Key } from "../../base/key.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { Coordinator, notDone } from "../transactions/coordinator.ts";
@@ -138,8 +139,7 @@ export async function byOwner<Item, Result>(
   const parts = [...groups].map(async ([shard, own]) => {
     return { items: own, result: await part(shard, own) };
   });
-  await Promise.allSettled(parts);
-  return Promise.all(parts).catch((error: unknown) => {
+  return allEnded(parts).catch((error: unknown) => {
     if (isWrite && groups.size > 1) coordinator.fail(notDone(error));
     throw error;
   });

@@ -10,6 +10,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import { notDone } from "../transactions/coordinator.ts";
@@ -58,10 +59,10 @@ export class MapMover {
       },
     });
     this.#service = links.offer<Calls>("maps", {
-      copyAhead: (_from, stored) => {
+      copyAhead: async (_from, stored) => {
         routes.check(stored.version - 1);
         const next = new Placement(stored);
-        return allEnded(next.mapSourcesOf(links.own).map((source) => this.#pull(source, next)));
+        await allEnded(next.mapSourcesOf(links.own).map((source) => this.#pull(source, next)));
       },
       arrive: async (_from, version) => {
         routes.check(version);
@@ -198,12 +199,6 @@ export function mapRows(isMoving: (namespaceId: number) => boolean): MovingRows 
     skip: (row) => new ZSpace(mapOfRow(row) as number).end,
     partsOf: (deleted) => [deleted],
   };
-}
-
-/** No part of an attempt may still run when the next attempt begins. */
-async function allEnded(all: readonly Promise<unknown>[]): Promise<void> {
-  await Promise.allSettled(all);
-  await Promise.all(all);
 }
 
 function interrupted(): CronosError {

@@ -15,6 +15,7 @@ import type { StoppedAt } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStream } from "../../engine/backup/growing-stream.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import {
   applyLog,
   lacksShard,
@@ -90,8 +91,7 @@ async function reachCut(
     return stopped;
   });
   // No store may be closed while it is written to.
-  await Promise.allSettled(reaching);
-  const all = await Promise.all(reaching);
+  const all = await allEnded(reaching);
   if (storedShards(meta.base) > shards.length) throw lacksShard(meta.path, shards.length);
   await nodeFile(disk, meta.path).write({ log: meta.logMadeAt, stopped: must(all[META]), cut });
   return all;

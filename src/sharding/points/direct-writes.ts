@@ -13,6 +13,7 @@ import { must } from "../../base/assert.ts";
 import type { Links, Service } from "../../cluster/links.ts";
 import { META, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredMap } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { KnownLines } from "../../models/series/lines/known-lines.ts";
@@ -26,7 +27,7 @@ import { WriteReport } from "../../models/series/lines/write-report.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
-import { allEnded, seriesSlot } from "../../engine/series/points/point-calls.ts";
+import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 import type { PointCalls } from "../../engine/series/points/point-calls.ts";
 import type { SpreadPoints } from "../../engine/series/points/spread-points.ts";
 

@@ -6,6 +6,7 @@
  * New points go to both shards meanwhile. A piece is read and stored in its turn with them, so it
  * never overwrites a newer value. Copying twice does no harm: after a restart it begins again.
  */
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { Measurement } from "../../models/series/catalog/measurement.ts";
@@ -17,7 +18,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { leftBehindKey, mapIn } from "../../engine/layout/rows.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import { allEnded, seriesSlot } from "../../engine/series/points/point-calls.ts";
+import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 
 /** Series that one piece is about. */
 const PIECE_SERIES = 1_024;

@@ -4,6 +4,7 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Links, Service } from "../../cluster/links.ts";
 import { META, SlotMap } from "../../cluster/slot-map.ts";
+import { InOrder } from "../../engine/common/in-order.ts";
 import { HeldPart } from "../../influxql/held-memory.ts";
 import type { HeldMemory } from "../../influxql/held-memory.ts";
 import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
@@ -22,7 +23,6 @@ import { PointBytes } from "../../engine/limits/point-bytes.ts";
 import { answerOf } from "../../engine/series/points/point-views.ts";
 import type { SinglePoints, ViewQuestion } from "../../engine/series/points/point-views.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import { InOrder } from "../../engine/series/points/in-order.ts";
 import type { Delivery, PointCalls } from "../../engine/series/points/point-calls.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 

@@ -1,4 +1,5 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
@@ -140,7 +141,6 @@ export async function joinShares(
 ): Promise<Receipt> {
   const [only, other] = sent;
   if (only !== undefined && other === undefined) return only;
-  await Promise.allSettled(sent);
-  const receipts = (await Promise.all(sent)) as BatchReceipt[];
+  const receipts = (await allEnded(sent)) as BatchReceipt[];
   return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
 }

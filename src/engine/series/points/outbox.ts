@@ -18,7 +18,7 @@ import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { InOrder } from "./in-order.ts";
+import { InOrder } from "../../common/in-order.ts";
 import type { Delivery } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;

@@ -56,9 +56,3 @@ export function readerOf(map: SlotMap, seriesId: number): number {
   const slot = seriesSlot(seriesId);
   return map.sourceOf(slot) ?? map.ownerOf(slot);
 }
-
-/** Rejects only when none of the calls is under way any more. */
-export async function allEnded(calls: readonly (Promise<void> | undefined)[]): Promise<void> {
-  await Promise.allSettled(calls);
-  await Promise.all(calls);
-}

@@ -20,14 +20,15 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { allEnded } from "../../common/all-ended.ts";
+import { InOrder } from "../../common/in-order.ts";
 import { mapIn, pointsMapKey } from "../../layout/rows.ts";
 import type { EmptySeries, PointsDelete, PointStore } from "./point-store.ts";
 import { askOwners, storedOf } from "./point-views.ts";
 import type { PointViews, SinglePoints } from "./point-views.ts";
 import { deleteParts, deliveriesOf, removalLists } from "./divide-changes.ts";
-import { InOrder } from "./in-order.ts";
 import { Outbox } from "./outbox.ts";
-import { allEnded, readerOf } from "./point-calls.ts";
+import { readerOf } from "./point-calls.ts";
 import type { Delivery, PointCalls, PointLinks } from "./point-calls.ts";
 import { openViews, unlessAborted } from "./shard-views.ts";
 

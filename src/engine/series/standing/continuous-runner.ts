@@ -21,6 +21,7 @@ import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { InOrder } from "../../common/in-order.ts";
 import {
   groupsTouched,
   lateBefore,
@@ -116,7 +117,7 @@ export class ContinuousRunner {
   /** Asked for with each write. */
   #known: { readonly version: number; readonly queries: readonly Row[] } | undefined;
   /** Runs follow each other. */
-  #running: Promise<void> = Promise.resolve();
+  readonly #queue = new InOrder();
   #isClosed = false;
 
   constructor(options: ContinuousRunnerOptions) {
@@ -207,7 +208,7 @@ export class ContinuousRunner {
 
   /** Resolves when nothing runs. */
   async idle(): Promise<void> {
-    await this.#running;
+    await this.#queue.idle();
   }
 
   async close(): Promise<void> {
@@ -216,7 +217,7 @@ export class ContinuousRunner {
     this.#lateTimer?.cancel();
     this.#rejectedTimer?.cancel();
     this.#watch.stop();
-    await this.#running;
+    await this.#queue.idle();
   }
 
   #now(): bigint {
@@ -526,9 +527,7 @@ export class ContinuousRunner {
   }
 
   #enqueue(run: () => Promise<void>): Promise<void> {
-    const next = this.#running.then(() => (this.#isClosed ? undefined : run()));
-    this.#running = next.catch(() => {});
-    return next;
+    return this.#queue.run(() => (this.#isClosed ? undefined : run()));
   }
 
   /** Like #enqueue(), but nobody waits for the error. */

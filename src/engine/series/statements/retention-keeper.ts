@@ -11,6 +11,7 @@ import type { RetentionPolicy } from "../../../models/series/catalog/retention-p
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { InOrder } from "../../common/in-order.ts";
 import { dropWindow, policyNow } from "./drop-window.ts";
 import type { DoomedWindow } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -32,7 +33,7 @@ export interface RetentionKeeperOptions {
 export class RetentionKeeper {
   readonly #options: RetentionKeeperOptions;
   #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
+  readonly #queue = new InOrder();
   #isClosed = false;
 
   /** Begins to keep them. */
@@ -48,20 +49,18 @@ export class RetentionKeeper {
 
   /** Drops what is expired now; resolves when that is durable. */
   check(): Promise<void> {
-    const next = this.#running.then(() => this.#check());
-    this.#running = next.catch(() => undefined);
-    return next;
+    return this.#queue.run(() => this.#check());
   }
 
   /** Resolves when no check runs. */
   async idle(): Promise<void> {
-    await this.#running;
+    await this.#queue.idle();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
-    await this.#running;
+    await this.#queue.idle();
   }
 
   #arm(delayMs: number): void {

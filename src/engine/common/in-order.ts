@@ -1,4 +1,4 @@
-/** Runs each job when those before it have ended, well or not. */
+/** Runs each job when the earlier jobs have succeeded or failed. */
 export class InOrder {
   #last: Promise<unknown> = Promise.resolve();
 
@@ -6,5 +6,10 @@ export class InOrder {
     const done = this.#last.then(job);
     this.#last = done.catch(() => {});
     return done;
+  }
+
+  /** Resolves when the jobs that were added so far have ended. */
+  async idle(): Promise<void> {
+    await this.#last;
   }
 }
