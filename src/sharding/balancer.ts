@@ -9,6 +9,7 @@ import type { Service } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allEnded } from "../engine/common/all-ended.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
+import { runMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { MapMover } from "./moves/map-mover.ts";
@@ -130,11 +131,19 @@ export class Balancer {
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
       this.problem = undefined;
-      await this.#maps.copyAhead(next);
-      const all = [links.own, ...links.others];
-      await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
-      await this.#store(next);
-      await this.#settle();
+      await runMove(this.#own, {
+        begin: () => this.#maps.begin(next),
+        copy: (round) => this.#maps.copyAhead(next, round),
+        hold: async () => {
+          const all = [links.own, ...links.others];
+          await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
+          return next;
+        },
+        switchTo: async (map) => {
+          if (routes.map.version < map.version) await this.#store(map);
+        },
+        settle: () => this.#settle(),
+      });
     }
     await this.#points.moveTo(wanted);
   }

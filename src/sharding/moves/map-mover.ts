@@ -77,17 +77,21 @@ export class MapMover {
     });
   }
 
-  /** On the meta shard, before a placement is stored. */
-  async copyAhead(next: Placement): Promise<void> {
+  /** On the meta shard: records the move, so that finish() finds its copies after a restart. */
+  async begin(next: Placement): Promise<void> {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
       tx.useReserve();
       tx.put(aheadKey, jsonValue(next));
     });
-    for (let round = 0; round < ROUNDS_AHEAD; round++) {
-      const { owners } = next.maps;
-      await allEnded(owners.map((owner) => this.#service.call(owner, "copyAhead", next.toJSON())));
-    }
+  }
+
+  /** On the meta shard: see MoveSteps.copy(). */
+  async copyAhead(next: Placement, round: number): Promise<boolean> {
+    const { owners, isMoving } = next.maps;
+    if (!isMoving) return true;
+    await allEnded(owners.map((owner) => this.#service.call(owner, "copyAhead", next.toJSON())));
+    return round === ROUNDS_AHEAD;
   }
 
   /** On the meta shard: ends the move of the placement, or removes the copies for one given up. */

@@ -2,7 +2,8 @@
  * On the meta shard: moves a topic, or partitions of it, from one shard to another while it is in
  * use. One move at a time. A target that has partitions of the topic closes it, too.
  *
- *   copy rows ─▶ stop deliveries ─▶ hold calls ─▶ close it ─▶ copy the rest ─▶ commit ─▶ open it
+ * The sequence is in run-move.ts. To hold a topic, its deliveries are stopped, its calls wait, it
+ * is closed, and its last changes are copied.
  *
  * The commit is the topic's row on the meta shard. Until then the source has the topic, and a move
  * that fails or is cut off leaves only a closed copy, which is removed.
@@ -15,6 +16,7 @@ import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { within } from "../../ports/sleep.ts";
 import { retryUntilDone } from "../links/own-shard.ts";
+import { runMove } from "../moves/run-move.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import type { KeptTopic, TopicCopies } from "./topic-copies.ts";
@@ -42,6 +44,8 @@ interface Leg extends Move {
   readonly moving: readonly number[];
   /** Of all partitions, afterwards. */
   readonly homes: readonly number[];
+  /** The target already has other partitions of the topic. */
+  readonly joinsOthers: boolean;
 }
 
 export interface MovedTopic {
@@ -110,27 +114,37 @@ export class TopicMover {
       if (from === undefined) return;
       const homes = before.map((home, at) => (home === from && wanted.has(at) ? move.to : home));
       const moving = partitionsOn(before, from).filter((partition) => wanted.has(partition));
-      await this.#moveLeg(topic, { ...move, from, moving, homes });
+      const joinsOthers = shardsOf(topic).includes(move.to);
+      await this.#moveLeg(topic, { ...move, from, moving, homes, joinsOthers });
       if (this.#parts.links.isClosed) return;
     }
   }
 
-  async #moveLeg(topic: Topic, leg: Leg): Promise<void> {
+  #moveLeg(topic: Topic, leg: Leg): Promise<void> {
     const { topicId, from, to, moving } = leg;
     leg.check();
     this.#moving = topicId;
-    try {
-      const row = await this.#copy(topic, leg);
-      leg.check();
-      // A failed write may still be in the log, so the move cannot be abandoned from here on.
-      await retryUntilDone(this.#parts, () => this.#commit(leg, row));
-      const some = moving.length < leg.homes.length ? { partitions: moving } : {};
-      this.onMoved({ topic: topic.name, ...some, to });
-    } finally {
-      this.#moving = undefined;
-      await Promise.all([this.#tidyUp(topicId), this.#sendTopics(from), this.#sendTopics(to)]);
-      await this.#resume(leg);
-    }
+    return runMove(this.#parts, {
+      begin: () => this.#begin(topic, leg),
+      copy: async () => {
+        const { isScanned, isOutrun } = await this.#pull(leg, false);
+        if (!isScanned) this.#parts.places.hold(isOutrun ? [topicId, "publishes"] : undefined);
+        return isScanned;
+      },
+      hold: async () => {
+        await this.#close(leg.joinsOthers ? [from, to] : [from], leg);
+        return this.#copyRest(leg);
+      },
+      switchTo: async (row) => {
+        await this.#commit(leg, row);
+        this.onMoved({ topic: topic.name, ...(isWhole(leg) ? {} : { partitions: moving }), to });
+      },
+      settle: async () => {
+        this.#moving = undefined;
+        await Promise.all([this.#tidyUp(topicId), this.#sendTopics(from), this.#sendTopics(to)]);
+        await this.#resume(leg);
+      },
+    });
   }
 
   /** Consumers resubscribe before held calls continue, so answers find their deliveries. */
@@ -144,28 +158,29 @@ export class TopicMover {
     places.hold(undefined);
   }
 
-  /** Resolves with the topic's row when the source has closed it, and the target has all of it. */
-  async #copy(topic: Topic, leg: Leg): Promise<TopicRow> {
-    const { model, places, copies } = this.#parts;
-    const [{ topicId, from, to, homes, moving: partitions }, { service }] = [leg, copies];
-    const pull = (isFinal: boolean) => {
-      leg.check();
-      return service.call(to, "pull", from, isFinal);
-    };
-    const isWhole = partitions.length === homes.length;
-    const part = isWhole ? undefined : { partitions, isLast: !homes.includes(from) };
-    const hasOthers = shardsOf(topic).includes(to);
+  async #begin(topic: Topic, leg: Leg): Promise<void> {
+    const { model, copies: { service } } = this.#parts;
+    const { topicId, from, to, homes, moving: partitions, joinsOthers } = leg;
+    const part = isWhole(leg) ? undefined : { partitions, isLast: !homes.includes(from) };
     await service.call(from, "send", { topicId, part });
     const added = { ref: topic.ref, row: topic.row, key: model.dispatcher.open.key };
-    await service.call(to, "receive", from, { topicId, part }, hasOthers ? undefined : added);
-    for (let piece = await pull(false); !piece.isScanned; piece = await pull(false)) {
-      places.hold(piece.isOutrun ? [topicId, "publishes"] : undefined);
+    await service.call(to, "receive", from, { topicId, part }, joinsOthers ? undefined : added);
+  }
+
+  #pull({ from, to, check }: Leg, isFinal: boolean) {
+    check();
+    return this.#parts.copies.service.call(to, "pull", from, isFinal);
+  }
+
+  /** Resolves with the row of the closed topic when the target has all of it. */
+  async #copyRest(leg: Leg): Promise<TopicRow> {
+    const [{ topicId, from, to }, { service }] = [leg, this.#parts.copies];
+    let piece = await this.#pull(leg, true);
+    while (!piece.isLast) piece = await this.#pull(leg, true);
+    if (!isWhole(leg)) {
+      await service.call(to, "addGroups", topicId, await service.call(from, "groups", topicId));
     }
-    await this.#close(hasOthers ? [from, to] : [from], leg);
-    let piece = await pull(true);
-    while (!piece.isLast) piece = await pull(true);
-    if (isWhole) return piece.state;
-    await service.call(to, "addGroups", topicId, await service.call(from, "groups", topicId));
+    leg.check();
     return piece.state;
   }
 
@@ -243,6 +258,10 @@ export class TopicMover {
     };
     await tell().catch(() => void retryUntilDone(this.#parts, tell));
   }
+}
+
+function isWhole({ moving, homes }: Leg): boolean {
+  return moving.length === homes.length;
 }
 
 function keptOn({ id, homes, keyless }: Omit<KeptTopic, "held">, shard: number): KeptTopic {
