@@ -11,6 +11,7 @@ import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
+import { Documents } from "./documents/documents.ts";
 import type { ScopedEvents } from "./events/events-service.ts";
 import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
 import { transactionScope } from "./library/transaction-scope.ts";
@@ -24,7 +25,6 @@ import { WorkRights } from "./operations/work-rights.ts";
 import { AdminService } from "./admin/admin-service.ts";
 import type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 import { DocumentBindings } from "./documents/bindings/document-bindings.ts";
-import { DocumentsService } from "./documents/documents-service.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import { BucketsLibrary } from "./documents/library/buckets-library.ts";
@@ -111,7 +111,7 @@ export class Engine implements Database, StatsSource {
   /** Continuous queries, streams, subscriptions, bindings. */
   readonly seriesWork: SeriesWork;
   /** Buckets of documents, through a session. */
-  readonly documents: DocumentsService;
+  readonly documents: Documents;
   readonly #buckets: BucketsLibrary;
   /** Topics whose events write documents. */
   readonly documentBindings: DocumentBindings;
@@ -150,7 +150,7 @@ export class Engine implements Database, StatsSource {
     this.#namespaces = this.#openNamespaces();
     const queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
     this.#queryMemory = queryMemory;
-    this.documents = new DocumentsService({
+    this.documents = new Documents({
       ...parts,
       memory: queryMemory,
       shard: this.#keysShard,

@@ -1,8 +1,8 @@
 /** A database in memory with short ways to the documents of bucket "b". */
 import type { BsonArray } from "../../src/bson/types.ts";
+import type { Documents } from "../../src/engine/documents/documents.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
-import type { DocumentsService } from "../../src/engine/documents/documents-service.ts";
 import type {
   DocumentCursor,
   FindRequest,
@@ -22,7 +22,7 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface DocumentsDatabase {
   readonly engine: Engine;
   readonly log: MemoryLog;
-  readonly documents: DocumentsService;
+  readonly documents: Documents;
   readonly session: Session;
   insert(...rows: readonly Fields[]): Promise<InsertResult>;
   find(filter?: Fields, bucket?: string): Promise<readonly unknown[]>;

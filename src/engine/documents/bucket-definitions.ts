@@ -26,7 +26,8 @@ export class BucketDefinitions {
     this.#buckets = buckets;
   }
 
-  create(session: Session, name: string, options: BucketOptions = {}): void {
+  /** Throws NamespaceExists, except that the same options again are fine. */
+  createBucket(session: Session, name: string, options: BucketOptions = {}): void {
     const settings = settingsOf(options);
     const namespace = this.#buckets.namespaceToWrite(session);
     const view = viewOf(settings);
@@ -59,20 +60,22 @@ export class BucketDefinitions {
     checkView(definition, { fullName: `${namespace.name}.${name}`, isBehind });
   }
 
-  list(session: Session): readonly BucketInfo[] {
+  listBuckets(session: Session): readonly BucketInfo[] {
     const namespace = this.#buckets.namespaceOf(session);
     if (namespace === undefined) return [];
     return Array.from(this.#buckets.catalog.list(session.view(), namespace.id), infoOf);
   }
 
-  find(session: Session, name: string): BucketInfo | undefined {
+  /** Undefined: there is none. */
+  findBucket(session: Session, name: string): BucketInfo | undefined {
     const namespace = this.#buckets.namespaceOf(session);
     const { catalog } = this.#buckets;
     const bucket = namespace && catalog.find(session.view(), namespace.id, name);
     return bucket && infoOf(bucket);
   }
 
-  change(session: Session, name: string, options: BucketOptions): void {
+  /** Changes the validator, its level and its action. */
+  changeBucket(session: Session, name: string, options: BucketOptions): void {
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     this.#write(session, name, (tx, bucket) => {
       if (viewOf(bucket.settings) !== undefined) throw isView(`${session.namespaceName}.${name}`);
@@ -84,7 +87,8 @@ export class BucketDefinitions {
     });
   }
 
-  drop(session: Session, name: string): boolean {
+  /** Deletes it at once, with its indexes. False: there was none. */
+  dropBucket(session: Session, name: string): boolean {
     const namespace = this.#buckets.namespaceOf(session);
     if (namespace === undefined) return false;
     return session.write((tx) => {
@@ -95,13 +99,14 @@ export class BucketDefinitions {
     });
   }
 
-  remove(session: Session, name: string): void {
+  /** Marks it as removed, so that only purgeBucket() accepts it. Throws NamespaceNotFound. */
+  removeBucket(session: Session, name: string): void {
     this.#write(session, name, (tx, bucket) => {
       this.#buckets.catalog.save(tx, { ...bucket, isRemoved: true });
     });
   }
 
-  purge(session: Session, name: string): void {
+  purgeBucket(session: Session, name: string): void {
     const namespace = session.namespace;
     session.write((tx) => {
       const bucket = this.#buckets.catalog.find(tx, namespace.id, name);
@@ -111,7 +116,8 @@ export class BucketDefinitions {
     });
   }
 
-  rename(
+  /** Throws NamespaceNotFound, and NamespaceExists unless the other one is to be dropped. */
+  renameBucket(
     session: Session,
     name: string,
     to: { readonly namespace: string; readonly bucket: string; readonly dropsTarget: boolean },

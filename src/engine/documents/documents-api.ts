@@ -1,20 +1,9 @@
-/**
- * Operations on documents, for protocols. All of them work through a session: in its namespace, in
- * its transaction if it has one, and else each on its own. Documents are BSON; they must be valid.
- *
- * What is done within a turn of the event loop is returned at once, other results as a promise.
- * While a session is atomic (MULTI), all are returned at once. Answers wait for session.settled().
- *
- * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
- * that fail are in its result.
- */
+/** The requests and results of the operations in documents.ts. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
-import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import type { DefinitionKind } from "../../models/documents/changes.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
-import type { Session } from "../sessions/session.ts";
 
 export type Soon<T> = T | Promise<T>;
 
@@ -321,65 +310,4 @@ export interface Explanation {
   /** Of a count: its result. */
   readonly documentsReturned?: number | undefined;
   readonly durationMs?: number | undefined;
-}
-
-export interface Documents {
-  /** Throws NamespaceExists, except that the same options again are fine. */
-  createBucket(session: Session, bucket: string, options?: BucketOptions): void;
-  /** Undefined: there is none. */
-  findBucket(session: Session, bucket: string): BucketInfo | undefined;
-  listBuckets(session: Session): readonly BucketInfo[];
-  /** Changes the validator, its level and its action. */
-  changeBucket(session: Session, bucket: string, options: BucketOptions): void;
-  /** Deletes it at once, with its indexes. False: there was none. */
-  dropBucket(session: Session, bucket: string): boolean;
-  /** Marks it: from now on it answers nothing but purgeBucket(). Throws NamespaceNotFound. */
-  removeBucket(session: Session, bucket: string): void;
-  purgeBucket(session: Session, bucket: string): void;
-  /** Throws NamespaceNotFound, and NamespaceExists unless the other one is to be dropped. */
-  renameBucket(
-    session: Session,
-    bucket: string,
-    to: { readonly namespace: string; readonly bucket: string; readonly dropsTarget: boolean },
-  ): void;
-  /** Drops all buckets of the session's namespace. */
-  dropAll(session: Session): void;
-  /** Namespaces that have buckets, in the order of their names. */
-  listNamespaces(session: Session): readonly string[];
-  stats(session: Session, bucket: string): BucketStats;
-  /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
-  check(session: Session, bucket: string): Soon<BucketCheck>;
-
-  /** Buckets that do not exist are created. Resolves when the indexes are ready. */
-  createIndexes(
-    session: Session,
-    bucket: string,
-    indexes: readonly IndexRequest[],
-  ): Soon<{ readonly before: number; readonly after: number; readonly isNewBucket: boolean }>;
-  /** The same, but builds in the background. */
-  beginIndexes(session: Session, bucket: string, indexes: readonly IndexRequest[]): void;
-  /** Without that of _id. Throws NamespaceNotFound. */
-  listIndexes(session: Session, bucket: string): readonly IndexInfo[];
-  /** By name, or by key; "*": all. Returns how many there were, with that of _id. */
-  dropIndexes(session: Session, bucket: string, index: string | BsonDocument): number;
-  changeIndex(session: Session, bucket: string, change: IndexChange): Soon<void>;
-
-  /** Creates the bucket if there is none. */
-  insert(session: Session, request: InsertRequest): Soon<InsertResult>;
-  find(session: Session, request: FindRequest): Soon<DocumentCursor>;
-  aggregate(session: Session, request: AggregateRequest): Soon<DocumentCursor>;
-  /** The cursor for a loop that reads all of it: others have turns between its batches. */
-  withTurns(session: Session, cursor: DocumentCursor): DocumentCursor;
-  count(session: Session, request: FindRequest): Soon<number>;
-  distinct(session: Session, request: FindRequest & { readonly path: string }): Soon<BsonArray>;
-  update(session: Session, request: UpdateRequest): Soon<UpdateResult>;
-  delete(session: Session, request: DeleteRequest): Soon<DeleteResult>;
-  findAndModify(session: Session, request: FindAndModifyRequest): Soon<FindAndModifyResult>;
-  /** Forgets what was done in these sessions of clients: see Once. */
-  endOnce(sessions: readonly WriteName["session"][]): Promise<void>;
-  explain(session: Session, request: ExplainRequest): Soon<Explanation>;
-  /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
-  searchVectors(session: Session, request: VectorRequest): Soon<readonly VectorMatch[]>;
-  /** Changes from now on, or from where the request says. */
-  watch(session: Session, request: WatchRequest): ChangeFeed;
 }

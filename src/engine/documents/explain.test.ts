@@ -4,7 +4,7 @@ import { bson, documentOf, plain } from "../../../test/support/documents-fixture
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Documents } from "./documents-api.ts";
+import type { Documents } from "./documents.ts";
 
 /** The stages of a query, then the keys and documents that it read, and those that it found. */
 function explainer(documents: Documents, session: Session) {

@@ -19,7 +19,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../common/all-ended.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Documents, IndexInfo, IndexRequest, Soon } from "./documents-api.ts";
+import type { IndexInfo, IndexRequest, Soon } from "./documents-api.ts";
 import { finishBuild, withoutIndex } from "./index-builder.ts";
 import { checked } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
@@ -30,12 +30,16 @@ export interface IndexParts extends WriteParts {
   readonly builder: IndexBuilder;
 }
 
-type CreatedIndexes = Awaited<ReturnType<Documents["createIndexes"]>>;
+export interface CreatedIndexes {
+  readonly before: number;
+  readonly after: number;
+  readonly isNewBucket: boolean;
+}
 
 export function createIndexes(
   parts: IndexParts,
   session: Session,
-  { bucket, indexes }: { readonly bucket: string; readonly indexes: readonly IndexRequest[] },
+  { bucket, indexes }: AddedIndexes,
 ): Soon<CreatedIndexes> {
   const { ids, ...created } = addIndexes(parts, session, { bucket, indexes });
   if (ids.length === 0) return created;
@@ -49,7 +53,7 @@ export function createIndexes(
 export function beginIndexes(
   parts: IndexParts,
   session: Session,
-  { bucket, indexes }: { readonly bucket: string; readonly indexes: readonly IndexRequest[] },
+  { bucket, indexes }: AddedIndexes,
 ): void {
   const { ids } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
   for (const id of ids) void parts.builder.build(id, false);

@@ -5,7 +5,8 @@
 import { readField } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { BucketInfo, Documents, Soon } from "../../engine/documents/documents-api.ts";
+import type { BucketInfo, Soon } from "../../engine/documents/documents-api.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";

@@ -1,8 +1,8 @@
 /** What all connections of the listener share: commands, cursors, sessions, the clients. */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Users } from "../../engine/auth/users.ts";
-import type { Documents } from "../../engine/documents/documents-api.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";

@@ -4,12 +4,12 @@
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Key } from "../../base/key.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { AccessLog } from "../../engine/auth/access-log.ts";
 import type { KeyRange } from "../../engine/auth/key-range.ts";
 import type { Account, Users } from "../../engine/auth/users.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
-import type { Documents } from "../../engine/documents/documents-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventTakes } from "../../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";

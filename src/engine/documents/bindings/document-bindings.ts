@@ -19,7 +19,7 @@ import { shownName } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroup } from "../../events/bound-groups.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents } from "../documents-api.ts";
+import type { Documents } from "../documents.ts";
 import { BoundTopic } from "./bound-topic.ts";
 import { checkUpdate } from "./check-binding.ts";
 import { eventWriter } from "./write-event.ts";

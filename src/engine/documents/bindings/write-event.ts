@@ -4,7 +4,8 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents, Soon } from "../documents-api.ts";
+import type { Soon } from "../documents-api.ts";
+import type { Documents } from "../documents.ts";
 import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "./event-values.ts";
 
 /**

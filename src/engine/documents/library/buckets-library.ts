@@ -1,7 +1,7 @@
 /** db.bucket() and its relatives: buckets of an open database for users of the library. */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Documents } from "../documents-api.ts";
+import type { Documents } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
 import { bucketApi, bucketScope } from "./bucket.ts";
 import type { DocumentSource } from "./document-source.ts";

@@ -10,17 +10,10 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, written } from "../../../bson/write.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import type { Session } from "../../sessions/session.ts";
-import type {
-  BucketRequest,
-  ChangeFeed,
-  DocumentChange,
-  DocumentCursor,
-  Documents,
-  FindRequest,
-  IndexInfo,
-  Soon,
-  UpdateResult,
-} from "../documents-api.ts";
+import type { BucketRequest, ChangeFeed } from "../documents-api.ts";
+import type { DocumentChange, DocumentCursor } from "../documents-api.ts";
+import type { FindRequest, IndexInfo, Soon, UpdateResult } from "../documents-api.ts";
+import type { Documents } from "../documents.ts";
 import { afterwards } from "../soon.ts";
 import { CallArguments } from "./call-arguments.ts";
 import type { BucketCall, CallName, ReadingCall } from "./document-source.ts";

@@ -1,7 +1,8 @@
 /** bulkWrite: statements of several kinds, for several collections. */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { Documents, Once, Soon } from "../../../engine/documents/documents-api.ts";
+import type { Once, Soon } from "../../../engine/documents/documents-api.ts";
+import type { Documents } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";

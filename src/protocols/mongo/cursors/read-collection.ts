@@ -1,5 +1,6 @@
 /** The collection that a cursor reads. As in MongoDB, the cursor ends when it loses its name. */
-import type { BucketInfo, Documents } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
+import type { Documents } from "../../../engine/documents/documents.ts";
 import { viewOf } from "../../../engine/documents/view-definition.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";

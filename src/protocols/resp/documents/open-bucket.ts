@@ -1,6 +1,7 @@
 /** The bucket that a command names, and the operations on it. */
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { BucketInfo, Documents } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
+import type { Documents } from "../../../engine/documents/documents.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import { beingRemoved, noSuchBucket } from "./bucket-errors.ts";

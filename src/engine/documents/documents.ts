@@ -1,12 +1,23 @@
-/** The documents of an open database. */
+/**
+ * Operations on documents, for protocols. All of them work through a session: in its namespace, in
+ * its transaction if it has one, and else each on its own. Documents are BSON; they must be valid.
+ *
+ * What is done within a turn of the event loop is returned at once, other results as a promise.
+ * While a session is atomic (MULTI), all are returned at once. Answers wait for session.settled().
+ *
+ * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
+ * that fail are in its result.
+ */
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/changes.ts";
+import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
+import type { WriteName } from "../../models/documents/receipts.ts";
 import { bucketsOf, entriesHead, rangeOf, readBucketKey } from "../../models/documents/rows.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics, EngineStats } from "../common/metrics.ts";
 import type { Session } from "../sessions/session.ts";
@@ -15,12 +26,20 @@ import { aggregate, compileAggregate } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets, noBucket } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
-import type { BucketStats, DocumentCursor, Documents } from "./documents-api.ts";
+import type { AggregateRequest, BucketStats } from "./documents-api.ts";
+import type { ChangeFeed, DeleteRequest, DeleteResult } from "./documents-api.ts";
+import type { DocumentCursor, ExplainRequest, Explanation } from "./documents-api.ts";
+import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./documents-api.ts";
+import type { IndexChange, IndexInfo } from "./documents-api.ts";
+import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
+import type { Soon, UpdateRequest, UpdateResult } from "./documents-api.ts";
+import type { VectorMatch, VectorRequest, WatchRequest } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import { IndexChanges } from "./index-changes.ts";
+import type { CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
 import { VectorImages } from "./vector-images.ts";
 import { beginIndexes, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
@@ -40,7 +59,7 @@ import { aggregationOf, countIn, countRequest, eachOf, isRefusedView } from "./v
 import { WriteReceipts } from "./write-receipts.ts";
 import { dropUnfinished } from "./write-results.ts";
 
-export interface DocumentsServiceParts {
+export interface DocumentsParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -56,14 +75,13 @@ export interface DocumentsServiceParts {
 /** Entries that are read to estimate the size of an index. */
 const SAMPLE_ENTRIES = 100;
 
-export class DocumentsService implements Documents {
+export class Documents extends BucketDefinitions {
   readonly #parts;
-  readonly #definitions: BucketDefinitions;
   readonly #indexChanges: IndexChanges;
   readonly #rebuilds: IndexRebuilds;
   readonly #keeper: DocumentsKeeper;
 
-  constructor(given: DocumentsServiceParts) {
+  constructor(given: DocumentsParts) {
     const signal = new ChangeSignal();
     const changes = new ChangeLog(signal.wake);
     const images = new VectorImages(given);
@@ -71,11 +89,11 @@ export class DocumentsService implements Documents {
     const use = new DocumentUse(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
     const buckets = new Buckets({ ...given, changes, images, use, onChanged, isDiskFull });
+    super(buckets);
     const receipts = new WriteReceipts(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
-    this.#definitions = new BucketDefinitions(buckets);
     this.#indexChanges = new IndexChanges(parts);
     this.#rebuilds = new IndexRebuilds(parts, builder);
     this.#keeper = new DocumentsKeeper(parts);
@@ -89,7 +107,7 @@ export class DocumentsService implements Documents {
     given.shard.attach({ rebuild });
   }
 
-  /** Begins with what nobody has to ask for. */
+  /** Starts the background work. */
   start(): void {
     this.#parts.images.start();
     dropUnfinished(this.#parts);
@@ -118,47 +136,7 @@ export class DocumentsService implements Documents {
     return { documentCursors, documentWatches: watches.size, indexBuilds: builder.count };
   }
 
-  /** Deletes what a purged namespace had. */
-  purgeNamespace(tx: Transaction, namespaceId: number): void {
-    this.#definitions.purgeNamespace(tx, namespaceId);
-  }
-
-  createBucket(...args: Parameters<Documents["createBucket"]>): void {
-    this.#definitions.create(...args);
-  }
-
-  findBucket(...args: Parameters<Documents["findBucket"]>): ReturnType<Documents["findBucket"]> {
-    return this.#definitions.find(...args);
-  }
-
-  listBuckets(session: Session): ReturnType<Documents["listBuckets"]> {
-    return this.#definitions.list(session);
-  }
-
-  changeBucket(...args: Parameters<Documents["changeBucket"]>): void {
-    this.#definitions.change(...args);
-  }
-
-  dropBucket(session: Session, bucket: string): boolean {
-    return this.#definitions.drop(session, bucket);
-  }
-
-  removeBucket(session: Session, bucket: string): void {
-    this.#definitions.remove(session, bucket);
-  }
-
-  purgeBucket(session: Session, bucket: string): void {
-    this.#definitions.purge(session, bucket);
-  }
-
-  renameBucket(...args: Parameters<Documents["renameBucket"]>): void {
-    this.#definitions.rename(...args);
-  }
-
-  dropAll(session: Session): void {
-    this.#definitions.dropAll(session);
-  }
-
+  /** Namespaces that have buckets, in the order of their names. */
   listNamespaces(session: Session): readonly string[] {
     const view = session.view();
     const names: string[] = [];
@@ -187,50 +165,48 @@ export class DocumentsService implements Documents {
     return { documents, bytes, indexes };
   }
 
-  check(session: Session, bucket: string): ReturnType<Documents["check"]> {
+  /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
+  check(session: Session, bucket: string): Soon<BucketCheck> {
     return checkDocuments(this.#parts, session, bucket);
   }
 
+  /** Buckets that do not exist are created. Resolves when the indexes are ready. */
   createIndexes(
     session: Session,
     bucket: string,
-    indexes: Parameters<Documents["createIndexes"]>[2],
-  ): ReturnType<Documents["createIndexes"]> {
+    indexes: readonly IndexRequest[],
+  ): Soon<CreatedIndexes> {
     return createIndexes(this.#parts, session, { bucket, indexes });
   }
 
-  beginIndexes(
-    session: Session,
-    bucket: string,
-    indexes: Parameters<Documents["beginIndexes"]>[2],
-  ): void {
+  /** The same, but builds in the background. */
+  beginIndexes(session: Session, bucket: string, indexes: readonly IndexRequest[]): void {
     beginIndexes(this.#parts, session, { bucket, indexes });
   }
 
-  listIndexes(session: Session, bucket: string): ReturnType<Documents["listIndexes"]> {
+  /** Omits the index on _id. Throws NamespaceNotFound. */
+  listIndexes(session: Session, bucket: string): readonly IndexInfo[] {
     return listIndexes(this.#parts, session, bucket);
   }
 
-  dropIndexes(
-    session: Session,
-    bucket: string,
-    index: Parameters<Documents["dropIndexes"]>[2],
-  ): number {
+  /** By name, or by key; "*": all. Returns how many there were, including the index on _id. */
+  dropIndexes(session: Session, bucket: string, index: string | BsonDocument): number {
     return dropIndexes(this.#parts, session, { bucket, index });
   }
 
-  changeIndex(...args: Parameters<Documents["changeIndex"]>): ReturnType<Documents["changeIndex"]> {
-    return this.#indexChanges.change(...args);
+  changeIndex(session: Session, bucket: string, change: IndexChange): Soon<void> {
+    return this.#indexChanges.change(session, bucket, change);
   }
 
-  insert(...[session, request]: Parameters<Documents["insert"]>): ReturnType<Documents["insert"]> {
+  /** Creates the bucket if there is none. */
+  insert(session: Session, request: InsertRequest): Soon<InsertResult> {
     const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
     return this.#rebuilds.guard(session, write, () => {
       return insertDocuments(this.#parts, session, request);
     });
   }
 
-  find(...[session, request]: Parameters<Documents["find"]>): ReturnType<Documents["find"]> {
+  find(session: Session, request: FindRequest): Soon<DocumentCursor> {
     try {
       return findDocuments(this.#parts, session, request);
     } catch (error) {
@@ -239,17 +215,16 @@ export class DocumentsService implements Documents {
     }
   }
 
-  aggregate(
-    ...[session, request]: Parameters<Documents["aggregate"]>
-  ): ReturnType<Documents["aggregate"]> {
+  aggregate(session: Session, request: AggregateRequest): Soon<DocumentCursor> {
     return aggregate(this.#parts, session, request);
   }
 
+  /** The cursor for a loop that reads all of it: other work runs between its batches. */
   withTurns(session: Session, cursor: DocumentCursor): DocumentCursor {
     return session.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
   }
 
-  count(...[session, request]: Parameters<Documents["count"]>): ReturnType<Documents["count"]> {
+  count(session: Session, request: FindRequest): Soon<number> {
     try {
       return countDocuments(this.#parts, session, request);
     } catch (error) {
@@ -258,9 +233,7 @@ export class DocumentsService implements Documents {
     }
   }
 
-  distinct(
-    ...[session, request]: Parameters<Documents["distinct"]>
-  ): ReturnType<Documents["distinct"]> {
+  distinct(session: Session, request: FindRequest & { readonly path: string }): Soon<BsonArray> {
     try {
       return distinctValues(this.#parts, session, request);
     } catch (error) {
@@ -275,33 +248,30 @@ export class DocumentsService implements Documents {
     }
   }
 
-  update(...[session, request]: Parameters<Documents["update"]>): ReturnType<Documents["update"]> {
+  update(session: Session, request: UpdateRequest): Soon<UpdateResult> {
     const { bucket, maxTimeMs, isMulti } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: !isMulti }, () => {
       return updateDocuments(this.#parts, session, request);
     });
   }
 
-  delete(...[session, request]: Parameters<Documents["delete"]>): ReturnType<Documents["delete"]> {
+  delete(session: Session, request: DeleteRequest): Soon<DeleteResult> {
     return deleteDocuments(this.#parts, session, request);
   }
 
-  findAndModify(
-    ...[session, request]: Parameters<Documents["findAndModify"]>
-  ): ReturnType<Documents["findAndModify"]> {
+  findAndModify(session: Session, request: FindAndModifyRequest): Soon<FindAndModifyResult> {
     const { bucket, maxTimeMs } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: true }, () => {
       return findAndModify(this.#parts, session, request);
     });
   }
 
-  endOnce(sessions: Parameters<Documents["endOnce"]>[0]): Promise<void> {
+  /** Deletes the write receipts of these client sessions: see Once. */
+  endOnce(sessions: readonly WriteName["session"][]): Promise<void> {
     return this.#parts.receipts.drop(sessions);
   }
 
-  explain(
-    ...[session, request]: Parameters<Documents["explain"]>
-  ): ReturnType<Documents["explain"]> {
+  explain(session: Session, request: ExplainRequest): Soon<Explanation> {
     try {
       return explain(this.#parts, session, request);
     } catch (error) {
@@ -312,13 +282,13 @@ export class DocumentsService implements Documents {
     }
   }
 
-  searchVectors(
-    ...[session, request]: Parameters<Documents["searchVectors"]>
-  ): ReturnType<Documents["searchVectors"]> {
+  /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
+  searchVectors(session: Session, request: VectorRequest): Soon<readonly VectorMatch[]> {
     return findVectors(this.#parts, session, request);
   }
 
-  watch(session: Session, request: Parameters<Documents["watch"]>[1]): BucketFeed {
+  /** Changes from now on, or from where the request says. */
+  watch(session: Session, request: WatchRequest): ChangeFeed {
     return new BucketFeed(this.#parts, session, request);
   }
 }
@@ -333,4 +303,3 @@ function averageEntry(view: ReadView, indexId: number): number {
   }
   return count === 0 ? 0 : bytes / count;
 }
-
