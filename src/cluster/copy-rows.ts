@@ -18,6 +18,7 @@ import { sleep } from "../ports/sleep.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { imageMutations, Memtable } from "../store/memtable.ts";
 import { pageQuestion, readPage } from "./row-pages.ts";
+import type { StateFile } from "./state-file.ts";
 
 /** Bytes of rows that are written at once. */
 const WRITE_BYTES = 8 * 1024 * 1024;
@@ -34,12 +35,8 @@ export interface CopyPlace {
   readonly wholeFrom: number;
 }
 
-/** Where the place outlives the process. */
-export interface CopyPlaceFile {
-  read(): Promise<CopyPlace | undefined>;
-  write(place: CopyPlace): Promise<void>;
-  remove(): Promise<void>;
-}
+/** Keeps the progress of a copy across restarts. */
+export type CopyPlaceFile = StateFile<CopyPlace>;
 
 export interface CopyOptions {
   readonly base: BaseTree;

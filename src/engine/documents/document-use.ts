@@ -27,6 +27,7 @@ export interface UnreadCursor {
 
 export interface DocumentUseParts {
   readonly clock: Clock;
+  /** Results that wait to be read count against it. */
   readonly memory?: SharedMemory | undefined;
   readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;

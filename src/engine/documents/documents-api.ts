@@ -1,9 +1,9 @@
 /** The requests and results of the operations in documents.ts. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
-import type { DefinitionKind } from "../../models/documents/changes.ts";
+import type { NumberedChange, StoredKind } from "../../models/documents/changes.ts";
+import type { IndexDefinition } from "../../models/documents/define-index.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
-import type { UpdateDescription } from "../../mql/update/update.ts";
 
 export type Soon<T> = T | Promise<T>;
 
@@ -33,28 +33,7 @@ export interface BucketStats {
   readonly indexes: readonly { readonly name: string; readonly bytes: number }[];
 }
 
-/** An index as it is asked for. */
-export interface IndexRequest {
-  /** Fields in their order, each with 1 or -1. */
-  readonly key: BsonDocument;
-  /** Default: as MongoDB names it, "a_1_b_-1". */
-  readonly name?: string | undefined;
-  readonly isUnique?: boolean | undefined;
-  /** New duplicates are refused, while those that are there may stay. */
-  readonly preparesUnique?: boolean | undefined;
-  readonly isSparse?: boolean | undefined;
-  readonly partialFilter?: BsonDocument | undefined;
-  readonly expireAfterSeconds?: number | undefined;
-  readonly collation?: BsonDocument | undefined;
-  readonly isHidden?: boolean | undefined;
-  /**
-   * For each field the number of a type: see bson/types.ts. Values of others are refused, except
-   * null and smaller numbers.
-   */
-  readonly types?: readonly number[] | undefined;
-  /** What clients gave and is only returned. */
-  readonly others?: BsonDocument | undefined;
-}
+export type IndexRequest = IndexDefinition;
 
 export interface IndexChange
   extends Pick<IndexRequest, "expireAfterSeconds" | "isHidden" | "preparesUnique"> {
@@ -151,18 +130,13 @@ export interface InsertResult {
   readonly repeated?: readonly number[] | undefined;
 }
 
-export interface UpdateRequest extends BucketRequest {
-  readonly filter: BsonDocument;
+export interface UpdateRequest extends DeleteRequest {
   /** Operators, a replacement, or a pipeline. */
   readonly update: BsonDocument | BsonArray;
-  readonly isMulti: boolean;
   readonly isUpsert?: boolean | undefined;
   readonly arrayFilters?: BsonArray | undefined;
   readonly sort?: BsonDocument | undefined;
-  /** Only documents with these ids. */
-  readonly ids?: readonly BsonValue[] | undefined;
   readonly bypassValidation?: boolean | undefined;
-  readonly once?: Once | undefined;
 }
 
 export interface UpdateResult {
@@ -179,6 +153,7 @@ export interface UpdateResult {
 export interface DeleteRequest extends BucketRequest {
   readonly filter: BsonDocument;
   readonly isMulti: boolean;
+  /** Only documents with these ids. */
   readonly ids?: readonly BsonValue[] | undefined;
   readonly once?: Once | undefined;
 }
@@ -189,18 +164,16 @@ export interface DeleteResult {
   readonly isRepeated?: boolean | undefined;
 }
 
-export interface FindAndModifyRequest extends BucketRequest {
-  readonly filter: BsonDocument;
-  readonly sort?: BsonDocument | undefined;
+/** An update or a delete. */
+export interface ModifyRequest extends Omit<UpdateRequest, "update"> {
+  /** Undefined: the documents are deleted. */
+  readonly update?: UpdateRequest["update"] | undefined;
+}
+
+export interface FindAndModifyRequest extends Omit<ModifyRequest, "isMulti" | "ids"> {
   readonly projection?: BsonDocument | undefined;
-  /** Undefined: the document is deleted. */
-  readonly update?: BsonDocument | BsonArray | undefined;
-  readonly isUpsert?: boolean | undefined;
-  readonly arrayFilters?: BsonArray | undefined;
   /** The document as it is afterwards, not before. */
   readonly returnsNew?: boolean | undefined;
-  readonly bypassValidation?: boolean | undefined;
-  readonly once?: Once | undefined;
 }
 
 export interface FindAndModifyResult {
@@ -224,42 +197,16 @@ export interface VectorRequest extends BucketRequest {
   readonly candidatesMax?: number | undefined;
 }
 
-export interface VectorMatch {
-  readonly score: number;
-  readonly document: Buffer;
-}
-
-export type ChangeKind =
-  | DefinitionKind
-  | "insert"
-  | "update"
-  | "replace"
-  | "delete"
-  | "drop"
-  | "rename"
-  | "dropDatabase"
-  | "invalidate";
+export type ChangeKind = StoredKind | "invalidate";
 
 /** A change that was committed. */
-export interface DocumentChange {
-  /** Where it is in the order of all changes: the watcher can go on behind it. */
+export interface DocumentChange
+  extends Omit<NumberedChange, "number" | "kind" | "after" | "was" | "is"> {
+  /** Its position among all changes: a watcher can resume after it. */
   readonly token: string;
   readonly kind: ChangeKind;
-  readonly namespace: string;
-  readonly bucket: string;
-  readonly id: BsonValue | undefined;
   /** As it was after the change. */
   readonly document: Buffer | undefined;
-  readonly before: Buffer | undefined;
-  readonly description: UpdateDescription | undefined;
-  /** Unix ms. */
-  readonly time: number;
-  /** For "rename": the new name. */
-  readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
-  /** Of the bucket; views have none, nor have changes that earlier versions kept. */
-  readonly uuid?: Buffer | undefined;
-  /** For "rename": of the bucket that had the new name. */
-  readonly droppedUuid?: Buffer | undefined;
   /** For a change of the definition: that before and after it, as far as there is one. */
   readonly was?: ChangedDefinition | undefined;
   readonly is?: ChangedDefinition | undefined;

@@ -14,18 +14,18 @@ import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 import { bucketsOf, entriesHead, rangeOf, readBucketKey } from "../../models/documents/rows.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
-import type { Clock } from "../../ports/clock.ts";
+import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { EngineMetrics, EngineStats } from "../common/metrics.ts";
+import type { EngineStats } from "../common/metrics.ts";
 import type { Session } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { aggregate, compileAggregate } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets, noBucket } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
+import type { DocumentUseParts } from "./document-use.ts";
 import type { AggregateRequest, BucketStats } from "./documents-api.ts";
 import type { ChangeFeed, DeleteRequest, DeleteResult } from "./documents-api.ts";
 import type { DocumentCursor, ExplainRequest, Explanation } from "./documents-api.ts";
@@ -33,7 +33,7 @@ import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./d
 import type { IndexChange, IndexInfo } from "./documents-api.ts";
 import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
 import type { Soon, UpdateRequest, UpdateResult } from "./documents-api.ts";
-import type { VectorMatch, VectorRequest, WatchRequest } from "./documents-api.ts";
+import type { VectorRequest, WatchRequest } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
@@ -59,15 +59,10 @@ import { aggregationOf, countIn, countRequest, eachOf, isRefusedView } from "./v
 import { WriteReceipts } from "./write-receipts.ts";
 import { dropUnfinished } from "./write-results.ts";
 
-export interface DocumentsParts {
+export interface DocumentsParts extends DocumentUseParts {
   readonly shard: Shard;
-  readonly clock: Clock;
   readonly random: Random;
   readonly warn: (message: string) => void;
-  /** What results count against that wait to be read. */
-  readonly memory?: SharedMemory | undefined;
-  readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
-  readonly metrics?: EngineMetrics | undefined;
   /** Undefined: it does not exist any more. */
   readonly namespaceName: (id: number) => string | undefined;
 }

@@ -28,7 +28,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentUse } from "./document-use.ts";
-import type { BucketRequest } from "./documents-api.ts";
+import type { BucketRequest, FindRequest } from "./documents-api.ts";
 
 export interface QueryParts {
   readonly clock: Clock;
@@ -73,13 +73,7 @@ function collationOf(spec: BsonDocument): Collation | undefined {
   return known.collation;
 }
 
-export interface SelectionRequest {
-  readonly filter?: BsonDocument | undefined;
-  readonly sort?: BsonDocument | undefined;
-  readonly skip?: number | undefined;
-  readonly limit?: number | undefined;
-  readonly hint?: string | BsonDocument | undefined;
-}
+export type SelectionRequest = Pick<FindRequest, "filter" | "sort" | "skip" | "limit" | "hint">;
 
 /** How documents are counted: by the figures of their bucket, by an index alone, or by reading. */
 export type CountPlan =

@@ -1,6 +1,6 @@
 /** Updates, deletes, and both with the document as an answer. */
 import { isCronosError } from "../../base/errors.ts";
-import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -14,7 +14,8 @@ import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
-import type { BucketRequest, DeleteRequest, DeleteResult, Once } from "./documents-api.ts";
+import type { DeleteRequest } from "./documents-api.ts";
+import type { DeleteResult, ModifyRequest, Once } from "./documents-api.ts";
 import type { FindAndModifyRequest, FindAndModifyResult, Soon } from "./documents-api.ts";
 import type { UpdateRequest, UpdateResult } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
@@ -24,19 +25,6 @@ import { queryContext, Selection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 
 export type UpdateParts = WriteParts & QueryParts;
-
-/** What all of them have in common. */
-interface ModifyRequest extends BucketRequest {
-  readonly filter: BsonDocument;
-  readonly sort?: BsonDocument | undefined;
-  readonly isMulti: boolean;
-  readonly isUpsert?: boolean | undefined;
-  readonly update?: BsonDocument | BsonArray | undefined;
-  readonly arrayFilters?: BsonArray | undefined;
-  readonly ids?: readonly BsonValue[] | undefined;
-  readonly bypassValidation?: boolean | undefined;
-  readonly once?: Once | undefined;
-}
 
 /** How often an upsert looks again that found nothing, but then its document was there. */
 const UPSERT_TRIES = 5;
@@ -276,4 +264,3 @@ function withIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument 
   const among: BsonDocument = new Map([["_id", new Map([["$in", [...ids]]])]]);
   return filter.size === 0 ? among : new Map([["$and", [among, filter]]]);
 }
-

@@ -9,10 +9,10 @@
  * Moving: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until the
  * last step the directory can be opened alone, and every step can be done again.
  */
-import type { Deadlines } from "../../cluster/deadlines.ts";
 import { historyFile } from "../../cluster/history.ts";
 import { LeaderLease } from "../../cluster/leader-lease.ts";
 import { moveLog } from "../../cluster/move-log.ts";
+import type { MoveLogOptions } from "../../cluster/move-log.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { StoppedAt } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -25,9 +25,7 @@ import { removeLog } from "../../log/segments/begin-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { retry } from "../../ports/backoff.ts";
-import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { Random } from "../../ports/random.ts";
 import { openReplica } from "../../shard/replica.ts";
 import { replay } from "../../shard/replay.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
@@ -38,19 +36,14 @@ import { readIdentity } from "../layout/rows.ts";
 const LOOK_MS_MAX = 30_000;
 const LOOK_AGAIN_MS = 250;
 
-export interface EnterOptions {
+export interface EnterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
   readonly disk: Disk;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly base: BaseTree;
   readonly memtableBytesMax: number;
   readonly log: ShardStream;
-  readonly leases: ShardStream;
   /** When the stream of the log was made. */
   readonly logMadeAt: string;
   readonly databaseId?: () => string | undefined;
-  readonly node: string;
-  readonly deadlines?: Deadlines | undefined;
   readonly info: (message: string) => void;
 }
 

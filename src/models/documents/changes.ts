@@ -56,6 +56,7 @@ export interface StoredChange {
   readonly before?: Buffer | undefined;
   readonly after?: Buffer | undefined;
   readonly description?: UpdateDescription | undefined;
+  /** For "rename": the new name. */
   readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
   /** Of the bucket; views have none, nor have changes that earlier versions kept. */
   readonly uuid?: Buffer | undefined;

@@ -12,17 +12,26 @@ import { isThere } from "./index-conflict.ts";
 import { checkTextIndex, isTextKey, storedDefinition } from "./text-definition.ts";
 import { vectorKind } from "./vector/vector-index.ts";
 
+/** An index as it is asked for. */
 export interface IndexDefinition {
+  /** Fields in their order, each with 1 or -1. */
   readonly key: BsonDocument;
+  /** Default: as MongoDB names it, "a_1_b_-1". */
   readonly name?: string | undefined;
   readonly isUnique?: boolean | undefined;
+  /** New duplicates are refused, while those that are there may stay. */
   readonly preparesUnique?: boolean | undefined;
   readonly isSparse?: boolean | undefined;
   readonly partialFilter?: BsonDocument | undefined;
   readonly expireAfterSeconds?: number | undefined;
   readonly collation?: BsonDocument | undefined;
   readonly isHidden?: boolean | undefined;
+  /**
+   * For each field the number of a type: see bson/types.ts. Values of others are refused, except
+   * null and smaller numbers.
+   */
   readonly types?: readonly number[] | undefined;
+  /** What clients gave and is only returned. */
   readonly others?: BsonDocument | undefined;
 }
 

@@ -1,22 +1,13 @@
 /** The result of a query: series of rows, piece by piece, and the outcome of each statement. */
 import type { ErrorCode } from "../../../base/errors.ts";
-import type { ColumnType } from "../../../influxql/column-type.ts";
-import type { Value } from "../../../influxql/result.ts";
+import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 
 /** A value of a result; lists are destinations of subscriptions. */
 export type Cell = Value | readonly string[];
 
-/** Some rows of one series; `isPartial`: more rows of the same series follow. */
-export interface ResultSeries {
-  /** "" for a table without a name. */
-  readonly name: string;
-  readonly tags: readonly (readonly [string, string])[];
-  readonly columns: readonly string[];
-  readonly types: readonly ColumnType[];
+/** Some rows of one series. A table without a name has the name "". */
+export interface ResultSeries extends Omit<SeriesChunk, "rows"> {
   readonly rows: readonly (readonly Cell[])[];
-  readonly isPartial: boolean;
-  /** Times are shown as the clocks of this zone show them. */
-  readonly timeZone?: string;
 }
 
 /** A message to the user beside the rows. */

@@ -3,7 +3,6 @@
  * but streams are started and stopped when their definitions change.
  */
 import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
-import type { HeldMemory } from "../../../influxql/held-memory.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
@@ -11,12 +10,10 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import type { Clock } from "../../../ports/clock.ts";
 import type { EngineStats } from "../../common/metrics.ts";
-import type { Random } from "../../../ports/random.ts";
-import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
+import type { SelectRunnerOptions } from "./select-runner.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingPlan } from "./series-bindings.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
@@ -30,7 +27,6 @@ import { findPoints, removePoints } from "./remove-points.ts";
 import { SelectRunner } from "./select-runner.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
-import type { SeriesModels } from "../state/series-models.ts";
 import { SeriesStreams } from "./series-streams.ts";
 import { subscriptionFilter } from "./subscription-filter.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
@@ -43,17 +39,11 @@ import { FeedBypass } from "./feed-bypass.ts";
 
 const NS_PER_MS = 1_000_000n;
 
-export interface SeriesWorkOptions {
-  readonly shard: Shard;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly models: SeriesModels;
+export interface SeriesWorkOptions extends SelectRunnerOptions {
   readonly writes: SeriesWriteService;
   /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
   readonly checkRoom: (database: string) => void;
   readonly events: EventsModel;
-  /** Shared with the queries of clients. */
-  readonly queryMemory: HeldMemory;
   /** Sends points of subscriptions; without it they wait until the database is opened with it. */
   readonly sendPoints: SendPoints | undefined;
   readonly rights: WorkPermissions;
