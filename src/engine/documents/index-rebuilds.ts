@@ -9,6 +9,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { lacksUniqueEntries } from "../../models/documents/rebuilt-index.ts";
+import { within } from "../../ports/sleep.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Soon } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
@@ -127,13 +128,8 @@ export class IndexRebuilds {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;
     const filled = places.map(({ bucket, index }) => this.#builder.filled(index.id, bucket));
-    await new Promise<void>((resolve) => {
-      const timer = maxTimeMs > 0 ? this.#parts.clock.after(maxTimeMs, resolve) : undefined;
-      void Promise.all(filled).then(() => {
-        timer?.cancel();
-        resolve();
-      });
-    });
+    const all = Promise.all(filled);
+    await (maxTimeMs > 0 ? within(this.#parts.clock, maxTimeMs, all) : all);
     this.#waiting--;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
   }

@@ -1,6 +1,6 @@
 /**
- * A bucket for users of the library: plain values outside, BSON inside. Where the documents are is
- * the business of its source.
+ * A bucket for users of the library: plain values outside, BSON inside. Its source knows where the
+ * documents are.
  */
 import type { BucketApi, BucketScope, Change, Changes, Found } from "./bucket-api.ts";
 import type { FoundInTransaction } from "./bucket-api.ts";
@@ -69,19 +69,12 @@ function aggregateCall(bucket: string, args: object): ReadingCall {
   return { bucket, operation: "aggregate", args: encodeArguments("bucket.aggregate()", args) };
 }
 
-/** The type of the rows is the caller's word. */
+/** The type of the rows is not checked. */
 function found<Row>(source: DocumentSource, call: ReadingCall): Found<Row> {
   async function* read(): AsyncGenerator<Row, undefined> {
-    const batches = source.read(call);
-    try {
-      for (;;) {
-        const { done, value } = await batches.next();
-        if (done === true) return undefined;
-        for (const document of value.documents) yield readPlain(document) as Row;
-        if (value.isLast) return undefined;
-      }
-    } finally {
-      await batches.return?.();
+    for await (const { documents, isLast } of source.read(call)) {
+      for (const document of documents) yield readPlain(document) as Row;
+      if (isLast) break;
     }
   }
   const rows = read();
@@ -95,16 +88,9 @@ function found<Row>(source: DocumentSource, call: ReadingCall): Found<Row> {
 
 function foundAtOnce<Row>(source: DocumentScope, call: ReadingCall): FoundInTransaction<Row> {
   function* read(): Generator<Row, undefined> {
-    const batches = source.read(call);
-    try {
-      for (;;) {
-        const { done, value } = batches.next();
-        if (done === true) return undefined;
-        for (const document of value.documents) yield readPlain(document) as Row;
-        if (value.isLast) return undefined;
-      }
-    } finally {
-      batches.return?.();
+    for (const { documents, isLast } of source.read(call)) {
+      for (const document of documents) yield readPlain(document) as Row;
+      if (isLast) break;
     }
   }
   const rows = read();

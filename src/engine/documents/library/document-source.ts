@@ -23,27 +23,12 @@
  *   find                filter, options                              documents
  *   aggregate           pipeline, options                            documents
  */
-export const callNames = [
-  "insert",
-  "insertMany",
-  "findOne",
-  "count",
-  "distinct",
-  "updateOne",
-  "updateMany",
-  "replaceOne",
-  "deleteOne",
-  "deleteMany",
-  "findOneAndUpdate",
-  "findOneAndReplace",
-  "findOneAndDelete",
-  "createIndex",
-  "listIndexes",
-  "dropIndex",
-  "drop",
-] as const;
+import type { BucketScope } from "./bucket-api.ts";
 
-export type CallName = (typeof callNames)[number];
+/** Other names of operations, as MongoDB's drivers have them. */
+export type Alias = "insertOne" | "countDocuments";
+
+export type CallName = Exclude<keyof BucketScope, Alias | ReadingCall["operation"]>;
 
 export interface BucketCall<Name extends string = string> {
   readonly bucket: string;
@@ -69,7 +54,7 @@ export interface DocumentSource {
   /** Resolves when what it saw and wrote is durable. Undefined: there is no document. */
   call(call: BucketCall<CallName>): Promise<Buffer | undefined>;
   /** Batches of documents, from one state. They are read when they are asked for. */
-  read(call: ReadingCall): AsyncIterator<DocumentBatch, undefined>;
+  read(call: ReadingCall): AsyncIterableIterator<DocumentBatch, undefined>;
   /** Changes behind the token, or from now on. return() ends a next() that waits. */
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined>;
 }
@@ -77,5 +62,5 @@ export interface DocumentSource {
 /** The same in a running transaction. */
 export interface DocumentScope {
   call(call: BucketCall<CallName>): Buffer | undefined;
-  read(call: ReadingCall): Iterator<DocumentBatch, undefined>;
+  read(call: ReadingCall): Generator<DocumentBatch, undefined>;
 }

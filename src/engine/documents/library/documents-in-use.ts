@@ -1,5 +1,5 @@
 /** What buckets of one database share: whether they may be used now, and what ends with it. */
-import { CronosError } from "../../../base/errors.ts";
+import { closedError } from "../../../shard/shard-errors.ts";
 import type { ChangeFeed } from "../documents-api.ts";
 
 export class DocumentsInUse {
@@ -49,8 +49,4 @@ export class DocumentsInUse {
     this.#isClosed = true;
     for (const feed of this.#feeds) this.end(feed);
   }
-}
-
-function closedError(): CronosError {
-  return new CronosError("CLOSED", "Database is closed");
 }

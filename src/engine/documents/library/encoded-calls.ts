@@ -1,8 +1,8 @@
 /** Calls of buckets with their arguments as they are sent, and how their answers are read. */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
-import type { BucketOperations, BucketScope } from "./bucket-api.ts";
+import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
-import type { CallName } from "./document-source.ts";
+import type { Alias, CallName } from "./document-source.ts";
 import { readPlain } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
 
@@ -12,16 +12,11 @@ export interface EncodedCall<Answer> {
   readonly read: (answer: Buffer | undefined) => Answer;
 }
 
-type Operations = BucketOperations<AnyDocument> & Pick<BucketScope, "distinct">;
-
-/** Other names of operations, as MongoDB's drivers have them. */
-type OtherName = "insertOne" | "countDocuments";
-
 /** A function for each operation, which takes its arguments. */
 type Encoders = {
-  readonly [Name in keyof Operations & (CallName | OtherName)]: (
-    ...args: Parameters<Operations[Name]>
-  ) => EncodedCall<ReturnType<Operations[Name]>>;
+  readonly [Name in CallName | Alias]: (
+    ...args: Parameters<BucketScope<AnyDocument>[Name]>
+  ) => EncodedCall<ReturnType<BucketScope<AnyDocument>[Name]>>;
 };
 
 export const encodedCalls: Encoders = {

@@ -1,11 +1,11 @@
 /** The documents of this process, for buckets of the library and for clients over the network. */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ChangeFeed, DocumentCursor, Soon } from "../documents-api.ts";
+import type { ChangeFeed, DocumentCursor, Soon, WatchRequest } from "../documents-api.ts";
 import { atOnce } from "../soon.ts";
 import type { BucketCall, CallName, ChangeBatch, DocumentBatch } from "./document-source.ts";
 import type { DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
 import type { DocumentsInUse } from "./documents-in-use.ts";
-import { encodeChange, openCursor, openFeed, runCall } from "./run-call.ts";
+import { encodeChange, openCursor, runCall } from "./run-call.ts";
 import type { CallTarget } from "./run-call.ts";
 
 /** Documents and bytes of one batch. */
@@ -67,20 +67,18 @@ export class LocalDocuments implements DocumentSource {
   }
 
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
-    return new ChangeReader(this.#parts, bucket, after);
+    return new ChangeReader(this.#parts, { bucket, after });
   }
 }
 
 class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   readonly #parts: LocalDocumentsParts;
-  readonly #bucket: string;
-  readonly #after: string | undefined;
+  readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
 
-  constructor(parts: LocalDocumentsParts, bucket: string, after: string | undefined) {
+  constructor(parts: LocalDocumentsParts, request: WatchRequest) {
     this.#parts = parts;
-    this.#bucket = bucket;
-    this.#after = after;
+    this.#request = request;
   }
 
   async next(): Promise<IteratorResult<ChangeBatch, undefined>> {
@@ -99,8 +97,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
         throw error;
       }
     }
-    this.#close();
-    return { done: true, value: undefined };
+    return this.return();
   }
 
   async return(): Promise<IteratorResult<ChangeBatch, undefined>> {
@@ -113,7 +110,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
     const refused = use.refusal();
     if (refused !== undefined) return refused;
     checkNamespace(this.#parts);
-    const feed = openFeed(this.#parts, this.#bucket, this.#after);
+    const feed = this.#parts.documents.watch(session, this.#request);
     this.#feed = feed;
     use.add(feed);
     const { token } = feed;

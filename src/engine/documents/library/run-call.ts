@@ -10,7 +10,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, written } from "../../../bson/write.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { BucketRequest, ChangeFeed } from "../documents-api.ts";
+import type { BucketRequest } from "../documents-api.ts";
 import type { DocumentChange, DocumentCursor } from "../documents-api.ts";
 import type { FindRequest, IndexInfo, Soon, UpdateResult } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
@@ -102,6 +102,8 @@ const calls: Readonly<Record<CallName, Run>> = {
     return answer({ existed: documents.dropBucket(session, bucket) });
   },
 };
+
+export const callNames = Object.keys(calls) as readonly CallName[];
 
 function answer(fields: Readonly<Record<string, BsonValue>>): Buffer {
   return encodeDocument(new Map(Object.entries(fields)));
@@ -237,15 +239,6 @@ export function openCursor(target: CallTarget, call: ReadingCall): Soon<Document
   if (operation === "find") return documents.find(session, findRequest({ bucket, args }));
   const pipeline = args.array("pipeline") ?? [];
   return documents.aggregate(session, { ...bucketRequest({ bucket, args }), pipeline });
-}
-
-/** Changes of a bucket behind the token, or from now on. */
-export function openFeed(
-  { documents, session }: CallTarget,
-  bucket: string,
-  after: string | undefined,
-): ChangeFeed {
-  return documents.watch(session, { bucket, after });
 }
 
 /** A change in BSON, with its documents as they are. */
