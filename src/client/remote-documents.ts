@@ -1,19 +1,18 @@
 /**
  * Documents over gRPC, for db.bucket(). They are read only as fast as the loop takes them, so the
- * server waits; leaving the loop cancels the call. A watch goes on behind its last change when the
+ * server waits; leaving the loop cancels the call. A watch resumes after its last change when the
  * server is lost.
  */
-import type { ClientReadableStream } from "@grpc/grpc-js";
-import { CronosError, isCronosError } from "../base/errors.ts";
+import { CronosError } from "../base/errors.ts";
 import type { BucketCall, CallName } from "../engine/documents/library/document-source.ts";
 import type { ChangeBatch, DocumentBatch } from "../engine/documents/library/document-source.ts";
 import type { DocumentSource, ReadingCall } from "../engine/documents/library/document-source.ts";
 import { callWrites } from "../engine/operations/document-operations.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
-import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { DocumentsPartMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
+import { resumedStream } from "./resumed-stream.ts";
 
 /** The watches of a connection, which end with it. */
 export type OpenWatches = Set<{ return(): Promise<unknown> }>;
@@ -46,11 +45,26 @@ export class RemoteDocuments implements DocumentSource {
   }
 
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
-    const open = (token = after): ClientReadableStream<object> => {
-      const request = requestOf(this.#namespace, bucket, token);
-      return this.#calls.read("DataService", "WatchDocuments", request);
-    };
-    return new RemoteWatch(open, this.#calls.retries(), this.#watches);
+    const retries = this.#calls.retries();
+    let token = after;
+    const watch = resumedStream<ChangeBatch>({
+      retries,
+      open: () => {
+        const request = requestOf(this.#namespace, bucket, token);
+        const stream = this.#calls.read("DataService", "WatchDocuments", request);
+        const parts = stream[Symbol.asyncIterator]();
+        return { next: () => parts.next(), cancel: () => stream.cancel() };
+      },
+      decode: (part) => {
+        const message = part as DocumentsPartMessage;
+        retries.answered();
+        token = message.token;
+        return { token, changes: message.documents.map(bufferOf) };
+      },
+      onEnd: (): void => void this.#watches.delete(watch),
+    });
+    this.#watches.add(watch);
+    return watch;
   }
 }
 
@@ -74,64 +88,6 @@ export function bufferOf(bytes: Uint8Array): Buffer {
 
 function requestOf(namespace: string, ...args: readonly (Buffer | string | undefined)[]) {
   return { namespace, arguments: args.map(encodeData) };
-}
-
-/** Opens the stream of changes, behind the token if there is one. */
-type OpenStream = (token?: string) => ClientReadableStream<object>;
-
-class RemoteWatch implements AsyncIterator<ChangeBatch, undefined> {
-  readonly #open: OpenStream;
-  readonly #retries: ReturnType<RemoteCalls["retries"]>;
-  #token: string | undefined;
-  #stream: ClientReadableStream<object> | undefined;
-  #parts: AsyncIterator<object> | undefined;
-  readonly #watches: OpenWatches;
-  #hasLeft = false;
-
-  constructor(
-    open: OpenStream,
-    retries: ReturnType<RemoteCalls["retries"]>,
-    watches: OpenWatches,
-  ) {
-    this.#open = open;
-    this.#retries = retries;
-    this.#watches = watches;
-    watches.add(this);
-  }
-
-  async next(): Promise<IteratorResult<ChangeBatch, undefined>> {
-    while (!this.#hasLeft) {
-      this.#parts ??= this.#openParts();
-      try {
-        const { done, value } = await this.#parts.next();
-        if (done === true) break;
-        const { token, documents } = value as DocumentsPartMessage;
-        this.#retries.answered();
-        this.#token = token;
-        return { done: false, value: { token, changes: documents.map(bufferOf) } };
-      } catch (failure) {
-        if (this.#hasLeft) break;
-        const error = errorOfFailure(failure);
-        this.#parts = undefined;
-        if (isCronosError(error) && (await this.#retries.again(error))) continue;
-        this.#watches.delete(this);
-        throw error;
-      }
-    }
-    return this.return();
-  }
-
-  async return(): Promise<IteratorResult<ChangeBatch, undefined>> {
-    this.#hasLeft = true;
-    this.#watches.delete(this);
-    this.#stream?.cancel();
-    return { done: true, value: undefined };
-  }
-
-  #openParts(): AsyncIterator<object> {
-    this.#stream = this.#open(this.#token);
-    return this.#stream[Symbol.asyncIterator]() as AsyncIterator<object>;
-  }
 }
 
 /** The documents that a transaction on the server sees: one request for each batch. */

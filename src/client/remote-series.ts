@@ -3,8 +3,7 @@
  * so the server waits; leaving a loop cancels the call.
  */
 import { once } from "node:events";
-import type { ClientReadableStream, Metadata } from "@grpc/grpc-js";
-import { isCronosError } from "../base/errors.ts";
+import type { Metadata } from "@grpc/grpc-js";
 import { queryWrites } from "../engine/operations/series-operations.ts";
 import { interrupted } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
@@ -23,6 +22,7 @@ import type {
   WriteSeriesResponse,
 } from "../protocols/grpc/messages/series-types.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
+import { resumedStream } from "./resumed-stream.ts";
 
 export function remoteSeries(calls: RemoteCalls): SeriesSource {
   return {
@@ -52,15 +52,8 @@ async function* runQuery(
   }
 }
 
-/** One call of StreamSeries. */
-interface StreamCall {
-  readonly stream: ClientReadableStream<object>;
-  /** Resolves with the token of its start; "" from a server of an earlier release. */
-  readonly opened: Promise<string>;
-  next(): Promise<IteratorResult<object>>;
-}
-
-function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream): StreamCall {
+/** `opened` resolves with the token of the start; "" from a server of an earlier release. */
+function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
   // Listens from now on, so that an error between two reads is not lost.
@@ -70,7 +63,7 @@ function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream):
     return String((metadata as Metadata).get(startTokenMetadata)[0] ?? token);
   });
   opened.catch(() => {});
-  return { stream, opened, next: () => early.pop() ?? parts.next() };
+  return { opened, cancel: () => stream.cancel(), next: () => early.pop() ?? parts.next() };
 }
 
 /** When the server is lost, the stream continues behind its last token, if calls are retried. */
@@ -78,43 +71,20 @@ async function openStream(
   calls: RemoteCalls,
   request: SourceStream,
 ): Promise<AsyncIterableIterator<SourceItem, undefined>> {
-  let call = callStream(calls, request);
-  let token = await call.opened.catch((failure: unknown) => {
+  const first = callStream(calls, request);
+  let token = await first.opened.catch((failure: unknown) => {
     throw errorOfFailure(failure);
   });
   const retries = calls.retries();
-  let hasLeft = false;
-  const reopen = (): void => {
-    call = callStream(calls, { ...request, token });
+  const open = () => {
+    const call = callStream(calls, { ...request, token });
     call.opened.then(() => retries.answered(), () => undefined);
+    return call;
   };
-  const next = async (): Promise<IteratorResult<SourceItem, undefined>> => {
-    for (;;) {
-      const asked = call;
-      if (hasLeft) break;
-      try {
-        const { done, value } = await asked.next();
-        if (done === true || hasLeft) break;
-        const item = itemOf(value as StreamSeriesPartMessage);
-        token = item.token;
-        return { done: false, value: item };
-      } catch (failure) {
-        if (hasLeft) break;
-        const error = errorOfFailure(failure);
-        if (token === "" || !isCronosError(error) || !(await retries.again(error))) throw error;
-        if (call === asked && !hasLeft) reopen();
-      }
-    }
-    return { done: true, value: undefined };
+  const decode = (part: object): SourceItem => {
+    const item = itemOf(part as StreamSeriesPartMessage);
+    token = item.token;
+    return item;
   };
-  const iterator: AsyncIterableIterator<SourceItem, undefined> = {
-    next,
-    return: async () => {
-      hasLeft = true;
-      call.stream.cancel();
-      return { done: true, value: undefined };
-    },
-    [Symbol.asyncIterator]: () => iterator,
-  };
-  return iterator;
+  return resumedStream({ retries, open, decode, canResume: () => token !== "" }, first);
 }
