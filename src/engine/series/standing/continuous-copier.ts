@@ -8,21 +8,18 @@
  * order: points overwrite themselves. What BACKFILL requests is copied before everything else.
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
-import { logIndex } from "../../../base/ids.ts";
-import type { LogIndex } from "../../../base/ids.ts";
-import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
-import type { Clock, Timer } from "../../../ports/clock.ts";
-import type { Shard } from "../../../shard/shard.ts";
+import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import { InOrder } from "../../common/in-order.ts";
 import { stoppedError } from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { GatheredFeed } from "../results/gathered-feed.ts";
-import type { FedPoints, SeriesFeed } from "../results/series-feed.ts";
+import type { FedPoints } from "../results/series-feed.ts";
 import { LagWarnings } from "../results/standing-report.ts";
-import type { ShowDefined, StandingState } from "../results/standing-report.ts";
+import type { StandingState } from "../results/standing-report.ts";
 import type { Reads } from "../results/statement-places.ts";
+import type { FeedWorkOptions } from "./feed-consumer.ts";
+import { FeedConsumer } from "./feed-consumer.ts";
 
-const POSITION_MS = 1000;
 /** After a failure that may pass, such as a full disk. */
 const RETRY_MS = 1000;
 
@@ -35,18 +32,9 @@ export interface CopyPlan {
   readonly past: () => AsyncIterable<TimeSpan>;
 }
 
-export interface ContinuousCopierOptions {
-  readonly shard: Shard;
-  readonly clock: Clock;
-  readonly feed: SeriesFeed;
-  readonly definitions: Definitions<ContinuousContent>;
+export interface ContinuousCopierOptions extends FeedWorkOptions<ContinuousContent> {
   /** Throws if the query cannot be run as things are. */
   readonly plan: (text: string) => CopyPlan;
-  /** Why a query may not copy now; undefined: it may. Call changed() when that changes. */
-  readonly refusal?: (query: Omit<Query, "content">) => string | undefined;
-  /** As messages name it. */
-  readonly shown: ShowDefined;
-  readonly warn: (message: string) => void;
 }
 
 type Query = Defined<ContinuousContent>;
@@ -75,7 +63,7 @@ export class ContinuousCopier {
       void copying.stop();
     }
     for (const key of this.#waiting.keys()) if (!wanted.has(key)) this.#waiting.delete(key);
-    for (const copying of this.#running.values()) copying.look();
+    for (const copying of this.#running.values()) copying.wake();
     for (const [key, query] of wanted) {
       if (this.#running.has(key)) continue;
       try {
@@ -95,7 +83,7 @@ export class ContinuousCopier {
   /** Copies a span now, for RUN CONTINUOUS QUERY. */
   async runNow({ databaseId, name }: Omit<Query, "content">, span: TimeSpan): Promise<void> {
     for (const copying of this.#running.values()) {
-      const { query } = copying;
+      const query = copying.definition;
       if (query.databaseId === databaseId && query.name === name) await copying.runNow(span);
     }
   }
@@ -119,73 +107,48 @@ function keyOf({ databaseId, name, content }: Query): string {
   return `${databaseId} ${name} ${content.text}`;
 }
 
-class CopyingQuery {
-  readonly query: Query;
+class CopyingQuery extends FeedConsumer<ContinuousContent> {
   readonly #options: ContinuousCopierOptions;
   readonly #plan: CopyPlan;
-  readonly #reader: GatheredFeed;
-  readonly #release: () => void;
   readonly #ended: Promise<void>;
-  /** The position that is in the row. */
-  #kept: number;
-  #timer: Timer | undefined;
   /** Copies follow each other: a later value of a point must be written later. */
-  #copying: Promise<void> = Promise.resolve();
-  #refused: string | undefined;
-  #isStopped = false;
-  #wake: (() => void) | undefined;
+  readonly #copies = new InOrder();
 
   constructor(options: ContinuousCopierOptions, query: Query) {
-    this.query = query;
+    const plan = options.plan(query.content.text);
+    super(options, query, { saved: query.content.seen, reads: plan.reads });
     this.#options = options;
-    this.#plan = options.plan(query.content.text);
-    this.#kept = query.content.seen;
-    const written = options.feed.read(logIndex(this.#kept + 1), this.#plan.reads);
-    this.#reader = new GatheredFeed(written, options.clock);
-    this.#release = options.shard.holdLog(() => this.#firstNeeded());
+    this.#plan = plan;
     this.#ended = this.#run();
   }
 
   runNow(span: TimeSpan): Promise<void> {
-    return this.#inTurn(async () => {
-      const refusal = this.#options.refusal?.(this.query);
+    return this.#copies.run(async () => {
+      const refusal = this.#options.refusal?.(this.definition);
       if (refusal !== undefined) throw stoppedError(refusal);
       const refused = await this.#plan.copySpan(span);
       if (refused !== undefined) throw new CronosError("INVALID_ARGUMENT", refused);
     });
   }
 
-  get state(): StandingState {
-    return { lagMs: this.#reader.lagMs, error: this.#refused };
-  }
-
-  /** It may be allowed what it was not. */
-  look(): void {
-    this.#wake?.();
-  }
-
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#release();
-    this.#timer?.cancel();
-    this.#wake?.();
-    void this.#reader.return?.();
+  override async stop(): Promise<void> {
+    await super.stop();
     await this.#ended;
   }
 
   async #run(): Promise<void> {
     const { shown, warn } = this.#options;
-    const title = `Continuous query ${shown(this.query)}`;
+    const title = `Continuous query ${shown(this.definition)}`;
     const lag = new LagWarnings(title, warn);
     try {
-      await this.#allowed();
-      if (this.query.content.done === "") await this.#copyPast();
-      for await (const fed of this.#reader) {
+      await this.mayRun();
+      if (this.definition.content.done === "") await this.#copyPast();
+      for await (const fed of this.reader) {
         if (fed.kind === "gap") warn(`${title} missed points: it was behind for too long`);
-        else await this.#insist(() => this.#plan.copy(fed));
-        if (this.#isStopped) return;
-        lag.look(this.#reader.lagMs);
-        this.#keepSoon();
+        else await this.#copyWithRetries(() => this.#plan.copy(fed));
+        if (this.isStopped) return;
+        lag.look(this.reader.lagMs);
+        this.saveSoon();
       }
     } catch (error) {
       warn(`${title} ended: ${toCronosError(error).message}`);
@@ -194,86 +157,53 @@ class CopyingQuery {
 
   async #copyPast(): Promise<void> {
     for await (const span of this.#plan.past()) {
-      await this.#insist(() => this.#plan.copySpan(span));
-      if (this.#isStopped) return;
+      await this.#copyWithRetries(() => this.#plan.copySpan(span));
+      if (this.isStopped) return;
     }
-    await this.#keep({ done: String(this.#kept) });
+    await this.#save({ done: String(this.saved) });
   }
 
   /**
    * Retries until it succeeds or fails for good: then a warning is logged, and the rows are
    * skipped.
    */
-  async #insist(copy: () => Promise<string | undefined>): Promise<void> {
-    while (!this.#isStopped) {
-      await this.#allowed();
-      if (this.#isStopped) return;
+  async #copyWithRetries(copy: () => Promise<string | undefined>): Promise<void> {
+    while (await this.mayRun()) {
       try {
-        await this.#inTurn(async () => this.#tell(await copy()));
+        await this.#copies.run(async () => this.#report(await copy()));
         return;
       } catch (error) {
         const { kind, message, retryAfterMs = RETRY_MS } = toCronosError(error);
-        this.#tell(message);
+        this.#report(message);
         if (kind !== "retry") return;
-        await new Promise<void>((resolve) => {
-          const timer = this.#options.clock.after(retryAfterMs, resolve);
-          this.#wake = () => {
-            timer.cancel();
-            resolve();
-          };
-        });
+        await this.pause(retryAfterMs);
       }
     }
   }
 
-  /** Waits for as long as the query may not copy; the log is held for it meanwhile. */
-  async #allowed(): Promise<void> {
-    while (!this.#isStopped && this.#options.refusal?.(this.query) !== undefined) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-  }
-
-  #inTurn(copy: () => Promise<void>): Promise<void> {
-    const done = this.#copying.then(copy);
-    this.#copying = done.catch(() => {});
-    return done;
-  }
-
   /** Logs a problem, once for as long as it is the same. */
-  #tell(refused: string | undefined): void {
-    if (refused !== undefined && refused !== this.#refused) {
+  #report(refused: string | undefined): void {
+    if (refused !== undefined && refused !== this.problem) {
       const { shown, warn } = this.#options;
-      warn(`Continuous query ${shown(this.query)}: ${refused}`);
+      warn(`Continuous query ${shown(this.definition)}: ${refused}`);
     }
-    this.#refused = refused;
+    this.problem = refused;
   }
 
-  #firstNeeded(): LogIndex {
-    // Records without points of the query move the position too.
-    if (this.#reader.position > this.#kept) this.#keepSoon();
-    return logIndex(this.#kept + 1);
-  }
-
-  #keepSoon(): void {
-    if (this.#isStopped) return;
-    this.#timer ??= this.#options.clock.after(POSITION_MS, () => {
-      this.#timer = undefined;
-      this.#keep({ seen: this.#reader.position }).catch((error: unknown) => {
-        this.#tell(`its position is not saved: ${toCronosError(error).message}`);
-      });
+  protected savePosition(): Promise<void> {
+    return this.#save({ seen: this.reader.position }).catch((error: unknown) => {
+      this.#report(`its position is not saved: ${toCronosError(error).message}`);
     });
   }
 
-  async #keep(change: Partial<ContinuousContent>): Promise<void> {
+  async #save(change: Partial<ContinuousContent>): Promise<void> {
     const { shard, definitions } = this.#options;
-    const { databaseId, name } = this.query;
+    const { databaseId, name } = this.definition;
     await shard.execute((tx) => {
       const content = definitions.get(databaseId, name);
-      if (content?.text !== this.query.content.text) return;
+      if (content?.text !== this.definition.content.text) return;
       definitions.put(tx, { databaseId, name, content: { ...content, ...change } });
     });
-    this.#kept = change.seen ?? this.#kept;
+    this.saved = change.seen ?? this.saved;
   }
 }

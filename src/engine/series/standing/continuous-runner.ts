@@ -15,12 +15,11 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
-import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
-import type { Clock, Timer } from "../../../ports/clock.ts";
-import type { Shard } from "../../../shard/shard.ts";
+import type { Timer } from "../../../ports/clock.ts";
 import { InOrder } from "../../common/in-order.ts";
 import {
   groupsTouched,
@@ -34,10 +33,10 @@ import {
 } from "./continuous-schedule.ts";
 import type { ContinuousPlan, RunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { SeriesFeed } from "../results/series-feed.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import { LagWarnings } from "../results/standing-report.ts";
-import type { ShowDefined, StandingState } from "../results/standing-report.ts";
+import type { StandingState } from "../results/standing-report.ts";
+import type { FeedWorkOptions } from "./feed-consumer.ts";
 import { firstSecond, LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
 import { LateRemovals } from "./late-removals.ts";
 import { LateWatch } from "./late-watch.ts";
@@ -58,18 +57,9 @@ export const RUN_GROUPS_MAX = 10_000n;
 const KEPT = "groups keep their results when retention has removed some of their points";
 const NS_PER_MS = 1_000_000n;
 
-export interface ContinuousRunnerOptions {
-  readonly shard: Shard;
-  readonly clock: Clock;
-  readonly feed: SeriesFeed;
-  readonly definitions: Definitions<ContinuousContent>;
+export interface ContinuousRunnerOptions extends FeedWorkOptions<ContinuousContent> {
   /** Throws if the query cannot be run as things are: it is tried again at its next time. */
   readonly plan: (databaseId: number, text: string) => ContinuousPlan;
-  /** Why a query may not run now; undefined: it may. Call changed() when that changes. */
-  readonly refusal?: (query: Query) => string | undefined;
-  /** As messages name it. */
-  readonly shown: ShowDefined;
-  readonly warn: (message: string) => void;
 }
 
 interface Query {

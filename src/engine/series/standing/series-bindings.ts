@@ -3,17 +3,17 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
-import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BoundMember } from "../../events/binding-runner.ts";
 import { bindingGroup } from "../../events/bound-groups.ts";
 import { bindingLine } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
+import type { FeedWorkOptions } from "./feed-consumer.ts";
 import { PointTimes } from "./point-times.ts";
 import type { EventPlace } from "./point-times.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
-import type { ShowDefined } from "../results/standing-report.ts";
 
 /** Events that are delivered and not written yet. */
 const CREDITS = 5000;
@@ -27,23 +27,17 @@ export interface BindingPlan extends BindingSpec {
   readonly topic: string;
 }
 
-export interface SeriesBindingsOptions {
+export interface SeriesBindingsOptions
+  extends Omit<FeedWorkOptions<BindingContent>, "shard" | "feed"> {
   readonly model: EventsModel;
-  readonly definitions: Definitions<BindingContent>;
   /** Reads a binding's statement. */
   readonly plan: (binding: Defined<BindingContent>) => BindingPlan;
-  readonly clock: Clock;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
   readonly write: (tx: Transaction, binding: Defined<BindingContent>, lines: string) => void;
   /** Why lines could not be written now; undefined: they can. */
   readonly check: (binding: Defined<BindingContent>) => string | undefined;
   /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
   readonly checkRoom: (binding: Defined<BindingContent>) => void;
-  /** Why a binding may take no events now; undefined: it may. Call changed() when that changes. */
-  readonly refusal?: (binding: Defined<BindingContent>) => string | undefined;
-  /** As messages name it. */
-  readonly shown: ShowDefined;
-  readonly warn: (message: string) => void;
 }
 
 export class SeriesBindings {

@@ -7,12 +7,13 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
+import type { FeedWorkOptions } from "./feed-consumer.ts";
 import type { SelectRunnerOptions } from "./select-runner.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingPlan } from "./series-bindings.ts";
@@ -81,16 +82,13 @@ export class SeriesWork {
     const onOpen = (): number => this.bypass.streamOpens();
     this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, onOpen, warn });
     this.#continuous = new ContinuousRunner({
-      shard,
-      clock,
-      feed,
-      definitions: models.continuousQueries,
+      ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (databaseId, text) => this.#continuousPlan(databaseId, text),
-      refusal: (query) => this.users.refusal("continuous query", query),
-      shown: (each) => this.#shown(each),
-      warn,
     });
-    this.#copier = this.#openCopier();
+    this.#copier = new ContinuousCopier({
+      ...this.#optionsOf("continuous query", models.continuousQueries),
+      plan: (text) => copyPlan(text, this.#parts()),
+    });
     this.#subscriptions = this.#openSubscriptions();
     options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
     this.#bindings = this.#openBindings();
@@ -248,53 +246,41 @@ export class SeriesWork {
     return this.#selects;
   }
 
-  #openCopier(): ContinuousCopier {
-    const { shard, clock, models, warn } = this.#options;
-    return new ContinuousCopier({
-      shard,
-      clock,
+  #optionsOf<T extends object>(kind: WorkKind, definitions: Definitions<T>): FeedWorkOptions<T> {
+    return {
+      ...this.#options,
       feed: this.#feed,
-      definitions: models.continuousQueries,
-      plan: (text) => copyPlan(text, this.#parts()),
-      refusal: (query) => this.users.refusal("continuous query", query),
-      shown: (each) => this.#shown(each),
-      warn,
-    });
+      definitions,
+      refusal: (work) => this.users.refusal(kind, work),
+      shown: (work) => this.#shown(work),
+    };
   }
 
   #openSubscriptions(): SubscriptionSender | undefined {
-    const { shard, clock, random, models, sendPoints, warn } = this.#options;
+    const { random, models, sendPoints } = this.#options;
     if (sendPoints === undefined) return undefined;
     const { catalog } = models;
     return new SubscriptionSender({
-      shard,
-      clock,
+      ...this.#optionsOf("subscription", models.subscriptions),
       random,
-      feed: this.#feed,
-      definitions: models.subscriptions,
       filter: (subscription) => {
         const database = this.#databaseOf(subscription.databaseId);
         return subscriptionFilter(subscription, { catalog, database, runner: this.#runner });
       },
-      refusal: (subscription) => this.users.refusal("subscription", subscription),
       send: (destination, lines, { databaseId, content }) => {
         const { name: database } = this.#databaseOf(databaseId);
         return sendPoints(destination, { database, policy: content.policy, lines });
       },
-      shown: (each) => this.#shown(each),
-      warn,
     });
   }
 
   #openBindings(): SeriesBindings {
-    const { clock, events, models, checkRoom, warn } = this.#options;
+    const { events, models, checkRoom } = this.#options;
     return new SeriesBindings({
-      clock,
+      ...this.#optionsOf("binding", models.bindings),
       model: events,
-      definitions: models.bindings,
       plan: bindingPlan,
       write: (tx, binding, lines) => this.#writeBound(tx, binding, lines),
-      refusal: (binding) => this.users.refusal("binding", binding),
       checkRoom: ({ databaseId }) => {
         const database = models.catalog.databaseById(databaseId);
         if (database !== undefined) checkRoom(database.name);
@@ -306,8 +292,6 @@ export class SeriesWork {
         const found = models.catalog.policy(database, policy);
         return found === undefined ? `retention policy not found: ${policy}` : undefined;
       },
-      shown: (each) => this.#shown(each),
-      warn,
     });
   }
 

@@ -1,0 +1,100 @@
+/**
+ * Background work that reads the feed from a saved position: copying queries and subscriptions. The
+ * position is saved once a second and the log is held from there on, so every write is handled at
+ * least once.
+ */
+import { logIndex } from "../../../base/ids.ts";
+import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import { GatheredFeed } from "../results/gathered-feed.ts";
+import type { SeriesFeed } from "../results/series-feed.ts";
+import type { ShowDefined, StandingState } from "../results/standing-report.ts";
+import type { Reads } from "../results/statement-places.ts";
+
+const POSITION_MS = 1000;
+
+/** What continuous queries and subscriptions need to run. */
+export interface FeedWorkOptions<Content extends object> {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly feed: SeriesFeed;
+  readonly definitions: Definitions<Content>;
+  /** Why the work may not run now; undefined: it may. Call changed() when that changes. */
+  readonly refusal?: (work: Omit<Defined<Content>, "content">) => string | undefined;
+  /** Its name in messages. */
+  readonly shown: ShowDefined;
+  readonly warn: (message: string) => void;
+}
+
+export abstract class FeedConsumer<Content extends object> {
+  readonly definition: Defined<Content>;
+  protected readonly reader: GatheredFeed;
+  /** The position in the definition's row. */
+  protected saved: number;
+  protected problem: string | undefined;
+  protected isStopped = false;
+  readonly #options: FeedWorkOptions<Content>;
+  readonly #releaseLog: () => void;
+  #timer: Timer | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(
+    options: FeedWorkOptions<Content>,
+    definition: Defined<Content>,
+    { saved, reads }: { readonly saved: number; readonly reads?: Reads },
+  ) {
+    this.#options = options;
+    this.definition = definition;
+    this.saved = saved;
+    this.reader = new GatheredFeed(options.feed.read(logIndex(saved + 1), reads), options.clock);
+    this.#releaseLog = options.shard.holdLog(() => {
+      // Records without matching points advance the position, too.
+      if (this.reader.position > this.saved) this.saveSoon();
+      return logIndex(this.saved + 1);
+    });
+  }
+
+  get state(): StandingState {
+    return { lagMs: this.reader.lagMs, error: this.problem };
+  }
+
+  /** Ends a pause, because permissions may have changed. */
+  wake(): void {
+    this.#wake?.();
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.#releaseLog();
+    this.#timer?.cancel();
+    this.wake();
+    void this.reader.return?.();
+  }
+
+  /** Writes the reader's position to the row. Must not reject. */
+  protected abstract savePosition(): Promise<void>;
+
+  protected saveSoon(): void {
+    if (this.isStopped) return;
+    this.#timer ??= this.#options.clock.after(POSITION_MS, () => {
+      this.#timer = undefined;
+      void this.savePosition();
+    });
+  }
+
+  /** Waits until the work is permitted. False: it was stopped. */
+  protected async mayRun(): Promise<boolean> {
+    while (!this.isStopped && this.#options.refusal?.(this.definition) !== undefined) {
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+    return !this.isStopped;
+  }
+
+  protected pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.after(ms, resolve);
+      this.#wake = () => resolve(timer.cancel());
+    });
+  }
+}
