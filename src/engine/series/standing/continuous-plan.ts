@@ -20,6 +20,7 @@ import type { ContinuousParts } from "./continuous-parts.ts";
 import type { LateReads } from "./late-groups.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { Rejection } from "./rejection.ts";
+import { selectAll } from "./select-all.ts";
 import { fieldsRead } from "./statement-fields.ts";
 import { windowsBefore } from "./windows-before.ts";
 import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
@@ -179,21 +180,7 @@ export async function firstTime(
   place: StatementPlace,
   parts: ContinuousParts,
 ): Promise<bigint> {
-  const oldest: SelectStatement = {
-    ...select,
-    fields: [{ expression: { kind: "wildcard", type: undefined }, alias: "" }],
-    into: undefined,
-    sources: measurementsIn(select.sources),
-    condition: undefined,
-    dimensions: [],
-    having: undefined,
-    fill: undefined,
-    orderBy: [],
-    limit: 1,
-    offset: 0,
-    slimit: 0,
-    soffset: 0,
-  };
+  const oldest = { ...selectAll(measurementsIn(select.sources)), dimensions: [], limit: 1 };
   let first = parts.now();
   for await (const { rows } of parts.runner.stored(oldest, place)) {
     for (const [time] of rows) if (typeof time === "bigint" && time < first) first = time;

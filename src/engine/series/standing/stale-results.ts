@@ -10,13 +10,14 @@
  * columns, of groups that have points in the sources or have just lost some. Other columns of a
  * point stay.
  */
-import type { Measurement, SelectStatement, Target } from "../../../influxql/ast.ts";
+import type { Target } from "../../../influxql/ast.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { linesOf, nameOf, tagsOfRow } from "../results/into.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 import type { ContinuousParts, SeriesTimes } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
+import { measurementNamed, selectAll } from "./select-all.ts";
 import { withinSpan } from "./statement-span.ts";
 
 const noTags: ReadonlySet<string> = new Set();
@@ -92,7 +93,7 @@ export class Results {
       const stale = new Map<string, SeriesTimes & { readonly times: Set<bigint> }>();
       const kept: string[] = [];
       const target = { database, policy, name, isSameName: false };
-      const stored = withinSpan(everythingIn(target), span);
+      const stored = withinSpan(selectAll([measurementNamed(name, database, policy)]), span);
       for await (const chunk of parts.runner.stored(stored, place, { wants })) {
         const key = seriesKey(name, chunk.tags);
         const times = ownerOf(chunk)?.times;
@@ -122,33 +123,4 @@ export class Results {
 export function seriesKey(name: string, tags: SeriesChunk["tags"]): string {
   const present = tags.filter(([, value]) => value !== "");
   return JSON.stringify([name, ...present.toSorted(([a], [b]) => (a < b ? -1 : 1))]);
-}
-
-/** SELECT * FROM name GROUP BY *. */
-function everythingIn({ database, policy, name }: Target): SelectStatement {
-  const source: Measurement = {
-    kind: "measurement",
-    database,
-    policy,
-    name,
-    regex: undefined,
-    alias: "",
-  };
-  const wildcard = { kind: "wildcard", type: undefined } as const;
-  return {
-    kind: "select",
-    fields: [{ expression: wildcard, alias: "" }],
-    into: undefined,
-    sources: [source],
-    condition: undefined,
-    dimensions: [wildcard],
-    having: undefined,
-    fill: undefined,
-    orderBy: [],
-    limit: 0,
-    offset: 0,
-    slimit: 0,
-    soffset: 0,
-    timeZone: undefined,
-  };
 }

@@ -1,11 +1,11 @@
 /** Which points of a write a subscription sends: those of its policy that pass its condition. */
-import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { measurementNamed, selectAll } from "./select-all.ts";
 import type { SelectRunner } from "./select-runner.ts";
 import type { SubscriptionContent } from "../state/definition-contents.ts";
 import type { SubscriptionFilter } from "./subscription-sender.ts";
@@ -29,8 +29,9 @@ export function subscriptionFilter(
     const batches = all.filter(({ policyId }) => policyId === policy.id);
     for (const id of measurementsOf(batches)) {
       const name = catalog.measurementById(id)?.name;
+      if (name === undefined) continue;
       // One measurement at a time: fields of one name may have different types in others.
-      if (name !== undefined) yield* runner.batches(everything(name, condition), place, batches);
+      yield* runner.batches({ ...selectAll([measurementNamed(name)]), condition }, place, batches);
     }
     return undefined;
   };
@@ -42,26 +43,4 @@ function measurementsOf(batches: readonly WriteBatch[]): Set<number> {
     for (let row = 0; row < rows; row++) ids.add(measurementIds[row] as number);
   }
   return ids;
-}
-
-/** SELECT * FROM name WHERE condition GROUP BY *. */
-function everything(name: string, condition: Expression | undefined): SelectStatement {
-  return {
-    kind: "select",
-    fields: [{ expression: { kind: "wildcard", type: undefined }, alias: "" }],
-    into: undefined,
-    sources: [
-      { kind: "measurement", database: "", policy: "", name, regex: undefined, alias: "" },
-    ],
-    condition,
-    dimensions: [{ kind: "wildcard", type: undefined }],
-    having: undefined,
-    fill: undefined,
-    orderBy: [],
-    limit: 0,
-    offset: 0,
-    slimit: 0,
-    soffset: 0,
-    timeZone: undefined,
-  };
 }

@@ -1,0 +1,28 @@
+/** The statement with which background work reads whole points. */
+import type { Measurement, SelectStatement } from "../../../influxql/ast.ts";
+
+const wildcard = { kind: "wildcard", type: undefined } as const;
+
+/** SELECT * FROM sources GROUP BY *. */
+export function selectAll(sources: SelectStatement["sources"]): SelectStatement {
+  return {
+    kind: "select",
+    fields: [{ expression: wildcard, alias: "" }],
+    into: undefined,
+    sources,
+    condition: undefined,
+    dimensions: [wildcard],
+    having: undefined,
+    fill: undefined,
+    orderBy: [],
+    limit: 0,
+    offset: 0,
+    slimit: 0,
+    soffset: 0,
+    timeZone: undefined,
+  };
+}
+
+export function measurementNamed(name: string, database = "", policy = ""): Measurement {
+  return { kind: "measurement", database, policy, name, regex: undefined, alias: "" };
+}
