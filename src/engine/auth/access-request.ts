@@ -54,6 +54,12 @@ export interface AccessRequest extends RequestedCommand {
   readonly inOne?: string;
 }
 
+/** The request for a command that uses no key, channel or namespace. */
+export function commandRequest(command: string, categories: readonly string[]): AccessRequest {
+  const nothing = { keys: [], channels: [], arePatterns: false, namespaces: [] };
+  return { command, categories, reads: false, writes: false, ...nothing };
+}
+
 /** Why something may not be done, and which command, key, channel or namespace is the reason. */
 export interface Denial {
   readonly reason: "command" | "key" | "channel" | "namespace";

@@ -4,17 +4,9 @@
  * enough.
  */
 import type { AccessRequest } from "./access-request.ts";
+import { commandRequest } from "./access-request.ts";
 
-export const beginRequest: AccessRequest = {
-  command: "begin",
-  categories: ["transaction", "fast"],
-  keys: [],
-  reads: false,
-  writes: false,
-  channels: [],
-  arePatterns: false,
-  namespaces: [],
-};
+export const beginRequest = commandRequest("begin", ["transaction", "fast"]);
 
 export const exclusiveRequest: AccessRequest = {
   ...beginRequest,

@@ -2,18 +2,11 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { binary } from "../auth/binary.ts";
+import { requestIn } from "./operation.ts";
 
 export function listKeysRequest(namespace: string): AccessRequest {
-  return {
-    command: "scan",
-    categories: ["keyspace", "read", "slow", "observe"],
-    keys: [],
-    reads: true,
-    writes: false,
-    channels: [],
-    arePatterns: false,
-    namespaces: [binary(namespace)],
-  };
+  const categories = ["keyspace", "read", "slow", "observe"];
+  return requestIn(namespace, { command: "scan", categories });
 }
 
 /** It reads, too: a job tells how many keys there are, and names some. */
