@@ -11,6 +11,7 @@
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
+import { isDenied } from "../log/jetstream/ensure-stream.ts";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -19,7 +20,6 @@ import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 import { readFreeBytes } from "./broker-monitor.ts";
 import { shardsOf } from "./broker-report.ts";
 import type { BrokerPlace } from "./broker-report.ts";
-import { isDenied } from "./check-permissions.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import { probeFreeBytes } from "./probe-storage.ts";
 

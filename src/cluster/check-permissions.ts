@@ -8,7 +8,6 @@
  */
 import { createInbox, headers, PermissionViolationError } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
@@ -50,13 +49,6 @@ export async function checkPermissions(
   const text = `The NATS user may not ${[...new Set(missing)].join(", ")}: ${permissionsAdvice}`;
   if (denied.every(({ isOptional }) => isOptional)) return warn?.(text);
   throw new CronosError("INVALID_ARGUMENT", text, { details: { missing } });
-}
-
-/** Whether a request has failed for lack of a permission. */
-export function isDenied(error: unknown): boolean {
-  // The client wraps some errors of a request in others.
-  const cause = isError(error) ? error.cause : undefined;
-  return [error, cause].some((each) => each instanceof PermissionViolationError);
 }
 
 /** Publishing news is not tried, because all nodes would get it. The first real news follows. */

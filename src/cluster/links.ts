@@ -9,6 +9,7 @@ import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, Listening, Network } from "../ports/network.ts";
+import { within } from "../ports/sleep.ts";
 import { Link } from "./link.ts";
 import type { SharedTime } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
@@ -148,13 +149,10 @@ export class Links {
     this.#beginGap(shard);
   }
 
-  /** Resolves when the others have heard all that was told until now, or are gone or frozen. */
-  heard(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#parts.clock.after(HEARD_MS_MAX, resolve);
-      const pings = this.others.map((shard) => this.#call(shard, "ping", []));
-      void Promise.allSettled(pings).then(() => resolve(timer.cancel()));
-    });
+  /** Resolves when the other processes have received all earlier messages, or do not respond. */
+  async heard(): Promise<void> {
+    const pings = this.others.map((shard) => this.#call(shard, "ping", []));
+    await within(this.#parts.clock, HEARD_MS_MAX, Promise.allSettled(pings));
   }
 
   async listen(): Promise<void> {

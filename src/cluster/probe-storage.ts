@@ -8,7 +8,7 @@
  */
 import { JetStreamApiError } from "@nats-io/jetstream";
 import type { StreamAPI } from "@nats-io/jetstream";
-import { isDenied } from "./check-permissions.ts";
+import { isDenied } from "../log/jetstream/ensure-stream.ts";
 
 /** No suitable peers for placement. */
 const noPeersCode = 10005;

@@ -126,7 +126,7 @@ function firstDifference(was: readonly Row[], is: readonly Row[]): Key | undefin
   return undefined;
 }
 
-function sameBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+export function sameBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return a === b || Buffer.compare(a, b) === 0;
 }

@@ -42,7 +42,7 @@ function emptyLeaf<V>(): TreeNode<V> {
 }
 
 /** First position whose key is >= `key`. */
-function lowerBound(keys: readonly Key[], key: Key): number {
+export function lowerBound(keys: readonly Key[], key: Key): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {

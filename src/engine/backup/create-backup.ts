@@ -50,11 +50,10 @@ export async function createBackup(
     checkSameShards(further, since);
     return encodeBackup(shardBlocks({ dataDir, further, since }, parts), "shards");
   }
-  if (directory !== undefined && since !== undefined) {
+  if (directory !== undefined) {
     checkSameShards(further, since);
-    return encodeBackup(newerBlocks(directory, parts, since));
+    return encodeBackup(databaseBlocks({ dataDir, directory }, parts, since));
   }
-  if (directory !== undefined) return encodeBackup(databaseBlocks({ dataDir, directory }, parts));
   if (!(await parts.disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
@@ -72,28 +71,17 @@ function withoutLog(dataDir: string): CronosError {
 async function* databaseBlocks(
   { dataDir, directory }: { readonly dataDir: string; readonly directory: string },
   parts: BackupParts,
+  since: BackupEnd | undefined,
 ): AsyncGenerator<BackupBlock, void> {
   const segments = new HeldSegments({ ...parts, directory });
   try {
     await segments.follow();
-    const { min, max } = yield* storeBlocks(dataDir, parts.disk);
-    yield* logBlocks(segments, parts, { after: min, needed: max });
-  } finally {
-    await segments.close();
-  }
-}
-
-/** What has come since another backup. */
-async function* newerBlocks(
-  directory: string,
-  parts: BackupParts,
-  since: BackupEnd,
-): AsyncGenerator<BackupBlock, void> {
-  const segments = new HeldSegments({ ...parts, directory });
-  try {
-    await segments.follow();
+    if (since === undefined) {
+      const { min, max } = yield* storeBlocks(dataDir, parts.disk);
+      return yield* logBlocks(segments, parts, { after: min, needed: max });
+    }
     const [first = 0] = segments.indexes;
-    // Nothing is needed: a log that ends before the other backup is not damaged, but another one.
+    // No record is required: a log that ends before `since` is not damaged, but a different log.
     const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
     yield* continuing(blocks, { first, since });
   } finally {

@@ -1,6 +1,9 @@
 /** Turns a system error about a data directory into an error that names the directory. */
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { DiskSpace } from "../../shard/disk-reserve.ts";
+import type { EngineSettings } from "./settings.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   EEXIST: "it is a file",
@@ -25,4 +28,14 @@ export async function inDirectory<T>(path: string, used: Promise<T>): Promise<T>
       details: { path },
     });
   }
+}
+
+export function spaceOf(disk: Disk, path: string, settings: EngineSettings): DiskSpace {
+  return {
+    reserveBytes: settings.diskReserveBytes,
+    measure: async () => ({
+      freeBytes: await disk.freeBytes(path),
+      totalBytes: await disk.totalBytes(path),
+    }),
+  };
 }

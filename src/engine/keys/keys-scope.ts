@@ -25,7 +25,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { HashEntry, HashScope, KeyScanOptions, KeySetOptions } from "./keys-api.ts";
 import type { KeySetResult, KeysScope } from "./keys-api.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { keyOf, storedBytes } from "./zmap-scope.ts";
+import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
 
 /** Keys that one step of a listing looks at. */
 const PAGE_KEYS = 256;
@@ -242,8 +242,4 @@ function inOurWords<T>(key: Bytes, operation: () => T): T {
     const message = `${rest.charAt(0).toUpperCase()}${rest.slice(1)}: key ${name}`;
     throw new CronosError("INVALID_ARGUMENT", message, { cause: error, details: { word, key } });
   }
-}
-
-function copyOf(bytes: Uint8Array | undefined): Buffer | undefined {
-  return bytes === undefined ? undefined : Buffer.from(bytes);
 }

@@ -28,7 +28,7 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  */
 export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
   return {
-    get: (key) => optionalBuffer(zget(tx, space, keyOf(key))),
+    get: (key) => copyOf(zget(tx, space, keyOf(key))),
     set: (key, value) => zset(tx, space, { key: keyOf(key), value: storedBytes(value) }),
     delete: (key) => zdel(tx, space, keyOf(key)),
     deleteRange: ({ begin, end }) => {
@@ -37,7 +37,7 @@ export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
     },
     range: (range) => {
       const entries = zgetRange(tx, space, rangeOf(range));
-      return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: bufferOf(value) }));
+      return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: Buffer.from(value) }));
     },
     key: (key, selector) => {
       const found = selectKey(tx, space, { key: keyOf(key), selector });
@@ -136,10 +136,6 @@ function typeOf(value: unknown): string {
   return value.constructor?.name ?? "an object";
 }
 
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes);
-}
-
-function optionalBuffer(bytes: Uint8Array | undefined): Buffer | undefined {
-  return bytes === undefined ? undefined : bufferOf(bytes);
+export function copyOf(bytes: Uint8Array | undefined): Buffer | undefined {
+  return bytes === undefined ? undefined : Buffer.from(bytes);
 }

@@ -10,6 +10,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
+import { sameBytes } from "../../shard/read-refresh.ts";
 import type { Shard } from "../../shard/shard.ts";
 
 /** Watches at a time. */
@@ -50,13 +51,15 @@ export class ZMapWatches {
         details: { word: "TOO_MANY_WATCHES" },
       });
     }
-    const { promise, resolve, reject } = deferred();
+    let settle: Watch["end"];
+    const changed = new Promise<void>((resolve, reject) => {
+      settle = (error) => (error === undefined ? resolve() : reject(error));
+    });
     const watch: Watch = {
       value: this.#shard.current.get(row),
       end: (error) => {
         this.#remove(row, watch);
-        if (error === undefined) resolve();
-        else reject(error);
+        settle(error);
       },
     };
     const watches = this.#watches.get(row);
@@ -64,7 +67,7 @@ export class ZMapWatches {
     else watches.add(watch);
     this.#count++;
     if (this.#records === undefined) void this.#follow();
-    return { changed: promise, cancel: () => this.#remove(row, watch) };
+    return { changed, cancel: () => this.#remove(row, watch) };
   }
 
   /** Ends the watches of some rows as if these had changed. */
@@ -119,7 +122,7 @@ export class ZMapWatches {
   #compare(row: Key): void {
     const value = this.#shard.durable.get(row);
     for (const watch of this.#watches.get(row) ?? []) {
-      if (!sameValue(value, watch.value)) watch.end(undefined);
+      if (!sameBytes(value, watch.value)) watch.end(undefined);
     }
   }
 
@@ -133,23 +136,4 @@ export class ZMapWatches {
     this.#records = undefined;
     void records?.return?.();
   }
-}
-
-function sameValue(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
-  if (a === undefined || b === undefined) return a === b;
-  return Buffer.compare(a, b) === 0;
-}
-
-function deferred(): {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: CronosError) => void;
-} {
-  let resolve!: () => void;
-  let reject!: (error: CronosError) => void;
-  const promise = new Promise<void>((onDone, onError) => {
-    resolve = onDone;
-    reject = onError;
-  });
-  return { promise, resolve, reject };
 }

@@ -281,6 +281,6 @@ export class Monitor {
   }
 }
 
-function idsOf(topics: readonly Topic[]): number[] {
+export function idsOf(topics: readonly Topic[]): number[] {
   return topics.map(({ id }) => id);
 }

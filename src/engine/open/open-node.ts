@@ -27,7 +27,7 @@ import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { catchUp } from "../../cluster/catch-up.ts";
 import { ReplicaProcess } from "../../cluster/replica-process.ts";
-import { peerName } from "../../cluster/roster.ts";
+import { peerName, shardCountOf } from "../../cluster/roster.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { verifyReplicas } from "../../cluster/verify-replicas.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
@@ -39,7 +39,7 @@ import type { Random } from "../../ports/random.ts";
 import type { FollowedRows } from "../../shard/following-shard.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import { inDirectory } from "../common/data-directory.ts";
+import { inDirectory, spaceOf } from "../common/data-directory.ts";
 import { Engine } from "../engine.ts";
 import type { EngineParts } from "../engine.ts";
 import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
@@ -208,12 +208,11 @@ function opened(
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
     verify: (after) => {
       const { process } = rest;
-      const shards = process?.roster.replicas.map(({ shard }) => shard) ?? [];
       const nodes = node.view.nodes.map(({ name }) => name);
       const compare = (shard: number, start: string) => {
         return process?.compare(shard, start) ?? node.check.compare(start);
       };
-      const shardCount = Math.max(0, ...shards) + 1;
+      const shardCount = shardCountOf(process?.roster.replicas);
       return verifyReplicas({ clock, shardCount, nodes, compare }, after);
     },
     holdLog: (after) => node.holdLog(after),
@@ -262,16 +261,6 @@ function processOf(node: ClusterNode, connection: NodeConnection, options: OpenN
   const [shard, name] = [Number(place.shard), place.node];
   const peers = connection.allPeers(peerName({ shard, node: name }));
   return new ReplicaProcess({ shard, name, node, peers, clock, random: new RealRandom() });
-}
-
-function spaceOf(disk: RealDisk, path: string, settings: EngineSettings): DiskSpace {
-  return {
-    reserveBytes: settings.diskReserveBytes,
-    measure: async () => ({
-      freeBytes: await disk.freeBytes(path),
-      totalBytes: await disk.totalBytes(path),
-    }),
-  };
 }
 
 /** What is opened while the node leads, and while it follows. */

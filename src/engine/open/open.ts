@@ -26,7 +26,7 @@ import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { DamageReports } from "./damage-reports.ts";
 import { closeToOthers } from "./close-to-others.ts";
-import { inDirectory } from "../common/data-directory.ts";
+import { inDirectory, spaceOf } from "../common/data-directory.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { Engine } from "../engine.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -163,13 +163,7 @@ export async function openDirectory(
       release: unlock,
       marks: openMarks(disk, `${path}/in-work`, reporting(options).warn),
       freeBytes: () => disk.freeBytes(path),
-      disk: {
-        reserveBytes: settings.diskReserveBytes,
-        measure: async () => ({
-          freeBytes: await disk.freeBytes(path),
-          totalBytes: await disk.totalBytes(path),
-        }),
-      },
+      disk: spaceOf(disk, path, settings),
     });
     const durationMs = clock.monotonic() - startedMs;
     try {

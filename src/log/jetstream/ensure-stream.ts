@@ -126,7 +126,7 @@ function adviceFor(error: unknown): string {
   return text ? `: ${text}` : "";
 }
 
-function isDenied(error: unknown): boolean {
+export function isDenied(error: unknown): boolean {
   // The client wraps some errors of a request in others.
   const cause = isError(error) ? error.cause : undefined;
   return [error, cause].some((each) => each instanceof PermissionViolationError);

@@ -32,6 +32,7 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
 import type { Epoch } from "../../base/ids.ts";
 import { epoch } from "../../base/ids.ts";
+import { readU64 } from "../record.ts";
 
 export const segmentHeaderBytes = 64;
 export const markBytes = 32;
@@ -193,8 +194,4 @@ function markCrc(bytes: Buffer, place: { offset: number; salt: Buffer }): number
 function writeU64(bytes: Buffer, value: number, at: number): void {
   bytes.writeUInt32LE(value % 2 ** 32, at);
   bytes.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
-}
-
-function readU64(bytes: Buffer, at: number): number {
-  return bytes.readUInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at);
 }

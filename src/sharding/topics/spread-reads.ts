@@ -2,6 +2,7 @@
 import { keyU48, keyU48Max } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
+import { idsOf } from "../../engine/monitor/monitor.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
 import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
@@ -236,10 +237,6 @@ function joined<Of, Part>(
 function byRelevance(a: EventWhereabouts, b: EventWhereabouts): number {
   const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
   return open || b.event.createdAt - a.event.createdAt;
-}
-
-function idsOf(topics: readonly Topic[]): number[] {
-  return topics.map(({ id }) => id);
 }
 
 /** Topics that follow each other and are on the same shard; a divided one is alone. */

@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { MergedRows, VisibleSource } from "../merged-rows.ts";
 import type { EntrySource } from "../merged-rows.ts";
 import type { RangeOptions, Row } from "../base-tree.ts";
-import { treeFloor } from "../ordered-tree.ts";
+import { lowerBound, treeFloor } from "../ordered-tree.ts";
 import { firstVisible, hides } from "../range-tombstones.ts";
 import type { HiddenRanges, Span } from "../range-tombstones.ts";
 import type { Run } from "./run.ts";
@@ -159,15 +159,4 @@ export function intersection(a: Span, b: Span): Span | undefined {
   let end = a.end ?? b.end;
   if (a.end !== undefined && b.end !== undefined) end = a.end < b.end ? a.end : b.end;
   return end !== undefined && end <= start ? undefined : { start, end };
-}
-
-function lowerBound(sorted: readonly Key[], key: Key): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as Key) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

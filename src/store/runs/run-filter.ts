@@ -7,6 +7,7 @@
  */
 import { crc32 } from "node:zlib";
 import type { Key } from "../../base/key.ts";
+import { mixBits } from "../../base/mix-bits.ts";
 
 const blockBytes = 64;
 const blockBits = 8 * blockBytes;
@@ -22,14 +23,7 @@ const filterPageBytes = blocksPerPage * blockBytes + checksumBytes;
 export function hashKey(key: Key): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
-  return mix(hash);
-}
-
-function mix(value: number): number {
-  let hash = value;
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
+  return mixBits(hash);
 }
 
 /** The block of a key. */
@@ -55,11 +49,11 @@ export function filterPage(
 /** Whether the key of this hash may be in the run, by its block in a page of the filter. */
 export function blockMayHold(page: Uint8Array, blockAt: number, hash: number): boolean {
   // Other bits than those that chose the block.
-  let bits = mix(hash ^ 0x9e3779b9);
+  let bits = mixBits(hash ^ 0x9e3779b9);
   for (let i = 0; i < bitsSet; i++) {
     const bit = bits % blockBits;
     if (((page[blockAt + (bit >>> 3)] as number) & (1 << (bit & 7))) === 0) return false;
-    bits = mix(bits + i + 1);
+    bits = mixBits(bits + i + 1);
   }
   return true;
 }
@@ -120,11 +114,11 @@ export function filterPageStarts(blocks: number): number[] {
 }
 
 function setBits(into: Uint8Array, blockAt: number, hash: number): void {
-  let bits = mix(hash ^ 0x9e3779b9);
+  let bits = mixBits(hash ^ 0x9e3779b9);
   for (let i = 0; i < bitsSet; i++) {
     const bit = bits % blockBits;
     const at = blockAt + (bit >>> 3);
     into[at] = (into[at] as number) | (1 << (bit & 7));
-    bits = mix(bits + i + 1);
+    bits = mixBits(bits + i + 1);
   }
 }

@@ -17,7 +17,7 @@ import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { AccessState, SeriesPrivilege, SeriesRights } from "../../auth/access.ts";
 import { newUser, ruleSetsOf } from "../../auth/access.ts";
-import { binary } from "../../auth/binary.ts";
+import { binary, shownName } from "../../auth/binary.ts";
 import { named } from "../../auth/rules.ts";
 import type { NamedPassword } from "../../auth/rules.ts";
 import { defaultUser } from "../../auth/users.ts";
@@ -44,7 +44,7 @@ export class SeriesUsers {
   list(): readonly { readonly name: string; readonly isAdmin: boolean }[] {
     return this.#users.all.flatMap(({ name, access }) => {
       const { series } = access.state;
-      return series === undefined ? [] : [{ name: text(name), isAdmin: series.isAdmin }];
+      return series === undefined ? [] : [{ name: shownName(name), isAdmin: series.isAdmin }];
     });
   }
 
@@ -176,9 +176,4 @@ function otherRules(remedy: string): Error {
 
 function userNotFound(): Error {
   return seriesError("NOT_FOUND", "user not found");
-}
-
-/** Names of users are binary; to users of InfluxQL they are UTF-8. */
-function text(name: string): string {
-  return Buffer.from(name, "latin1").toString("utf8");
 }

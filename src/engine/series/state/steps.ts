@@ -3,6 +3,7 @@
  * millisecond or so. A query pauses there for other work; code that needs the result at once runs
  * it to the end.
  */
+import { compareText } from "../../../influxql/select/plan/expand.ts";
 export type Steps<T> = Generator<undefined, T, undefined>;
 
 /** The number of small pieces of work between two steps. */
@@ -20,7 +21,7 @@ export function finish<T>(steps: Steps<T>): T {
 export function* sortInSteps(texts: string[]): Steps<string[]> {
   let from = texts;
   for (let start = 0; start < from.length; start += STEP_ITEMS) {
-    const run = from.slice(start, start + STEP_ITEMS).toSorted(compareUnits);
+    const run = from.slice(start, start + STEP_ITEMS).toSorted(compareText);
     for (let i = 0; i < run.length; i++) from[start + i] = run[i] as string;
     yield;
   }
@@ -49,10 +50,6 @@ function* mergeRuns(
     to[at] = from[takesLeft ? left++ : right++] as string;
     if (at % STEP_ITEMS === 0) yield;
   }
-}
-
-function compareUnits(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /** Lets steps wait for a promise. Whoever runs them awaits `pending` between two. */

@@ -67,7 +67,7 @@ function reduceIntegers(operator: BinaryOperator, a: bigint, b: bigint): Express
   }
 }
 
-function floatResult(operator: BinaryOperator, a: number, b: number): number | undefined {
+export function floatResult(operator: BinaryOperator, a: number, b: number): number | undefined {
   switch (operator) {
     case "+":
       return a + b;

@@ -24,6 +24,7 @@ import { computeMath, isMathFunction, keepsInteger } from "../../functions/math.
 import type { Value } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { isWholeType } from "../../column-type.ts";
+import { floatResult } from "../compile/reduce.ts";
 
 /** A compiled expression over rows of type R. */
 export interface Compiled<R> {
@@ -255,7 +256,7 @@ function areEqual(a: Value, b: Value): boolean {
   return typeof a === typeof b ? a === b : Number(a) === Number(b);
 }
 
-function isNumber(value: Value): value is number | bigint {
+export function isNumber(value: Value): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
 }
 
@@ -280,7 +281,8 @@ function compute(
   isInteger: boolean,
 ): Value {
   if (isNumber(a) && isNumber(b)) {
-    return isInteger ? computeInts(operator, a, b) : computeFloats(operator, Number(a), Number(b));
+    if (isInteger) return computeInts(operator, a, b);
+    return floatResult(operator, Number(a), Number(b)) ?? null;
   }
   if (typeof a === "boolean") return booleanBits(operator, a, b ?? false);
   if (typeof b === "boolean") return a === null ? booleanBits(operator, false, b) : null;
@@ -325,23 +327,6 @@ function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
   }
   const result = computeInts(operator, a, b);
   return isNumber(result) ? toUnsigned(result) : null;
-}
-
-function computeFloats(operator: BinaryOperator, a: number, b: number): Value {
-  switch (operator) {
-    case "+":
-      return a + b;
-    case "-":
-      return a - b;
-    case "*":
-      return a * b;
-    case "/":
-      return b === 0 ? 0 : a / b;
-    case "%":
-      return a % b;
-    default:
-      return null;
-  }
 }
 
 /** A value cast to a type; null when it cannot be. */

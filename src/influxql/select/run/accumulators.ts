@@ -10,6 +10,7 @@ import { addInt, subtractInt } from "../../functions/int64.ts";
 import { placesOf } from "../../functions/order-statistics.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
+import { intOf } from "../../functions/point-function.ts";
 import type { HeldMemory } from "../../held-memory.ts";
 import { unlimitedMemory } from "../../held-memory.ts";
 import type { SavedState } from "../../point-shards.ts";
@@ -140,7 +141,7 @@ export class SumAccumulator implements Accumulator {
 
   merge(slot: number, state: Readonly<SavedState>, at: number): number {
     const count = Number(state[at]);
-    if (count > 0) this.#add(slot, count, asInt(state[at + 1] ?? 0));
+    if (count > 0) this.#add(slot, count, intOf(state[at + 1] ?? 0));
     return at + 2;
   }
 }
@@ -372,7 +373,7 @@ export class SpreadAccumulator implements Accumulator {
     const least = this.#least.results(slot)[0]?.value;
     const greatest = this.#greatest.results(slot)[0]?.value;
     if (least === undefined || greatest === undefined) return none;
-    if (this.#isInteger) return [{ value: subtractInt(asInt(greatest), asInt(least)) }];
+    if (this.#isInteger) return [{ value: subtractInt(intOf(greatest), intOf(least)) }];
     return [{ value: Number(greatest) - Number(least) }];
   }
 
@@ -384,10 +385,6 @@ export class SpreadAccumulator implements Accumulator {
   merge(slot: number, state: Readonly<SavedState>, at: number): number {
     return this.#greatest.merge(slot, state, this.#least.merge(slot, state, at));
   }
-}
-
-function asInt(value: FieldValue): Int {
-  return typeof value === "bigint" ? value : Number(value);
 }
 
 /** The points of a window in the order of time; points of equal time in the order of series. */

@@ -7,6 +7,7 @@ import type { ColumnType } from "../../column-type.ts";
 import { fitInto, toInt, truncateToInt } from "../../functions/int64.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
+import { isNumber } from "../plan/evaluate.ts";
 import type { PausedWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 import { isWholeType } from "../../column-type.ts";
@@ -102,10 +103,6 @@ export function valueBetween(
   if (!isNumber(from) || !isNumber(to)) return null;
   const filled = ((Number(to) - Number(from)) / steps) * at + Number(from);
   return isWholeType(type) ? fillNumber(filled, type) : filled;
-}
-
-function isNumber(value: Value): value is number | bigint {
-  return typeof value === "number" || typeof value === "bigint";
 }
 
 function fillLinear(values: Value[], type: ColumnType): void {

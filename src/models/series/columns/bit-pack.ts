@@ -86,3 +86,9 @@ export function unpack(
 export function loadedDoubles(at: number, count: number): Float64Array {
   return doubles.subarray(at >>> 3, (at >>> 3) + count);
 }
+
+/** Bytes of `count` numbers of up to 64 bits. */
+export function groupBytes(count: number, width: number): number {
+  if (width <= 32) return packedBytes(count, width);
+  return count * 4 + packedBytes(count, width - 32);
+}

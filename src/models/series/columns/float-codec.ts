@@ -9,7 +9,7 @@
  * end with. The header is two bytes, that shift and the width of what is left; then the lower 32
  * bits of all, then the upper. 64-bit integers that are not all safe are written so too.
  */
-import { GROUP, load, pack, packedBytes, unpack } from "./bit-pack.ts";
+import { GROUP, groupBytes, load, pack, unpack } from "./bit-pack.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
 import { corruption, SeriesWriter } from "./series-bytes.ts";
 import type { SeriesReader } from "./series-bytes.ts";
@@ -188,11 +188,6 @@ function readHeaders(reader: SeriesReader, count: number): Uint8Array {
   load(reader.bytes, reader.at, length);
   reader.at += length;
   return headers;
-}
-
-function groupBytes(count: number, width: number): number {
-  if (width <= 32) return packedBytes(count, width);
-  return count * 4 + packedBytes(count, width - 32);
 }
 
 /** Fills lows and highs. */

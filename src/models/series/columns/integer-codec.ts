@@ -15,7 +15,8 @@
  * whichever takes fewer bits. Above 32 bits the lower 32 of all numbers come first, then the rest.
  * Width 64: doubles, not packed, where no difference of two is a safe integer.
  */
-import { bitsOf, GROUP, load, loadedDoubles, pack, packedBytes, unpack } from "./bit-pack.ts";
+import { bitsOf, GROUP, groupBytes, load } from "./bit-pack.ts";
+import { loadedDoubles, pack, unpack } from "./bit-pack.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 import { corruption } from "./series-bytes.ts";
 
@@ -173,11 +174,6 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
     at += groupBytes(count, width);
     before = values[start + count - 1] as number;
   }
-}
-
-function groupBytes(count: number, width: number): number {
-  if (width <= 32) return packedBytes(count, width);
-  return count * 4 + packedBytes(count, width - 32);
 }
 
 /** Fills lows, and highs if there are more than 32 bits. */

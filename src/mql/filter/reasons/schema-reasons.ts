@@ -7,7 +7,7 @@ import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
-import { nameTest } from "../schema/nested-keywords.ts";
+import { fieldsOf, nameTest } from "../schema/nested-keywords.ts";
 import { keywordTest, schemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { always } from "../value-test.ts";
@@ -115,10 +115,6 @@ function partsOf({ bytes, at }: RawValue): readonly Part[] {
   const elements = new Elements(bytes, at);
   while (elements.next()) parts.push({ ...elements.keep(), name: elements.name });
   return parts;
-}
-
-function fieldsOf(value: BsonValue | undefined): BsonDocument {
-  return isDocument(value) ? value : new Map();
 }
 
 function missing(names: BsonValue, value: RawValue): BsonValue[] {

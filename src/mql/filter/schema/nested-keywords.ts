@@ -104,7 +104,7 @@ function booleanOrSchema(keyword: Keyword, expected: string): ValueTest {
   throw refuseKeyword(keyword, expected, "TypeMismatch");
 }
 
-function fieldsOf(value: BsonValue | undefined): BsonDocument {
+export function fieldsOf(value: BsonValue | undefined): BsonDocument {
   return isDocument(value) ? value : new Map();
 }
 
