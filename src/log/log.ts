@@ -43,9 +43,8 @@ export interface LogStats {
   readonly segments: readonly string[];
   /** Entries of the index in memory that reading seeks by; 0 where the backend needs none. */
   readonly indexEntries: number;
-  /** Times an append was made durable (fsync, quorum ack), and how long those took, in ms. */
+  /** Times an append was made durable (fsync, quorum ack). */
   readonly syncCount: number;
-  readonly syncMsTotal: number;
 }
 
 export interface Log {

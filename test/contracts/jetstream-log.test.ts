@@ -13,7 +13,8 @@ import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { openJetstreamLog, openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { openNatsLogStream } from "../../src/log/jetstream/nats-log-stream.ts";
 import { REQUEST_MS } from "../../src/log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../../src/log/jetstream/stream-config.ts";
 import type { Log } from "../../src/log/log.ts";
@@ -92,9 +93,10 @@ class Servers {
     return jetstreamManager(must(this.#connection), { timeout, checkAPI: false });
   }
 
-  readonly open = (shard: string, leadership = 1, timeoutMs: number = patient.timeoutMs) => {
-    const place = { connection: must(this.#connection), shard, replicas: 3, timeoutMs };
-    return openJetstreamLog({ ...place, epoch: epoch(leadership), clock, random });
+  readonly open = async (shard: string, leadership = 1, timeoutMs: number = patient.timeoutMs) => {
+    const place = { shard, replicas: 3, timeoutMs };
+    const { stream } = await openNatsLogStream(must(this.#connection), place);
+    return openStreamLog({ stream, epoch: epoch(leadership), clock, random });
   };
 }
 
@@ -171,7 +173,7 @@ function testRefusals(servers: Servers): void {
     assert.deepEqual(await texts(await open("full")), ["one", "two"]);
   });
 
-  test("openJetstreamLog() refuses a stream with other settings, naming them", async () => {
+  test("openNatsLogStream() refuses a stream with other settings, naming them", async () => {
     const manager = await servers.manager();
     await manager.streams.add({
       name: streamNameOf("foreign"),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openNatsLogStream } from "../../src/log/jetstream/nats-log-stream.ts";
 import { patient } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -8,7 +9,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import type { Log } from "../../src/log/log.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { openJetstreamLog } from "../../src/log/jetstream/jetstream-log.ts";
+import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
 import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
 
@@ -38,8 +39,8 @@ test("a log on three servers is followed while each of them is killed", async (t
   const alive = clock.keepAlive();
   t.after(() => alive.cancel());
   const random = new RealRandom();
-  const options = { connection, shard, replicas, epoch: epoch(1), clock, random };
-  const log = await openJetstreamLog(options);
+  const opened = await openNatsLogStream(connection, { shard, replicas });
+  const log = await openStreamLog({ stream: opened.stream, epoch: epoch(1), clock, random });
   const stream = await NatsShardStream.open(connection, { shard, replicas });
   const follower = new StreamFollower({ stream, clock, from: logIndex(1) });
   let seen = 0;

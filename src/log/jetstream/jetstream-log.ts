@@ -13,7 +13,6 @@
  * when a majority of the servers has it. docs/design/formats/jetstream.md has the bytes and the
  * server settings, docs/design/log.md the reasons.
  */
-import type { NatsConnection } from "@nats-io/transport-node";
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
@@ -32,7 +31,6 @@ import type { FencedRuns } from "./fenced-runs.ts";
 import { recordOf, streamCorruption } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import { knownMessages } from "./known-messages.ts";
-import { openNatsLogStream } from "./nats-log-stream.ts";
 import { compareHistory, endsEarly, markOf } from "./own-history.ts";
 import type { OwnHistory } from "./own-history.ts";
 import { readRecords } from "./read-records.ts";
@@ -45,29 +43,11 @@ import type { Claim, OwnTail } from "./take-over.ts";
 /** How long close() waits for appends in doubt. */
 const closeMsMax = 5_000;
 
-export interface JetstreamLogOptions {
-  /** Not closed by the log; connectNats() creates one with the right settings. */
-  readonly connection: NatsConnection;
-  /** Names the stream: letters, digits, "-" and "_". */
-  readonly shard: string;
-  /** Copies of the stream, each on another server. */
-  readonly replicas: number;
-  /** Of a request to the servers. */
-  readonly timeoutMs?: number;
+export interface StreamLogOptions {
   /** The leadership in which the log is opened; an error if the stream has seen a newer one. */
   readonly epoch: Epoch;
   readonly clock: Clock;
   readonly random: Random;
-}
-
-/** Creates the shard's stream if it does not exist, and takes it over. */
-export async function openJetstreamLog(options: JetstreamLogOptions): Promise<Log> {
-  const { connection, ...rest } = options;
-  const { stream } = await openNatsLogStream(connection, options);
-  return openStreamLog({ ...rest, stream });
-}
-
-export interface StreamLogOptions extends Pick<JetstreamLogOptions, "epoch" | "clock" | "random"> {
   readonly stream: ShardStream;
   /** Called when this process can no longer write the log, whatever recover() does. */
   readonly onEnd?: (cause: CronosError) => void;
@@ -120,7 +100,6 @@ class JetstreamLog implements StreamLog {
   #claim: Claim | undefined;
   #isClosed = false;
   #syncCount = 0;
-  #syncMsTotal = 0;
 
   constructor(options: StreamLogOptions, tail: OwnTail, runs: FencedRuns) {
     const { index, crc } = endOfLog(tail);
@@ -234,7 +213,6 @@ class JetstreamLog implements StreamLog {
       segments: [stream.name],
       indexEntries: this.#runs.count,
       syncCount: this.#syncCount,
-      syncMsTotal: this.#syncMsTotal,
     };
   }
 
@@ -277,7 +255,6 @@ class JetstreamLog implements StreamLog {
     this.#head = { index, time, epoch: record.epoch };
     this.#headCrc = crc;
     this.#syncCount++;
-    this.#syncMsTotal += durationMs;
     for (const listener of this.#syncListeners) listener(durationMs);
   }
 

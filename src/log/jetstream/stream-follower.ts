@@ -15,7 +15,6 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep, within } from "../../ports/sleep.ts";
-import type { LogFollower } from "../log-follower.ts";
 import type { LogRecord } from "../log.ts";
 import { fenceSpan } from "./fence.ts";
 import { runsOfTail } from "./fenced-runs.ts";
@@ -51,7 +50,8 @@ interface Place {
   before: PlacedRecord | undefined;
 }
 
-export class StreamFollower implements LogFollower {
+/** Records arrive when they are committed, and are never withdrawn. */
+export class StreamFollower {
   readonly #options: StreamFollowerOptions;
   #from: LogIndex;
   #place: Place | undefined;
@@ -68,6 +68,11 @@ export class StreamFollower implements LogFollower {
     this.#from = options.from;
   }
 
+  /**
+   * The records behind the last ones, in order; none when none came for a while, or no server
+   * answered. Throws OUT_OF_RANGE when they were trimmed (rows must come from another node then)
+   * and CORRUPTION.
+   */
   async next(): Promise<readonly LogRecord[]> {
     const { clock } = this.#options;
     if (this.#isClosed) return [];
@@ -95,6 +100,7 @@ export class StreamFollower implements LogFollower {
     return this.#isClosed;
   }
 
+  /** Also ends a next() that waits. Harmless when repeated. */
   close(): void {
     this.#isClosed = true;
     this.#endSearch?.();

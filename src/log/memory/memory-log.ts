@@ -144,7 +144,6 @@ export class MemoryLog implements Log {
       segments: [],
       indexEntries: 0,
       syncCount: this.#syncCount,
-      syncMsTotal: 0,
     };
   }
 

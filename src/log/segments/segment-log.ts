@@ -74,7 +74,6 @@ export class SegmentLog implements Log {
   readonly #completeBytes = new Map<number, number>();
   #trimming: Promise<void> = Promise.resolve();
   #syncCount = 0;
-  #syncMsTotal = 0;
 
   constructor(
     directory: string,
@@ -167,7 +166,6 @@ export class SegmentLog implements Log {
       segments: this.#segments.map(({ path }) => path),
       indexEntries,
       syncCount: this.#syncCount,
-      syncMsTotal: this.#syncMsTotal,
     };
   }
 
@@ -253,7 +251,6 @@ export class SegmentLog implements Log {
 
   #noteSync(durationMs: number): void {
     this.#syncCount++;
-    this.#syncMsTotal += durationMs;
     for (const listener of this.#syncListeners) listener(durationMs);
   }
 

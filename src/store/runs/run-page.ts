@@ -27,7 +27,6 @@ const entryStartMax = 0xffff;
 const offsetBytes = 2;
 /** count and checksum. */
 const trailerBytes = 6;
-export const pageBytesMin = trailerBytes;
 /** Up to this length a loop is faster than a call that leaves JavaScript. */
 const loopBytesMax = 40;
 /** A value that is at least so large a part of its page is handed out without a copy. */

@@ -63,7 +63,7 @@ class Fixture {
       shown: ({ name }) => `"${name}"`,
       warn: (message) => this.warnings.push(message),
     });
-    this.#runner.start();
+    this.#runner.changed();
   }
 
   static async open(parts: Partial<TestShard> = {}): Promise<Fixture> {

@@ -127,11 +127,6 @@ export class ContinuousRunner {
     }
   }
 
-  /** Runs what is due, and whatever falls due from now on. */
-  start(): void {
-    this.changed();
-  }
-
   /** A query was made or dropped. */
   changed(): void {
     if (this.#isClosed) return;

@@ -11,7 +11,7 @@ import type { SelectContext } from "../../result.ts";
 import type { MeasurementInfo } from "../../select-data.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { columnNames, fieldName } from "../compile/column-names.ts";
+import { columnNames } from "../compile/column-names.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compilePattern } from "./evaluate.ts";
 import type { SourceColumns } from "./expand.ts";
@@ -182,9 +182,4 @@ export function callKey(call: Call): string {
   return JSON.stringify(call, (_key, value: unknown) =>
     typeof value === "bigint" ? `${value}n` : value,
   );
-}
-
-/** Name of a column that an outer query sees. */
-export function outerName(field: Field): string {
-  return fieldName(field);
 }
