@@ -226,9 +226,7 @@ export class SeriesAccess {
 
   /** Whether all requests run as this account, with all rights. */
   #isAnybody(account: Account): boolean {
-    const { isAdministrator, state } = account.access;
-    const isOpen = !this.#isRequired && state.isOn && state.noPassword;
-    return account === this.#options.users.default && isOpen && isAdministrator;
+    return account === this.#options.users.default && this.#isOpenToAll;
   }
 
   /** What the caller would need and does not have. */
@@ -272,7 +270,6 @@ export class SeriesAccess {
   }
 }
 
-/** Every statement but those that are known to read. */
 function nameIn(credentials: SeriesCredentials): string {
   return "name" in credentials ? credentials.name : "";
 }

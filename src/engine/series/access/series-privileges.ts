@@ -47,7 +47,8 @@ export function requirementsOf(statement: Statement): readonly Requirement[] {
       return [read(database), ...named.map((source) => read(source.database))];
     }
     default:
-      return ofAdmins(statement.kind);
+      // Includes any new statement, so that it is not open to all by oversight.
+      return ["admin"];
   }
 }
 
@@ -63,69 +64,6 @@ export function databasesOf(
   }
   return [...databases];
 }
-
-/** Names every other statement, so that a new one is not open to all by oversight. */
-function ofAdmins(kind: AdminKind): readonly Requirement[] {
-  switch (kind) {
-    case "alter database":
-    case "alter retention policy":
-    case "create api key":
-    case "create binding":
-    case "create database":
-    case "create retention policy":
-    case "create subscription":
-    case "create user":
-    case "drop api key":
-    case "drop binding":
-    case "drop database":
-    case "drop measurement":
-    case "drop shard":
-    case "drop subscription":
-    case "drop user":
-    case "grant":
-    case "grant admin":
-    case "kill query":
-    case "revoke":
-    case "revoke admin":
-    case "set password":
-    case "show api keys":
-    case "show bindings":
-    case "show diagnostics":
-    case "show grants":
-    case "show shard groups":
-    case "show shards":
-    case "show standing queries":
-    case "show stats":
-    case "show subscriptions":
-    case "show users":
-      return ["admin"];
-    default:
-      return unreachable(kind);
-  }
-}
-
-type AdminKind = Exclude<
-  Statement["kind"],
-  | "alter measurement"
-  | "create continuous query"
-  | "delete"
-  | "drop continuous query"
-  | "drop retention policy"
-  | "drop series"
-  | "explain"
-  | "run continuous query"
-  | "select"
-  | "show cardinality"
-  | "show continuous queries"
-  | "show databases"
-  | "show field keys"
-  | "show measurements"
-  | "show queries"
-  | "show retention policies"
-  | "show series"
-  | "show tag keys"
-  | "show tag values"
->;
 
 /** The measurements that a statement reads; undefined: it does not say, or reads more. */
 export function measurementsRead(statement: Statement): readonly Measurement[] | undefined {

@@ -133,16 +133,9 @@ async function sectionLines({ plan, call }: Section, context: ExplainContext): P
   ];
 }
 
-interface Cost {
-  shards: number;
-  series: number;
-  cachedValues: number;
-  files: number;
-  blocks: number;
-  bytes: number;
-}
+type Cost = ReturnType<typeof newCost>;
 
-function newCost(): Cost {
+function newCost() {
   return { shards: 0, series: 0, cachedValues: 0, files: 0, blocks: 0, bytes: 0 };
 }
 

@@ -18,25 +18,7 @@ import { renameInDefinitions } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { beginChange } from "./pending-changes.ts";
 
-/** Statements of this file. */
-export type DefiningKind =
-  | "create database"
-  | "drop database"
-  | "alter database"
-  | "create retention policy"
-  | "alter retention policy"
-  | "drop retention policy"
-  | "create continuous query"
-  | "drop continuous query"
-  | "create subscription"
-  | "drop subscription"
-  | "create binding"
-  | "drop binding"
-  | "alter measurement";
-
-export type Defining = StatementOf<DefiningKind>;
-
-const definingKinds: ReadonlySet<Statement["kind"]> = new Set<DefiningKind>([
+const kinds = [
   "create database",
   "drop database",
   "alter database",
@@ -50,7 +32,13 @@ const definingKinds: ReadonlySet<Statement["kind"]> = new Set<DefiningKind>([
   "create binding",
   "drop binding",
   "alter measurement",
-]);
+] as const satisfies readonly Statement["kind"][];
+
+/** Statements of this file. */
+export type DefiningKind = (typeof kinds)[number];
+export type Defining = StatementOf<DefiningKind>;
+
+const definingKinds: ReadonlySet<Statement["kind"]> = new Set(kinds);
 
 export function isDefining(statement: Statement): statement is Defining {
   return definingKinds.has(statement.kind);

@@ -28,7 +28,7 @@ export function deletesPoints(
   return measurementsOf(state, database, sources).some((each) => namesField(condition, each));
 }
 
-function namesField(condition: Expression, measurement: Measurement): boolean {
+export function namesField(condition: Expression, measurement: Measurement): boolean {
   return anyExpression(condition, (part) => {
     return part.kind === "reference" && measurement.field(part.name) !== undefined;
   });

@@ -4,7 +4,6 @@
  */
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
-import { anyExpression } from "../../../influxql/walk.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
@@ -17,6 +16,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { measurementsOf } from "../state/series-state.ts";
 import type { SeriesState } from "../state/series-state.ts";
 import type { Steps } from "../state/steps.ts";
+import { namesField } from "./delete-points.ts";
 
 /** Series that one operation takes out of the index. */
 const SERIES_PER_OPERATION = 4096;
@@ -126,11 +126,7 @@ async function removeSeries(
 
 /** As 1.x words it; its number is that of a shard. */
 function refuseFields(condition: Expression | undefined, measurement: Measurement): void {
-  if (condition === undefined) return;
-  const hasField = anyExpression(condition, (part) => {
-    return part.kind === "reference" && measurement.field(part.name) !== undefined;
-  });
-  if (!hasField) return;
+  if (condition === undefined || !namesField(condition, measurement)) return;
   const message = "shard 1: fields not supported in WHERE clause during deletion";
   throw seriesError("INVALID_ARGUMENT", message);
 }
