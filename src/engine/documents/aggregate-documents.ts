@@ -16,7 +16,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { StepCursor } from "./document-cursor.ts";
-import type { AggregateRequest, DocumentCursor, Soon } from "./documents-api.ts";
+import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { writeResults } from "./write-results.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
@@ -29,7 +29,7 @@ export function aggregate(
   given: ReadParts & UpdateParts,
   session: Session,
   request: AggregateRequest,
-): Soon<DocumentCursor> {
+): MaybePromise<DocumentCursor> {
   const { use } = given;
   const memory = use?.memoryOfCursor();
   const parts = { ...given, memory };
@@ -219,4 +219,3 @@ function indexStats(bucket: Bucket): readonly BsonDocument[] {
     ]);
   });
 }
-

@@ -14,7 +14,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
-import type { DocumentCursor, Soon } from "./documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
 /** Rows that are read before others have a turn: about a millisecond. */
 const TURN_ROWS = 256;
@@ -72,7 +72,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     return this.#reason === undefined && (this.#other?.isExhausted ?? this.#isDone);
   }
 
-  next(count: number, bytesMax: number): Soon<readonly Buffer[]> {
+  next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     if (this.#reason !== undefined) throw this.#reason;
     if (this.isExhausted || count <= 0) return [];
     if (this.#other !== undefined) return this.#other.next(count, bytesMax);
@@ -94,7 +94,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     }
   }
 
-  #findAgain(count: number, bytesMax: number): Soon<readonly Buffer[]> {
+  #findAgain(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     this.#other = this.#parts.findAgain();
     return this.#other.next(count, bytesMax);
   }

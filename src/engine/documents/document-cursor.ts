@@ -1,6 +1,6 @@
 /** The documents of a query, in batches. */
 import { toCronosError } from "../../base/errors.ts";
-import type { DocumentCursor, Soon } from "./documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
 import type { StepReader } from "./step-reader.ts";
 
@@ -41,7 +41,7 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
     return this.#left <= 0 || (this.#reader.isDone && this.#ahead === undefined);
   }
 
-  next(count: number, bytesMax: number): Soon<readonly Buffer[]> {
+  next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     if (this.#reason !== undefined) throw this.#reason;
     if (count <= 0 || this.isExhausted) return [];
     const { use } = this.#options;
@@ -72,7 +72,7 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
       return batch;
     };
     if (batch.length === count || batch.length === this.#left) return end();
-    let reading: Soon<void>;
+    let reading: MaybePromise<void>;
     try {
       reading = this.#reader.read({ take, clear });
     } catch (error) {

@@ -5,7 +5,9 @@ import type { NumberedChange, StoredKind } from "../../models/documents/changes.
 import type { IndexDefinition } from "../../models/documents/define-index.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 
-export type Soon<T> = T | Promise<T>;
+export type MaybePromise<T> = T | Promise<T>;
+/** Its name in protocols/. */
+export type Soon<T> = MaybePromise<T>;
 
 export interface BucketOptions {
   readonly collation?: BsonDocument | undefined;
@@ -89,7 +91,7 @@ export interface DocumentCursor {
   /** Nothing is left. True as soon as that is known. */
   readonly isExhausted: boolean;
   /** At most so many documents and, but for the first, so many bytes. */
-  next(count: number, bytesMax: number): Soon<readonly Buffer[]>;
+  next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]>;
   /** Frees what it holds. Must be called, also when it is exhausted. */
   close(): void;
 }

@@ -32,7 +32,7 @@ import type { DocumentCursor, ExplainRequest, Explanation } from "./documents-ap
 import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./documents-api.ts";
 import type { IndexChange, IndexInfo } from "./documents-api.ts";
 import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
-import type { Soon, UpdateRequest, UpdateResult } from "./documents-api.ts";
+import type { MaybePromise, UpdateRequest, UpdateResult } from "./documents-api.ts";
 import type { VectorRequest, WatchRequest } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
@@ -161,7 +161,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
-  check(session: Session, bucket: string): Soon<BucketCheck> {
+  check(session: Session, bucket: string): MaybePromise<BucketCheck> {
     return checkDocuments(this.#parts, session, bucket);
   }
 
@@ -170,7 +170,7 @@ export class Documents extends BucketDefinitions {
     session: Session,
     bucket: string,
     indexes: readonly IndexRequest[],
-  ): Soon<CreatedIndexes> {
+  ): MaybePromise<CreatedIndexes> {
     return createIndexes(this.#parts, session, { bucket, indexes });
   }
 
@@ -189,19 +189,19 @@ export class Documents extends BucketDefinitions {
     return dropIndexes(this.#parts, session, { bucket, index });
   }
 
-  changeIndex(session: Session, bucket: string, change: IndexChange): Soon<void> {
+  changeIndex(session: Session, bucket: string, change: IndexChange): MaybePromise<void> {
     return this.#indexChanges.change(session, bucket, change);
   }
 
   /** Creates the bucket if there is none. */
-  insert(session: Session, request: InsertRequest): Soon<InsertResult> {
+  insert(session: Session, request: InsertRequest): MaybePromise<InsertResult> {
     const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
     return this.#rebuilds.guard(session, write, () => {
       return insertDocuments(this.#parts, session, request);
     });
   }
 
-  find(session: Session, request: FindRequest): Soon<DocumentCursor> {
+  find(session: Session, request: FindRequest): MaybePromise<DocumentCursor> {
     try {
       return findDocuments(this.#parts, session, request);
     } catch (error) {
@@ -210,7 +210,7 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  aggregate(session: Session, request: AggregateRequest): Soon<DocumentCursor> {
+  aggregate(session: Session, request: AggregateRequest): MaybePromise<DocumentCursor> {
     return aggregate(this.#parts, session, request);
   }
 
@@ -219,7 +219,7 @@ export class Documents extends BucketDefinitions {
     return session.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
   }
 
-  count(session: Session, request: FindRequest): Soon<number> {
+  count(session: Session, request: FindRequest): MaybePromise<number> {
     try {
       return countDocuments(this.#parts, session, request);
     } catch (error) {
@@ -228,7 +228,10 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  distinct(session: Session, request: FindRequest & { readonly path: string }): Soon<BsonArray> {
+  distinct(
+    session: Session,
+    request: FindRequest & { readonly path: string },
+  ): MaybePromise<BsonArray> {
     try {
       return distinctValues(this.#parts, session, request);
     } catch (error) {
@@ -243,18 +246,21 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  update(session: Session, request: UpdateRequest): Soon<UpdateResult> {
+  update(session: Session, request: UpdateRequest): MaybePromise<UpdateResult> {
     const { bucket, maxTimeMs, isMulti } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: !isMulti }, () => {
       return updateDocuments(this.#parts, session, request);
     });
   }
 
-  delete(session: Session, request: DeleteRequest): Soon<DeleteResult> {
+  delete(session: Session, request: DeleteRequest): MaybePromise<DeleteResult> {
     return deleteDocuments(this.#parts, session, request);
   }
 
-  findAndModify(session: Session, request: FindAndModifyRequest): Soon<FindAndModifyResult> {
+  findAndModify(
+    session: Session,
+    request: FindAndModifyRequest,
+  ): MaybePromise<FindAndModifyResult> {
     const { bucket, maxTimeMs } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: true }, () => {
       return findAndModify(this.#parts, session, request);
@@ -266,7 +272,7 @@ export class Documents extends BucketDefinitions {
     return this.#parts.receipts.drop(sessions);
   }
 
-  explain(session: Session, request: ExplainRequest): Soon<Explanation> {
+  explain(session: Session, request: ExplainRequest): MaybePromise<Explanation> {
     try {
       return explain(this.#parts, session, request);
     } catch (error) {
@@ -278,7 +284,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
-  searchVectors(session: Session, request: VectorRequest): Soon<readonly VectorMatch[]> {
+  searchVectors(session: Session, request: VectorRequest): MaybePromise<readonly VectorMatch[]> {
     return findVectors(this.#parts, session, request);
   }
 

@@ -5,7 +5,7 @@ import type { Plan } from "../../models/documents/plan/choose-plan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import { compileAggregate, onlyCounts } from "./aggregate-documents.ts";
-import type { ExplainRequest, Explanation, Soon } from "./documents-api.ts";
+import type { ExplainRequest, Explanation, MaybePromise } from "./documents-api.ts";
 import { compileRead } from "./read-documents.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { Selection } from "./selection.ts";
@@ -15,7 +15,7 @@ export function explain(
   parts: ReadParts,
   session: Session,
   request: ExplainRequest,
-): Soon<Explanation> {
+): MaybePromise<Explanation> {
   // So that it has counts of its own.
   const query = queryOf({ ...parts, use: undefined }, session, request);
   const { selection, isCount } = query;

@@ -8,7 +8,7 @@ import type { VectorMatch, VectorSearch } from "../../models/documents/vector/se
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Soon, VectorRequest } from "./documents-api.ts";
+import type { MaybePromise, VectorRequest } from "./documents-api.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { queryContext } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
@@ -18,7 +18,7 @@ export function findVectors(
   parts: VectorParts,
   session: Session,
   request: VectorRequest,
-): Soon<readonly VectorMatch[]> {
+): MaybePromise<readonly VectorMatch[]> {
   const { dimensions, ...search } = searchFor(parts, session, request);
   const hasOwnView = session.isAtomic || session.transaction !== undefined || session.pending;
   let blocks = hasOwnView ? undefined : parts.images.blocksOf(search.indexId, dimensions);

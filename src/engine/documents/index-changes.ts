@@ -14,7 +14,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
-import type { IndexChange, Soon } from "./documents-api.ts";
+import type { IndexChange, MaybePromise } from "./documents-api.ts";
 import { indexOf } from "./index-definitions.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { StepReader } from "./step-reader.ts";
@@ -38,7 +38,7 @@ export class IndexChanges {
     this.#parts = parts;
   }
 
-  change(session: Session, name: string, change: IndexChange): Soon<void> {
+  change(session: Session, name: string, change: IndexChange): MaybePromise<void> {
     const place = session.write((tx) => this.#find(tx, session, { name, change }));
     if (this.#searched.has(place.index.id)) {
       const text = `Index '${place.index.name}' cannot be changed while it is being made unique`;

@@ -19,7 +19,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../common/all-ended.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
-import type { IndexInfo, IndexRequest, Soon } from "./documents-api.ts";
+import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishBuild, withoutIndex } from "./index-builder.ts";
 import { checked } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
@@ -40,7 +40,7 @@ export function createIndexes(
   parts: IndexParts,
   session: Session,
   { bucket, indexes }: AddedIndexes,
-): Soon<CreatedIndexes> {
+): MaybePromise<CreatedIndexes> {
   const { ids, ...created } = addIndexes(parts, session, { bucket, indexes });
   if (ids.length === 0) return created;
   return build(parts, session, ids).then(() => created);

@@ -11,7 +11,7 @@ import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-
 import { lacksUniqueEntries } from "../../models/documents/rebuilt-index.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Soon } from "./documents-api.ts";
+import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
 import { isOfDocument } from "./insert-documents.ts";
 
@@ -71,7 +71,7 @@ export class IndexRebuilds {
   }
 
   /** Runs a write of documents, later if a unique index of its bucket is being rebuilt. */
-  guard<T>(session: Session, write: GuardedWrite, run: () => Soon<T>): Soon<T> {
+  guard<T>(session: Session, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
     // A transaction would go on reading its snapshot.
     if (this.#running === 0 || session.isAtomic || session.transaction !== undefined) return run();
     const places = this.#incomplete(session, write.bucket);

@@ -13,7 +13,8 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
-import type { FailedStatement, InsertRequest, InsertResult, Soon } from "./documents-api.ts";
+import type { FailedStatement, InsertRequest } from "./documents-api.ts";
+import type { InsertResult, MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 import { WritePace } from "./write-pace.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
@@ -33,7 +34,7 @@ export function insertDocuments(
   parts: WriteParts,
   session: Session,
   request: InsertRequest,
-): Soon<InsertResult> {
+): MaybePromise<InsertResult> {
   const insert = new Insert(parts, session, request);
   if (request.isAtomic === true) insert.all();
   else if (!insert.run()) return parts.shard.longWrites.run(() => insert.runOn());

@@ -14,7 +14,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Soon } from "./documents-api.ts";
+import type { MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import type { Selection } from "./selection.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
@@ -61,7 +61,7 @@ export function modifyDocuments(
   parts: WriteParts,
   session: Session,
   modification: Modification,
-): Soon<number> {
+): MaybePromise<number> {
   const isLasting = session.isAtomic || session.transaction !== undefined;
   try {
     return session.write((tx) => {

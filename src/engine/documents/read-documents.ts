@@ -23,7 +23,7 @@ import type { Buckets } from "./buckets.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { DocumentUse } from "./document-use.ts";
-import type { DocumentCursor, FindRequest, Soon } from "./documents-api.ts";
+import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
 import { queryContext, Selection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
@@ -160,7 +160,7 @@ export function countDocuments(
   parts: ReadParts,
   session: Session,
   request: FindRequest,
-): Soon<number> {
+): MaybePromise<number> {
   const selectionIn = selections(parts, request, compileRead(parts, session, request));
   let count = 0;
   return reduce<number, number>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
@@ -175,7 +175,7 @@ export function distinctValues(
   parts: ReadParts,
   session: Session,
   request: FindRequest & { readonly path: string },
-): Soon<BsonArray> {
+): MaybePromise<BsonArray> {
   const compiled = compileRead(parts, session, request);
   const selectionIn = selections(parts, request, compiled);
   const values = new DistinctValues(request.path, compiled.context.collation);
@@ -192,7 +192,7 @@ export function checkDocuments(
   parts: ReadParts,
   session: Session,
   name: string,
-): Soon<BucketCheck> {
+): MaybePromise<BucketCheck> {
   parts.buckets.get(session.view(), session, name);
   let result: BucketCheck | undefined;
   return reduce<BucketCheck, BucketCheck>({ ...parts, session, maxTimeMs: undefined }, {
@@ -250,7 +250,10 @@ interface Reduction<T, R> {
 }
 
 /** Reads everything and returns one result. */
-function reduce<T, R>(parts: ReduceParts, { open, add, clear, result }: Reduction<T, R>): Soon<R> {
+function reduce<T, R>(
+  parts: ReduceParts,
+  { open, add, clear, result }: Reduction<T, R>,
+): MaybePromise<R> {
   const reader = new StepReader<T>({ ...parts, open });
   const take = (item: T): "more" => {
     add(item);

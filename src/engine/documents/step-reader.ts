@@ -14,7 +14,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Soon } from "./documents-api.ts";
+import type { MaybePromise } from "./documents-api.ts";
 import { MovingView } from "./moving-view.ts";
 
 /** Then others have a turn. */
@@ -76,7 +76,7 @@ export class StepReader<T> {
   }
 
   /** Hands over what comes next until that is enough, or nothing is left. */
-  read(taker: Taker<T>): Soon<void> {
+  read(taker: Taker<T>): MaybePromise<void> {
     if (this.#isDone) return undefined;
     const { session } = this.#parts;
     try {

@@ -4,7 +4,7 @@
  * such a loop would keep the process for as long as there are documents.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { DocumentCursor, Soon } from "./documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
 export class TurnCursor implements DocumentCursor {
@@ -22,7 +22,7 @@ export class TurnCursor implements DocumentCursor {
     return this.#cursor.isExhausted;
   }
 
-  next(count: number, bytesMax: number): Soon<readonly Buffer[]> {
+  next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     const now = this.#clock.monotonic();
     this.#began ??= now;
     if (now - this.#began <= SLICE_MS) return this.#cursor.next(count, bytesMax);

@@ -16,7 +16,7 @@ import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
 import type { DeleteRequest } from "./documents-api.ts";
 import type { DeleteResult, ModifyRequest, Once } from "./documents-api.ts";
-import type { FindAndModifyRequest, FindAndModifyResult, Soon } from "./documents-api.ts";
+import type { FindAndModifyRequest, FindAndModifyResult, MaybePromise } from "./documents-api.ts";
 import type { UpdateRequest, UpdateResult } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
@@ -33,7 +33,7 @@ export function updateDocuments(
   parts: UpdateParts,
   session: Session,
   request: UpdateRequest,
-): Soon<UpdateResult> {
+): MaybePromise<UpdateResult> {
   checkMulti(request);
   const receipt = parts.receipts.find(session, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
@@ -79,7 +79,7 @@ export function deleteDocuments(
   parts: UpdateParts,
   session: Session,
   request: DeleteRequest,
-): Soon<DeleteResult> {
+): MaybePromise<DeleteResult> {
   const receipt = parts.receipts.find(session, "delete", request.once);
   if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
   const deletedIds: BsonValue[] = [];
@@ -98,7 +98,7 @@ export function findAndModify(
   parts: UpdateParts,
   session: Session,
   request: FindAndModifyRequest,
-): Soon<FindAndModifyResult> {
+): MaybePromise<FindAndModifyResult> {
   const receipt = parts.receipts.find(session, "findAndModify", request.once);
   if (receipt !== undefined) return repeatedFindAndModify(receipt);
   let answer: Buffer | undefined;
@@ -162,7 +162,7 @@ class Modify {
   }
 
   /** Returns how many documents matched. */
-  run(change: Change, isUpsert = this.#request.isUpsert === true): Soon<number> {
+  run(change: Change, isUpsert = this.#request.isUpsert === true): MaybePromise<number> {
     const { buckets } = this.#parts;
     const { bucket, isMulti, maxTimeMs, once } = this.#request;
     const session = this.#session;

@@ -12,7 +12,8 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Buckets } from "./buckets.ts";
-import type { AggregateRequest, DocumentCursor, FindRequest, Soon } from "./documents-api.ts";
+import type { AggregateRequest, DocumentCursor } from "./documents-api.ts";
+import type { FindRequest, MaybePromise } from "./documents-api.ts";
 import { afterwards } from "./soon.ts";
 import { viewOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
@@ -100,14 +101,17 @@ export function countRequest({ projection: _, ...request }: FindRequest): Aggreg
   return aggregationOf(request, [new Map([["$count", "n"]])]);
 }
 
-export function countIn(cursor: DocumentCursor): Soon<number> {
+export function countIn(cursor: DocumentCursor): MaybePromise<number> {
   let count = 0;
   const add = (document: Buffer): void => void (count = Number(readDocument(document).get("n")));
   return afterwards(eachOf(cursor, add), () => count);
 }
 
 /** Hands over all documents of a cursor, and closes it. */
-export function eachOf(cursor: DocumentCursor, take: (document: Buffer) => void): Soon<void> {
+export function eachOf(
+  cursor: DocumentCursor,
+  take: (document: Buffer) => void,
+): MaybePromise<void> {
   let isWaiting = false;
   try {
     while (!cursor.isExhausted) {

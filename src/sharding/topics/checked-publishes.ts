@@ -2,7 +2,7 @@
  * On the meta shard: keeps ids unique in a divided topic whose events have partition keys. An id
  * can then be on any of its shards, so all are asked first.
  *
- *   wait for parcels with the same ids ─▶ ask the shards ─▶ send, in the order of arrival
+ *   wait for requests with the same ids ─▶ ask the shards ─▶ send, in the order of arrival
  *
  * An event whose id is known goes to the shard that knows it, which answers as for any duplicate.
  * What needs the whole topic on one shard waits for that: a priority, or replacing by id.
@@ -13,8 +13,8 @@ import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { eventsOf, joinShares, sharesOf } from "./parcel.ts";
-import type { Parcel, Receipt } from "./parcel.ts";
+import { eventsOf, joinShares, sharesOf } from "./publish-call.ts";
+import type { PublishCall, Receipt } from "./publish-call.ts";
 import { packIds } from "./part-calls.ts";
 import type { PartCalls } from "./part-calls.ts";
 import type { SharedPlaces } from "./shared-places.ts";
@@ -33,13 +33,13 @@ export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"
   readonly claim: (topic: Topic) => Promise<void> | undefined;
 }
 
-/** The parcels of one topic. */
+/** The requests of one topic. */
 interface Lane {
-  parcels: number;
-  /** Of the newest parcel. Neither rejects. */
+  requests: number;
+  /** Of the newest request. Neither rejects. */
   admitted: Promise<unknown>;
   sent: Promise<unknown>;
-  /** By the hash of an id: the parcel with it that has no answer yet. */
+  /** By the hash of an id: the request with it that has no answer yet. */
   readonly busy: Map<number, Promise<unknown>>;
 }
 
@@ -53,7 +53,7 @@ interface Item {
 
 interface Job {
   readonly topic: TopicPlace;
-  readonly parcel: Parcel;
+  readonly request: PublishCall;
   readonly lane: Lane;
   readonly items: readonly Item[];
   readonly needsWhole: boolean;
@@ -70,27 +70,28 @@ export class CheckedPublishes {
     this.#parts = parts;
   }
 
-  /** All valid events of the parcel are of this topic. */
-  async publish(topic: TopicPlace, parcel: Parcel): Promise<Receipt> {
-    const events = eventsOf(parcel, this.#parts.clock.now());
+  /** All valid events of the request are of this topic. */
+  async publish(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
+    const events = eventsOf(request, this.#parts.clock.now());
     const [items, none] = [itemsOf(events), Promise.resolve()];
     const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
     const lane = this.#lanes.get(topic.id) ?? {
-      parcels: 0,
+      requests: 0,
       admitted: none,
       sent: none,
       busy: new Map(),
     };
-    const job = { topic, parcel, lane, items, needsWhole, allowsDuplicates: events.allowDuplicate };
+    const allowsDuplicates = events.allowDuplicate;
+    const job = { topic, request, lane, items, needsWhole, allowsDuplicates };
     this.#lanes.set(topic.id, lane);
-    lane.parcels++;
+    lane.requests++;
     const admitted = lane.admitted.then(() => this.#admit(job));
     lane.admitted = admitted.catch(() => {});
     try {
       const { receipt } = await admitted;
       return await receipt;
     } finally {
-      if (--lane.parcels === 0) this.#lanes.delete(topic.id);
+      if (--lane.requests === 0) this.#lanes.delete(topic.id);
     }
   }
 
@@ -161,16 +162,16 @@ export class CheckedPublishes {
     return shards;
   }
 
-  #send({ topic, parcel }: Job, shards: ReadonlyMap<number, number> | number) {
+  #send({ topic, request }: Job, shards: ReadonlyMap<number, number> | number) {
     const { calls, clock } = this.#parts;
-    const send = (shard: number, { call, args }: Parcel): Promise<Receipt> => {
+    const send = (shard: number, { call, args }: PublishCall): Promise<Receipt> => {
       return calls.call({ shard, namespaceId: topic.namespaceId }, call, args);
     };
-    if (typeof shards === "number") return { joined: send(shards, parcel) };
-    const events = eventsOf(parcel, clock.now());
+    if (typeof shards === "number") return { joined: send(shards, request) };
+    const events = eventsOf(request, clock.now());
     const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META);
-    const shares = sharesOf(parcel, events, targets);
-    const sent = shares.map((share) => send(share.target, share.parcel));
+    const shares = sharesOf(request, events, targets);
+    const sent = shares.map((share) => send(share.target, share.request));
     return { joined: joinShares(shares, sent) };
   }
 }

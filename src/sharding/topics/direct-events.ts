@@ -8,7 +8,7 @@ import type { DeliveryTopic, EncodedSubscribeOptions } from "../../engine/events
 import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, ServiceScope } from "../../engine/events/events-service.ts";
-import type { Parcel, Receipt } from "./parcel.ts";
+import type { PublishCall, Receipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { StreamParts } from "./routed-subscription.ts";
@@ -106,11 +106,11 @@ export class DirectEvents {
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 
-  #publish<Kind extends Receipt>(parcel: Parcel): Promise<Kind> {
+  #publish<Kind extends Receipt>(request: PublishCall): Promise<Kind> {
     this.#parts.checkCurrent();
-    const send = (shard: number, { call, args }: Parcel) => this.on(shard, call, args);
+    const send = (shard: number, { call, args }: PublishCall) => this.on(shard, call, args);
     const sender = { namespaceId: this.scope.namespaceId(), send };
-    return this.#parts.router.publish(parcel, sender) as Promise<Kind>;
+    return this.#parts.router.publish(request, sender) as Promise<Kind>;
   }
 
   async #ofDelivery<Name extends "settleEncoded" | "extendEncoded">(

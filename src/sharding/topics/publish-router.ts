@@ -6,8 +6,8 @@ import { META } from "../../cluster/slot-map.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { eventsOf, joinShares, sharesOf, topicsOf } from "./parcel.ts";
-import type { Parcel, Receipt, Share } from "./parcel.ts";
+import { eventsOf, joinShares, sharesOf, topicsOf } from "./publish-call.ts";
+import type { PublishCall, Receipt, Share } from "./publish-call.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import { shardOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
@@ -20,34 +20,34 @@ export interface RouterParts {
   readonly clock: Clock;
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
-  readonly check: (topic: TopicPlace, parcel: Parcel) => Promise<Receipt>;
+  readonly check: (topic: TopicPlace, request: PublishCall) => Promise<Receipt>;
 }
 
 export interface Sender {
   readonly namespaceId: number;
-  readonly send: (shard: number, parcel: Parcel) => Promise<Receipt>;
+  readonly send: (shard: number, request: PublishCall) => Promise<Receipt>;
 }
 
 export class PublishRouter {
   readonly #parts: RouterParts;
-  /** By topic: parcels that are being checked. Later ones must not overtake them. */
+  /** By topic: requests that are being checked. Later ones must not overtake them. */
   readonly #checking = new Map<number, number>();
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
   }
 
-  async publish(parcel: Parcel, { namespaceId, send }: Sender): Promise<Receipt> {
+  async publish(request: PublishCall, { namespaceId, send }: Sender): Promise<Receipt> {
     const { routes, places } = this.#parts;
     if (routes.isCalm && this.#checking.size === 0 && routes.isReady) {
-      return routes.run({ topics: () => undefined }, () => send(META, parcel));
+      return routes.run({ topics: () => undefined }, () => send(META, request));
     }
-    const names = topicsOf(parcel);
+    const names = topicsOf(request);
     const topics = () => names.map((name) => places.find(namespaceId, name));
     let receipt: Promise<Receipt> | undefined;
     await routes.run({ topics, isPublish: true }, () => {
-      const shares = this.#divide(parcel, topics());
-      const sent = shares.map(({ target, parcel: own }) => {
+      const shares = this.#divide(request, topics());
+      const sent = shares.map(({ target, request: own }) => {
         return typeof target === "number" ? send(target, own) : this.#check(target, own);
       });
       (receipt = joinShares(shares, sent)).catch(() => {});
@@ -57,11 +57,11 @@ export class PublishRouter {
     return receipt as Promise<Receipt>;
   }
 
-  #divide(parcel: Parcel, topics: readonly (TopicPlace | undefined)[]): Share<Target>[] {
+  #divide(request: PublishCall, topics: readonly (TopicPlace | undefined)[]): Share<Target>[] {
     const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
     const [only] = wholes.size === 0 ? [META] : wholes;
-    if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], parcel }];
-    const events = eventsOf(parcel, this.#parts.clock.now());
+    if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], request }];
+    const events = eventsOf(request, this.#parts.clock.now());
     const own = topicsOfEvents(events, topics);
     const checked = new Set<TopicPlace>();
     for (const [at, topic] of own.entries()) {
@@ -74,7 +74,7 @@ export class PublishRouter {
       const partition = (events.placement[at] as number) % (topic.homes?.length ?? 1);
       return this.#targetOf(topic) ?? shardOf(topic, partition);
     });
-    return sharesOf(parcel, events, targets);
+    return sharesOf(request, events, targets);
   }
 
   /** Undefined: it depends on the event. */
@@ -84,7 +84,7 @@ export class PublishRouter {
     return topic.isKeyless ? undefined : topic;
   }
 
-  async #check(topic: TopicPlace, parcel: Parcel): Promise<Receipt> {
+  async #check(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
     const count = (by: number): void => {
       const open = (this.#checking.get(topic.id) ?? 0) + by;
       if (open === 0) this.#checking.delete(topic.id);
@@ -92,7 +92,7 @@ export class PublishRouter {
     };
     count(1);
     try {
-      return await this.#parts.check(topic, parcel);
+      return await this.#parts.check(topic, request);
     } finally {
       count(-1);
     }

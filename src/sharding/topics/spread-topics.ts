@@ -45,10 +45,10 @@ export class SpreadTopics {
     const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
     const checked = new CheckedPublishes(shared);
     const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
-      publish: (_from, topic, parcel) => checked.publish(topic, parcel),
+      publish: (_from, topic, request) => checked.publish(topic, request),
     });
-    const check: RouterParts["check"] = (topic, parcel) => {
-      return checks.call(META, "publish", placeOf(topic), parcel);
+    const check: RouterParts["check"] = (topic, request) => {
+      return checks.call(META, "publish", placeOf(topic), request);
     };
     const router = new PublishRouter({ ...shared, check });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };

@@ -4,7 +4,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { Soon } from "../documents-api.ts";
+import type { MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "./event-values.ts";
 
@@ -12,7 +12,7 @@ import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "
  * Runs in the operation or the transaction of the session. Throws why nothing can be written; in an
  * operation also MaxTimeMSExpired, if an update looks too long for its documents.
  */
-export type WriteEvent = (session: Session, event: DecodedEvent) => Soon<unknown>;
+export type WriteEvent = (session: Session, event: DecodedEvent) => MaybePromise<unknown>;
 
 /** An operation holds up everybody else. */
 const OPERATION_MS_MAX = 20;

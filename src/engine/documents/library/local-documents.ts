@@ -1,6 +1,6 @@
 /** The documents of this process, for buckets of the library and for clients over the network. */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ChangeFeed, DocumentCursor, Soon, WatchRequest } from "../documents-api.ts";
+import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
 import { atOnce } from "../soon.ts";
 import type { BucketCall, CallName, ChangeBatch, DocumentBatch } from "./document-source.ts";
 import type { DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
@@ -155,7 +155,7 @@ export class DocumentsInTransaction implements DocumentScope {
     }
   }
 
-  #within<T>(run: () => Soon<T>): T {
+  #within<T>(run: () => MaybePromise<T>): T {
     return this.#target.session.within(this.#tx, () => atOnce(run()));
   }
 }

@@ -12,7 +12,7 @@ import { defaultName } from "../../../models/documents/define-index.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { BucketRequest } from "../documents-api.ts";
 import type { DocumentChange, DocumentCursor } from "../documents-api.ts";
-import type { FindRequest, IndexInfo, Soon, UpdateResult } from "../documents-api.ts";
+import type { FindRequest, IndexInfo, MaybePromise, UpdateResult } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import { afterwards } from "../soon.ts";
 import { CallArguments } from "./call-arguments.ts";
@@ -31,12 +31,15 @@ interface Running extends CallTarget {
   readonly bytes: Buffer;
 }
 
-type Run = (call: Running) => Soon<Buffer | undefined>;
+type Run = (call: Running) => MaybePromise<Buffer | undefined>;
 
 const nothing: BsonDocument = new Map();
 
 /** The answer is to be given when the session is settled. */
-export function runCall(target: CallTarget, call: BucketCall<CallName>): Soon<Buffer | undefined> {
+export function runCall(
+  target: CallTarget,
+  call: BucketCall<CallName>,
+): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
   const { documents, session } = target;
   const args = CallArguments.read(operation, bytes);
@@ -160,7 +163,7 @@ function findRequest({ bucket, args }: Asked, limit?: number): FindRequest {
   };
 }
 
-function insert({ documents, session, bucket, bytes }: Running): Soon<Buffer> {
+function insert({ documents, session, bucket, bytes }: Running): MaybePromise<Buffer> {
   const request = { bucket, documents: documentsIn(bytes), isAtomic: true };
   return afterwards(documents.insert(session, request), ({ ids }) => answer({ ids }));
 }
@@ -168,7 +171,7 @@ function insert({ documents, session, bucket, bytes }: Running): Soon<Buffer> {
 function update(
   { documents, session, bucket, args }: Running,
   { change, isMulti }: { readonly change: string; readonly isMulti: boolean },
-): Soon<Buffer> {
+): MaybePromise<Buffer> {
   const { options } = args;
   const request = {
     bucket,
@@ -190,7 +193,7 @@ function outcomeOf({ matched, modified, upsertedId }: UpdateResult): Buffer {
   return answer({ matched, modified, ...(upsertedId === undefined ? {} : { upsertedId }) });
 }
 
-function remove({ documents, session, ...call }: Running, isMulti: boolean): Soon<Buffer> {
+function remove({ documents, session, ...call }: Running, isMulti: boolean): MaybePromise<Buffer> {
   const filter = call.args.document("filter") ?? nothing;
   const request = { ...bucketRequest(call), filter, isMulti };
   return afterwards(documents.delete(session, request), ({ deletedIds }) => {
@@ -201,7 +204,7 @@ function remove({ documents, session, ...call }: Running, isMulti: boolean): Soo
 function findAndModify(
   { documents, session, ...call }: Running,
   change: ReturnType<CallArguments["change"]> | undefined,
-): Soon<Buffer | undefined> {
+): MaybePromise<Buffer | undefined> {
   const { options } = call.args;
   const request = {
     ...bucketRequest(call),
@@ -232,7 +235,7 @@ function indexDocument(index: IndexInfo): BsonDocument {
 }
 
 /** A cursor with what the call finds. */
-export function openCursor(target: CallTarget, call: ReadingCall): Soon<DocumentCursor> {
+export function openCursor(target: CallTarget, call: ReadingCall): MaybePromise<DocumentCursor> {
   const { documents, session } = target;
   const { bucket, operation } = call;
   const args = CallArguments.read(operation, call.args);

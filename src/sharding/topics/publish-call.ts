@@ -22,24 +22,24 @@ const [allowDuplicateField, replaceField] = [
 
 type PublishName = "publish" | "publishEncoded" | "publishBatch" | "publishBatchEncoded";
 
-export type Parcel = {
+export type PublishCall = {
   [Name in PublishName]: { readonly call: Name; readonly args: ArgumentsOf<Name> };
 }[PublishName];
 
 export type Receipt = PublishReceipt | BatchReceipt;
 
-/** Events of a parcel that go to one place. */
+/** Events of a request that go to one place. */
 export interface Share<Target> {
   readonly target: Target;
-  /** In the whole parcel. */
+  /** In the whole request. */
   readonly positions: readonly number[];
-  readonly parcel: Parcel;
+  readonly request: PublishCall;
 }
 
 const list = new EventList();
 
 /** Each once; what is no name is among them. Throws INVALID_ARGUMENT. */
-export function topicsOf({ call, args }: Parcel): readonly unknown[] {
+export function topicsOf({ call, args }: PublishCall): readonly unknown[] {
   if (call === "publish") return [args[0]?.topic];
   if (call === "publishBatch") {
     return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
@@ -74,7 +74,7 @@ function topicIn(event: FieldReader): readonly [start: number, end: number] {
 }
 
 /** Its events, until the next call. Throws as the publish would. */
-export function eventsOf({ call, args }: Parcel, now: number): EventList {
+export function eventsOf({ call, args }: PublishCall, now: number): EventList {
   if (call === "publish") list.encodeAll([args[0]], now);
   else if (call === "publishBatch") list.encodeAll(args[0], now);
   else if (call === "publishBatchEncoded") list.scanBatch(args[0]);
@@ -87,9 +87,9 @@ export function eventsOf({ call, args }: Parcel, now: number): EventList {
   return list;
 }
 
-/** `events` are those of the parcel, and `targets` has an entry for each. */
+/** `events` are those of the request, and `targets` has an entry for each. */
 export function sharesOf<Target>(
-  parcel: Parcel,
+  request: PublishCall,
   events: EventList,
   targets: readonly Target[],
 ): Share<Target>[] {
@@ -100,14 +100,15 @@ export function sharesOf<Target>(
     else positions.push(at);
   }
   return Array.from(all, ([target, positions]) => {
-    return { target, positions, parcel: all.size === 1 ? parcel : cut(parcel, events, positions) };
+    const part = all.size === 1 ? request : cut(request, events, positions);
+    return { target, positions, request: part };
   });
 }
 
-function cut(parcel: Parcel, events: EventList, positions: readonly number[]): Parcel {
-  const { call, args } = parcel;
+function cut(request: PublishCall, events: EventList, positions: readonly number[]): PublishCall {
+  const { call, args } = request;
   if (call === "publishBatchEncoded") return { call, args: [batchOf(events, positions), args[1]] };
-  if (call !== "publishBatch") return parcel;
+  if (call !== "publishBatch") return request;
   const some = positions.map((at) => args[0][at] as (typeof args)[0][number]);
   return { call, args: [some, args[1]] };
 }
@@ -134,7 +135,7 @@ function batchOf(events: EventList, positions: readonly number[]): Buffer {
   return batch.subarray(0, length);
 }
 
-/** The outcome of the whole parcel, once all shares have ended. */
+/** The outcome of the whole request, once all shares have ended. */
 export async function joinShares(
   shares: readonly Pick<Share<unknown>, "positions">[],
   sent: readonly Promise<Receipt>[],

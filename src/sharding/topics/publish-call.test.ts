@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytesField } from "../../base/protobuf.ts";
-import { eventsOf, joinShares, sharesOf, topicsOf } from "./parcel.ts";
-import type { Parcel } from "./parcel.ts";
+import { eventsOf, joinShares, sharesOf, topicsOf } from "./publish-call.ts";
+import type { PublishCall } from "./publish-call.ts";
 
 const topics = ["a", "a", "b", undefined, "a", "ab"];
 const events = topics.map((topic, at) => {
   if (topic === undefined) return Buffer.from([0xff]);
   return Buffer.concat([bytesField(4, topic), bytesField(3, "x".repeat(70 * at))]);
 });
-const batchOf = (own: readonly Buffer[]): Parcel => {
+const batchOf = (own: readonly Buffer[]): PublishCall => {
   const bytes = Buffer.concat([Buffer.from([0x10, 1]), ...own.map((each) => bytesField(1, each))]);
   return { call: "publishBatchEncoded", args: [bytes, undefined] };
 };
 
-test("the topics of a parcel are found in events and in their bytes", () => {
+test("the topics of a request are found in events and in their bytes", () => {
   assert.deepEqual(topicsOf(batchOf(events)), ["a", "b", "", "ab"]);
   const objects = ["a", "b", "a"].map((topic) => ({ topic, id: "1", payload: "x" }));
   assert.deepEqual(topicsOf({ call: "publishBatch", args: [objects] }), ["a", "b"]);
@@ -23,13 +23,13 @@ test("the topics of a parcel are found in events and in their bytes", () => {
 });
 
 test("shares have their events in order, and the options of the whole", () => {
-  const parcel = batchOf(events);
-  const shares = sharesOf(parcel, eventsOf(parcel, 0), [1, 1, 2, 0, 1, 2]);
+  const request = batchOf(events);
+  const shares = sharesOf(request, eventsOf(request, 0), [1, 1, 2, 0, 1, 2]);
   assert.deepEqual(
     shares.map(({ target, positions }) => [target, ...positions].join(" ")),
     ["1 0 1 4", "2 2 5", "0 3"],
   );
-  for (const { positions, parcel: own } of shares) {
+  for (const { positions, request: own } of shares) {
     assert.deepEqual(own, batchOf(events.filter((_, at) => positions.includes(at))));
   }
 });
