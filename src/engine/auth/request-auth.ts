@@ -6,7 +6,6 @@
 import { CronosError } from "../../base/errors.ts";
 import { deniedKind } from "./access-request.ts";
 import type { AccessRequest, Denial } from "./access-request.ts";
-import { authorize } from "./authorize.ts";
 import { loginTokenIn, userOfToken } from "./login-header.ts";
 import { defaultUser } from "./users.ts";
 import type { Account, Users } from "./users.ts";
@@ -69,7 +68,7 @@ export function authenticateHeader(users: Users, header?: string, client?: strin
 
 /** Throws PERMISSION_DENIED if the account may not do that. */
 export function requireAccess(account: Account, request: AccessRequest): void {
-  const denial = authorize(account, request);
+  const denial = account.access.denial(request);
   if (denial !== undefined) refuseAccess(account, denial, deniedKind(denial, request));
 }
 

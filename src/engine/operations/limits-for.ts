@@ -1,7 +1,6 @@
 /** Which limits a sender may see: administrators all, others those that their requests can meet. */
 import { globPrefix } from "../../base/glob.ts";
 import { adminRequest } from "../auth/admin-request.ts";
-import { authorize } from "../auth/authorize.ts";
 import { binary } from "../auth/binary.ts";
 import type { SeriesAccess } from "./series-access.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
@@ -14,7 +13,7 @@ export function limitsFor(
   { limits, access }: { readonly limits: Limits; readonly access: Pick<SeriesAccess, "sees"> },
 ): readonly LimitReport[] {
   const { account, key } = sender;
-  if (account !== undefined && authorize(account, adminRequest("config|get")) === undefined) {
+  if (account !== undefined && account.access.denial(adminRequest("config|get")) === undefined) {
     return limits.list();
   }
   return limits.list(({ kind, name }: SubjectName) => {
