@@ -1,17 +1,19 @@
 /**
- * Commands whose first argument is a second name: CLIENT LIST, CONFIG GET. One row each, with the
+ * Commands whose first argument is a subcommand: CLIENT LIST, CONFIG GET. One row each, with the
  * number of arguments that the whole command has.
  */
 import type { CommandHandler, CommandSpec, SubcommandShape } from "./command.ts";
 import { arityError, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
-export interface SubcommandSpec extends SubcommandShape {
-  /** `args` are those behind the second name. */
-  readonly handler: CommandHandler;
+interface SubcommandRow extends Omit<SubcommandShape, "name"> {
+  /** Receives the arguments after the subcommand's name. */
+  readonly run: CommandHandler;
 }
 
-/** What every command with second words also has. */
+export type Subcommands = Readonly<Record<string, SubcommandRow>>;
+
+/** What every command with subcommands also has. */
 export const helpShape: SubcommandShape = {
   name: "help",
   arity: 2,
@@ -19,7 +21,7 @@ export const helpShape: SubcommandShape = {
   flags: ["loading", "stale"],
 };
 
-/** The second word's shape; undefined if there is none of this name. */
+/** The subcommand's shape; undefined if there is none of this name. */
 export function findSubcommand(
   { subcommands }: Pick<CommandSpec, "subcommands">,
   second: Buffer,
@@ -28,20 +30,20 @@ export function findSubcommand(
   return name === "help" ? helpShape : subcommands?.find((each) => each.name === name);
 }
 
-/** The name of a second word in COMMAND: `object|encoding`. */
+/** The name of a subcommand in COMMAND: `object|encoding`. */
 export function asCommand(spec: CommandSpec, shape: SubcommandShape): CommandSpec {
   const { group, since, handler, name, flags } = spec;
   return { group, since, handler, flags, ...shape, name: `${name.toLowerCase()}|${shape.name}` };
 }
 
-/** The name of a request in access rules: config|get, if the command has second words. */
+/** The name of a request in access rules: config|get, if the command has subcommands. */
 export function withSecondWord(spec: CommandSpec, [second]: readonly Buffer[]): CommandSpec {
   if (spec.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
   return shape === undefined ? spec : asCommand(spec, shape);
 }
 
-/** Throws unless the command has the second word, and that so many arguments. */
+/** Throws unless the command has the subcommand, and the number of arguments is right. */
 export function checkSubcommand(spec: CommandSpec, args: readonly Buffer[]): void {
   const [second] = args;
   if (second === undefined || spec.subcommands === undefined) return;
@@ -52,20 +54,19 @@ export function checkSubcommand(spec: CommandSpec, args: readonly Buffer[]): voi
   if (arity >= 0 ? count !== arity : count < -arity) throw arityError(`${spec.name}|${name}`);
 }
 
-/** The handler of a command that consists of subcommands. They are checked already. */
-export function subcommandHandler(
-  command: string,
-  subcommands: readonly SubcommandSpec[],
-): CommandHandler {
-  const byName = new Map(subcommands.map((each) => [each.name, each]));
-  return (client, args, reply) => {
+/** The fields of a command that consists of subcommands. Dispatch checks their arity. */
+export function withSubcommands(command: string, rows: Subcommands) {
+  const subcommands = Object.entries(rows).map(([name, row]) => ({ name, ...row }));
+  const byName = new Map(Object.entries(rows));
+  const run: CommandHandler = (client, args, reply) => {
     const subcommand = byName.get(String(args[0]).toLowerCase());
     if (subcommand === undefined) return help(command, subcommands, reply);
-    return subcommand.handler(client, args.slice(1), reply);
+    return subcommand.run(client, args.slice(1), reply);
   };
+  return { arity: -2, subcommands, run };
 }
 
-/** The error for a second name that there is not. */
+/** The error for an unknown subcommand. */
 function unknownSubcommand(command: string, name: string): ReplyError {
   const shown = name.slice(0, 128);
   return new ReplyError(
@@ -73,7 +74,7 @@ function unknownSubcommand(command: string, name: string): ReplyError {
   );
 }
 
-/** The error of a second word with optional arguments, whose arity is only a minimum. */
+/** The error of a subcommand with optional arguments, whose arity is only a minimum. */
 export function tooManyArguments(command: string, name: string): ReplyError {
   const fault = `unknown subcommand or wrong number of arguments for '${name.toUpperCase()}'`;
   return new ReplyError(`ERR ${fault}. Try ${command.toUpperCase()} HELP.`);
@@ -106,4 +107,3 @@ export function replyMap(
     else reply.text(value);
   }
 }
-

@@ -15,38 +15,36 @@ import { denialOf, takesFirstArgument } from "../access.ts";
 import { allCategories, categoriesOf, isRuleCategory } from "../categories.ts";
 import { ruleCategoriesOf, withSecondWords } from "../categories.ts";
 import { unknownClientLine } from "../client-line.ts";
-import type { CommandLookup, CommandSpec, RespClient } from "../command.ts";
+import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, checkSubcommand, findSubcommand } from "../subcommands.ts";
-import { replyTexts, subcommandHandler, tooManyArguments } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
-import { argumentAt, integerAt, isWord, keyAt } from "./arguments.ts";
+import { replyTexts } from "../subcommands.ts";
+import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { argumentAt, family, integerAt, isWord, keyAt } from "./arguments.ts";
 
 const PASSWORD_BITS = 256;
 const PASSWORD_BITS_MAX = 4096;
 const LOG_ENTRIES = 10;
 
-const subcommands: readonly SubcommandSpec[] = [
-  {
-    name: "whoami",
+const subcommands: Subcommands = {
+  whoami: {
     arity: 2,
     summary: "Returns the user of the connection",
-    handler: ({ account }, _args, reply) => reply.binary(account.name),
+    run: ({ account }, _args, reply) => reply.binary(account.name),
   },
-  {
-    name: "users",
+  users: {
     arity: 2,
     summary: "Lists the names of the users",
-    handler: ({ server }, _args, reply) => {
+    run: ({ server }, _args, reply) => {
       replyBinaries(reply, server.engine.users.all.map(({ name }) => name));
     },
   },
-  {
-    name: "list",
+  list: {
     arity: 2,
     summary: "Lists the users with their rules",
-    handler: ({ server }, _args, reply) => {
+    run: ({ server }, _args, reply) => {
       const { all } = server.engine.users;
       replyBinaries(
         reply,
@@ -54,12 +52,11 @@ const subcommands: readonly SubcommandSpec[] = [
       );
     },
   },
-  { name: "getuser", arity: 3, summary: "Returns the rules of a user", handler: getUser },
-  {
-    name: "setuser",
+  getuser: { arity: 3, summary: "Returns the rules of a user", run: getUser },
+  setuser: {
     arity: -3,
     summary: "Applies rules to a user, and creates it if it does not exist",
-    handler: async ({ server, account }, [name, ...rules], reply) => {
+    run: async ({ server, account }, [name, ...rules], reply) => {
       const { users } = server.engine;
       const names = ruleNames(server.allCommands);
       await users.change(keyFromBytes(name as Buffer), rules.map(keyFromBytes), names);
@@ -69,52 +66,45 @@ const subcommands: readonly SubcommandSpec[] = [
       reply.ok();
     },
   },
-  {
-    name: "deluser",
+  deluser: {
     arity: -3,
     summary: "Deletes users and ends their connections",
-    handler: async ({ server: { engine: { users } }, account }, args, reply) => {
+    run: async ({ server: { engine: { users } }, account }, args, reply) => {
       const count = await users.delete(args.map(keyFromBytes));
       const entry = { operation: "deleted the user", detail: args.join(" ") };
       if (count > 0) await users.changes.note(account, entry);
       reply.integer(count);
     },
   },
-  { name: "cat", arity: -2, summary: "Lists categories, or the commands of one", handler: cat },
-  { name: "log", arity: -2, summary: "Returns the log of denied requests", handler: log },
-  { name: "genpass", arity: -2, summary: "Generates a password", handler: genPass },
-  { name: "dryrun", arity: -4, summary: "Checks if a user may run a command", handler: dryRun },
-  {
-    name: "save",
+  cat: { arity: -2, summary: "Lists categories, or the commands of one", run: cat },
+  log: { arity: -2, summary: "Returns the log of denied requests", run: log },
+  genpass: { arity: -2, summary: "Generates a password", run: genPass },
+  dryrun: { arity: -4, summary: "Checks if a user may run a command", run: dryRun },
+  save: {
     arity: 2,
     summary: "A no-op: every change of a user is already on disk",
-    handler: (_client, _args, reply) => reply.ok(),
+    run: (_client, _args, reply) => reply.ok(),
   },
-  {
-    name: "load",
+  load: {
     arity: 2,
     summary: "Always an error: there is no file to read",
-    handler: () => {
+    run: () => {
       throw new ReplyError(
         "ERR This Redis instance is not configured to use an ACL file. Use ACL SETUSER: users " +
           "are stored in the database",
       );
     },
   },
-];
+};
 
-export const aclCommands: readonly CommandSpec[] = [
-  {
-    name: "acl",
-    arity: -2,
+export const aclCommands = family({ group: "server" }, {
+  acl: {
     flags: ["admin", "noscript", "loading", "stale"],
-    group: "server",
     since: "6.0.0",
     summary: "Lists and changes users and their permissions",
-    subcommands,
-    handler: subcommandHandler("acl", subcommands),
+    ...withSubcommands("acl", subcommands),
   },
-];
+});
 
 /** Rules name what RESP has no command for, too, and what only Redis has. */
 function ruleNames(table: CommandLookup): RuleNames {

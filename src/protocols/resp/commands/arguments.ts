@@ -1,24 +1,18 @@
 /** Helpers for commands: building their tables, and converting arguments for the models. */
 import type { Key } from "../../../base/key.ts";
-import type { KeyRange } from "../../../engine/auth/key-range.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
-import type { CommandFlag, CommandGroup, CommandHandler } from "../command.ts";
-import type { CommandSpec, KeyPositions, SubcommandShape } from "../command.ts";
+import type { CommandFlag, CommandHandler } from "../command.ts";
+import type { CommandSpec, KeyPositions } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 
-/** A command of a family, in one line. Keys are those of the family unless it says otherwise. */
-export interface CommandRow {
-  readonly arity: number;
-  readonly flags: readonly CommandFlag[];
-  readonly since: string;
-  readonly summary: string;
-  readonly run: CommandHandler;
+interface CommandFields extends Omit<CommandSpec, "name" | "keys" | "handler"> {
   readonly keys?: KeyPositions | "none";
-  readonly writes?: (args: readonly Buffer[]) => boolean;
-  readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
-  readonly findRange?: (args: readonly Buffer[]) => KeyRange;
-  readonly subcommands?: readonly SubcommandShape[];
+  readonly run: CommandHandler;
 }
+
+/** A command without the fields that its family provides. It may override them. */
+export type CommandRow<Shared extends keyof CommandFields> = Omit<CommandFields, Shared> &
+  Partial<CommandFields>;
 
 export const readFast: readonly CommandFlag[] = ["readonly", "fast"];
 export const readSlow: readonly CommandFlag[] = ["readonly"];
@@ -33,18 +27,15 @@ export const firstTwoKeys: KeyPositions = { first: 1, last: 2, step: 1 };
 export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 };
 export const everySecondKey: KeyPositions = { first: 1, last: -1, step: 2 };
 
-/** The commands of a family, whose first argument is a key unless a row says otherwise. */
-export function family(
-  group: CommandGroup,
-  rows: Readonly<Record<string, CommandRow>>,
+/** Builds commands from the fields that they share, and a row for each name. */
+export function family<Shared extends keyof CommandFields>(
+  shared: Pick<CommandFields, Shared>,
+  rows: Readonly<Record<string, CommandRow<NoInfer<Shared>>>>,
 ): readonly CommandSpec[] {
-  return Object.entries(rows).map(([name, { run, keys = firstKey, ...row }]) => ({
-    name,
-    group,
-    ...row,
-    ...(keys === "none" ? {} : { keys }),
-    handler: run,
-  }));
+  return Object.entries(rows).map(([name, row]) => {
+    const { run, keys = "none", arity, flags, ...rest } = { ...shared, ...row } as CommandFields;
+    return { name, arity, flags, handler: run, ...(keys === "none" ? {} : { keys }), ...rest };
+  });
 }
 
 /** The argument at `at` as a key. The arity says that it is there. */

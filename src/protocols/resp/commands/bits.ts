@@ -19,6 +19,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   family,
+  firstKey,
   int64At,
   integerAt,
   keyAt,
@@ -29,7 +30,7 @@ import {
   writeSlow,
 } from "./arguments.ts";
 
-export const bitCommands = family("string", {
+export const bitCommands = family({ group: "string", keys: firstKey }, {
   setbit: {
     arity: 4,
     flags: writeSlow,

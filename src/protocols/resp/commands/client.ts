@@ -3,98 +3,86 @@ import type { Client } from "../../clients.ts";
 import { clientFilter } from "../client-filters.ts";
 import type { ClientFilter } from "../client-filters.ts";
 import { clientLine } from "../client-line.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
-import { isWord, keyAt } from "./arguments.ts";
+import { withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { family, isWord, keyAt } from "./arguments.ts";
 import { checkedName } from "./connection.ts";
 import { trackingWords } from "./tracking.ts";
 
-const subcommands: readonly SubcommandSpec[] = [
-  {
-    name: "id",
+const subcommands: Subcommands = {
+  id: {
     arity: 2,
     summary: "Returns the id of the connection",
-    handler: (client, _args, reply) => reply.integer(client.id),
+    run: (client, _args, reply) => reply.integer(client.id),
   },
-  {
-    name: "info",
+  info: {
     arity: 2,
     summary: "Describes this connection",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       reply.verbatim(`${clientLine(client, client.server.clients.isHeld)}\n`);
     },
   },
-  { name: "list", arity: -2, summary: "Describes all connections", handler: list },
-  { name: "kill", arity: -3, summary: "Closes connections", handler: kill },
-  {
-    name: "getname",
+  list: { arity: -2, summary: "Describes all connections", run: list },
+  kill: { arity: -3, summary: "Closes connections", run: kill },
+  getname: {
     arity: 2,
     summary: "Returns the name of the connection",
-    handler: ({ name }, _args, reply) => (name === "" ? reply.null() : reply.text(name)),
+    run: ({ name }, _args, reply) => (name === "" ? reply.null() : reply.text(name)),
   },
-  {
-    name: "setname",
+  setname: {
     arity: 3,
     summary: "Sets the name of the connection",
-    handler: (client, [name], reply) => {
+    run: (client, [name], reply) => {
       client.name = checkedName(String(name));
       reply.ok();
     },
   },
-  { name: "setinfo", arity: 4, summary: "Sets the client library's name", handler: setInfo },
-  {
-    name: "no-evict",
+  setinfo: { arity: 4, summary: "Sets the client library's name", run: setInfo },
+  "no-evict": {
     arity: 3,
     summary: "Has no effect: no connection is evicted",
-    handler: (client, [value], reply) => {
+    run: (client, [value], reply) => {
       client.noEvict = onOff(value);
       reply.ok();
     },
   },
-  {
-    name: "no-touch",
+  "no-touch": {
     arity: 3,
     summary: "Reads keys without updating their access time",
-    handler: (client, [value], reply) => {
+    run: (client, [value], reply) => {
       client.noTouch = onOff(value);
       reply.ok();
     },
   },
-  { name: "reply", arity: 3, summary: "Chooses which replies are sent", handler: replyMode },
-  { name: "pause", arity: -3, summary: "Suspends commands for some milliseconds", handler: pause },
-  {
-    name: "unpause",
+  reply: { arity: 3, summary: "Chooses which replies are sent", run: replyMode },
+  pause: { arity: -3, summary: "Suspends commands for some milliseconds", run: pause },
+  unpause: {
     arity: 2,
     summary: "Ends CLIENT PAUSE",
-    handler: ({ server }, _args, reply) => {
+    run: ({ server }, _args, reply) => {
       server.clients.pause.end();
       reply.ok();
     },
   },
-  {
-    name: "unblock",
+  unblock: {
     arity: -3,
     summary: "Unblocks a client's blocking command, with a timeout or an error",
-    handler: unblock,
+    run: unblock,
   },
   ...trackingWords,
-];
+};
 
-export const clientCommands: readonly CommandSpec[] = [
-  {
-    name: "client",
-    arity: -2,
+export const clientCommands = family({ group: "connection" }, {
+  client: {
     flags: ["noscript", "loading", "stale"],
-    group: "connection",
     since: "2.4.0",
     summary: "Lists, configures and closes connections",
-    subcommands,
-    handler: subcommandHandler("client", subcommands),
+    ...withSubcommands("client", subcommands),
   },
-];
+});
 
 function list({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { clients } = server;

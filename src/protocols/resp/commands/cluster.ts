@@ -5,91 +5,78 @@
 import { keySlot, SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { knownShards, nodeId } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
-import { argumentAt, integerAt } from "./arguments.ts";
+import { replyMap, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { argumentAt, family, integerAt } from "./arguments.ts";
+import type { CommandRow } from "./arguments.ts";
 import { oldReads } from "./tracking.ts";
 
 /** Where the bus of a cluster of Redis would be, counted from the port. Nothing listens there. */
 const BUS_OFFSET = 10_000;
 
-const subcommands: readonly SubcommandSpec[] = [
-  {
-    name: "keyslot",
+const subcommands: Subcommands = {
+  keyslot: {
     arity: 3,
     summary: "Returns the hash slot of a key",
-    handler: (_client, args, reply) => reply.integer(keySlot(argumentAt(args, 0))),
+    run: (_client, args, reply) => reply.integer(keySlot(argumentAt(args, 0))),
   },
-  { name: "slots", arity: 2, summary: "Returns the slots of each node", handler: slots },
-  { name: "shards", arity: 2, summary: "Returns the shards and their nodes", handler: shards },
-  { name: "nodes", arity: 2, summary: "Lists the nodes, one per line", handler: listNodes },
-  {
-    name: "myid",
+  slots: { arity: 2, summary: "Returns the slots of each node", run: slots },
+  shards: { arity: 2, summary: "Returns the shards and their nodes", run: shards },
+  nodes: { arity: 2, summary: "Lists the nodes, one per line", run: listNodes },
+  myid: {
     arity: 2,
     summary: "Returns the id of this node",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       const own = knownShards(client).flatMap(({ nodes }) => nodes).find(({ isSelf }) => isSelf);
       reply.text(own?.id ?? nodeId(client.server.nodeName));
     },
   },
-  {
-    name: "links",
+  links: {
     arity: 2,
     summary: "Lists links to other nodes: always empty",
-    handler: (_client, _args, reply) => reply.array(0),
+    run: (_client, _args, reply) => reply.array(0),
   },
-  { name: "countkeysinslot", arity: 3, summary: "Counts keys of a slot", handler: countKeysInSlot },
-  { name: "getkeysinslot", arity: 4, summary: "Lists keys of a slot", handler: getKeysInSlot },
-  { name: "info", arity: 2, summary: "Returns the state of the cluster", handler: info },
-  {
-    name: "reset",
+  countkeysinslot: { arity: 3, summary: "Counts keys of a slot", run: countKeysInSlot },
+  getkeysinslot: { arity: 4, summary: "Lists keys of a slot", run: getKeysInSlot },
+  info: { arity: 2, summary: "Returns the state of the cluster", run: info },
+  reset: {
     arity: -2,
     summary: "Always an error: the slots cannot be reassigned",
-    handler: () => {
+    run: () => {
       throw new ReplyError("ERR CLUSTER RESET is not possible: a single node has all slots");
     },
   },
-];
+};
 
-export const clusterCommands: readonly CommandSpec[] = [
-  {
-    name: "cluster",
-    arity: -2,
+export const clusterCommands = family({ group: "cluster" }, {
+  cluster: {
     flags: ["loading", "stale"],
-    group: "cluster",
     since: "3.0.0",
     summary: "Redis Cluster commands; a single node appears with all slots",
-    subcommands,
-    handler: subcommandHandler("cluster", subcommands),
+    ...withSubcommands("cluster", subcommands),
   },
-  accepted("readonly", "Allows stale reads from a follower", (client) => {
+  readonly: accepted("Allows stale reads from a follower", (client) => {
     if (client.tracking !== undefined && client.server.leader !== undefined) throw oldReads();
     client.readsOld = true;
   }),
-  accepted("readwrite", "Ends READONLY", (client) => {
+  readwrite: accepted("Ends READONLY", (client) => {
     client.readsOld = false;
   }),
-  accepted("asking", "Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
-];
+  asking: accepted("Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
+});
 
-/** A command that says OK. */
-function accepted(
-  name: string,
-  summary: string,
-  run: (client: RespClient) => void,
-): CommandSpec {
+/** A command without arguments that returns OK. */
+function accepted(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
   return {
-    name,
     arity: 1,
     flags: ["loading", "stale", "fast"],
-    group: "cluster",
     since: "3.0.0",
     summary,
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       run(client);
       reply.ok();
     },

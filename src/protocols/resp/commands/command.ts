@@ -10,21 +10,20 @@ import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, findSubcommand, helpShape } from "../subcommands.ts";
-import { replyMap, replyTexts, subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import { replyMap, replyTexts, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { family } from "./arguments.ts";
 
-const subcommands: readonly SubcommandSpec[] = [
-  {
-    name: "count",
+const subcommands: Subcommands = {
+  count: {
     arity: 2,
     summary: "Counts the commands",
-    handler: ({ server }, _args, reply) => reply.integer(server.table.size),
+    run: ({ server }, _args, reply) => reply.integer(server.table.size),
   },
-  {
-    name: "info",
+  info: {
     arity: -2,
     summary: "Returns arity, flags and key positions of commands",
-    handler: ({ server }, args, reply) => {
+    run: ({ server }, args, reply) => {
       if (args.length === 0) {
         all(server.table.all, server.table.size, reply);
         return;
@@ -37,36 +36,33 @@ const subcommands: readonly SubcommandSpec[] = [
       }
     },
   },
-  { name: "docs", arity: -2, summary: "Returns the documentation of commands", handler: docs },
-  { name: "list", arity: -2, summary: "Lists the names of commands", handler: list },
-  { name: "getkeys", arity: -4, summary: "Finds the keys in a command", handler: getKeys },
-  {
-    name: "getkeysandflags",
+  docs: { arity: -2, summary: "Returns the documentation of commands", run: docs },
+  list: { arity: -2, summary: "Lists the names of commands", run: list },
+  getkeys: { arity: -4, summary: "Finds the keys in a command", run: getKeys },
+  getkeysandflags: {
     arity: -4,
     summary: "Finds the keys in a command, and what it does with each",
-    handler: getKeysAndFlags,
+    run: getKeysAndFlags,
   },
-];
+};
 
-const subcommand = subcommandHandler("command", subcommands);
+const container = withSubcommands("command", subcommands);
 
 const command: CommandHandler = (client, args, reply) => {
-  if (args.length > 0) return subcommand(client, args, reply);
+  if (args.length > 0) return container.run(client, args, reply);
   return all(client.server.table.all, client.server.table.size, reply);
 };
 
-export const commandCommands: readonly CommandSpec[] = [
-  {
-    name: "command",
+export const commandCommands = family({ group: "server" }, {
+  command: {
     arity: -1,
     flags: ["loading", "stale"],
-    group: "server",
     since: "2.8.13",
     summary: "Returns all commands",
-    subcommands,
-    handler: command,
+    subcommands: container.subcommands,
+    run: command,
   },
-];
+});
 
 function all(specs: Iterable<CommandSpec>, count: number, reply: ReplyWriter): void {
   reply.array(count);

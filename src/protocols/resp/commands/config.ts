@@ -9,13 +9,13 @@ import { globMatches } from "../../../base/glob.ts";
 import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
 import { zeroCounts } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
-import type { CommandSpec, RespClient, RespServer } from "../command.ts";
+import type { RespClient, RespServer } from "../command.ts";
 import { requestLimits } from "../parser.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
-import { keyAt } from "./arguments.ts";
+import { withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { family, keyAt } from "./arguments.ts";
 
 /** Percentiles of a command's latency in INFO. */
 const PERCENTILES_MAX = 64;
@@ -112,14 +112,13 @@ const parameters: Readonly<Record<string, Parameter>> = {
   },
 };
 
-const subcommands: readonly SubcommandSpec[] = [
-  { name: "get", arity: -3, summary: "Returns the settings that match patterns", handler: get },
-  { name: "set", arity: -4, summary: "Changes settings", handler: set },
-  {
-    name: "resetstat",
+const subcommands: Subcommands = {
+  get: { arity: -3, summary: "Returns the settings that match patterns", run: get },
+  set: { arity: -4, summary: "Changes settings", run: set },
+  resetstat: {
     arity: 2,
     summary: "Resets the statistics",
-    handler: ({ server }, _args, reply) => {
+    run: ({ server }, _args, reply) => {
       Object.assign(server.clients.counts, zeroCounts());
       server.clients.stats.reset();
       const { keyspaceEvents } = server.engine;
@@ -128,28 +127,23 @@ const subcommands: readonly SubcommandSpec[] = [
       reply.ok();
     },
   },
-  {
-    name: "rewrite",
+  rewrite: {
     arity: 2,
     summary: "Always an error: there is no file to write",
-    handler: () => {
+    run: () => {
       throw new ReplyError("ERR The server is running without a config file");
     },
   },
-];
+};
 
-export const configCommands: readonly CommandSpec[] = [
-  {
-    name: "config",
-    arity: -2,
+export const configCommands = family({ group: "server" }, {
+  config: {
     flags: ["admin", "noscript", "loading", "stale"],
-    group: "server",
     since: "2.0.0",
     summary: "Returns and changes settings",
-    subcommands,
-    handler: subcommandHandler("config", subcommands),
+    ...withSubcommands("config", subcommands),
   },
-];
+});
 
 function fixed(value: string): Parameter {
   return { get: () => value };

@@ -3,85 +3,72 @@ import { keyFromBytes } from "../../../base/key.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitLogin } from "../admit-command.ts";
 import { clientLine } from "../client-line.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
+import { family } from "./arguments.ts";
 
-export const connectionCommands: readonly CommandSpec[] = [
-  {
-    name: "ping",
+export const connectionCommands = family({ group: "connection" }, {
+  ping: {
     arity: -1,
     flags: ["fast", "when-subscribed"],
-    group: "connection",
     since: "1.0.0",
     summary: "Returns PONG, or the argument",
-    handler: ping,
+    run: ping,
   },
-  {
-    name: "echo",
+  echo: {
     arity: 2,
     flags: ["fast"],
-    group: "connection",
     since: "1.0.0",
     summary: "Returns the argument",
-    handler: (_client, [message], reply) => reply.bulkOrNull(message),
+    run: (_client, [message], reply) => reply.bulkOrNull(message),
   },
-  {
-    name: "hello",
+  hello: {
     arity: -1,
     flags: ["noscript", "loading", "stale", "fast", "no-auth"],
-    group: "connection",
     since: "6.0.0",
     summary: "Selects the protocol version, authenticates and names the connection",
     prepare: (client, args) => verify(client, helloLogin(args)),
-    handler: hello,
+    run: hello,
   },
-  {
-    name: "auth",
+  auth: {
     arity: -2,
     flags: ["noscript", "loading", "stale", "fast", "no-auth"],
-    group: "connection",
     since: "1.0.0",
     summary: "Authenticates the connection",
     prepare: (client, args) => verify(client, args.length > 2 ? undefined : loginOf(args)),
-    handler: auth,
+    run: auth,
   },
-  {
-    name: "quit",
+  quit: {
     arity: -1,
     flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
-    group: "connection",
     since: "1.0.0",
     summary: "Closes the connection",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       reply.ok();
       client.connection.closeSoon();
     },
   },
-  {
-    name: "reset",
+  reset: {
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
-    group: "connection",
     since: "6.2.0",
     summary: "Resets the connection to its initial state",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       client.reset();
       setVersion(client, reply, 2);
       reply.simple("RESET");
     },
   },
-  {
-    name: "select",
+  select: {
     arity: 2,
     flags: ["loading", "stale", "fast"],
-    group: "connection",
     since: "1.0.0",
     summary: "Selects database 0, the only one: use namespaces instead",
-    handler: select,
+    run: select,
   },
-];
+});
 
 function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [message] = args;

@@ -21,60 +21,51 @@ import { checkDelay } from "../../../engine/events/check-delay.ts";
 import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { EventFeeds } from "../event-feeds.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
+import { family } from "./arguments.ts";
 
-const common = { group: "event", since: "0.1.0" } as const;
-const pushing = { ...common, flags: ["pubsub"] } as const;
-const answering = { ...common, flags: ["write"] } as const;
-
-export const consumerCommands: readonly CommandSpec[] = [
-  {
-    ...pushing,
-    name: "EVENT.SUBSCRIBE",
+export const consumerCommands = family({ group: "event", since: "0.1.0" }, {
+  "EVENT.SUBSCRIBE": {
     arity: -2,
+    flags: ["pubsub"],
     summary: "Subscribes to due events, which are pushed",
-    handler: subscribe,
+    run: subscribe,
   },
-  {
-    ...pushing,
-    name: "EVENT.UNSUBSCRIBE",
+  "EVENT.UNSUBSCRIBE": {
     arity: 2,
+    flags: ["pubsub"],
     summary: "Ends a subscription",
-    handler: unsubscribe,
+    run: unsubscribe,
   },
-  {
-    ...answering,
-    name: "EVENT.ACK",
+  "EVENT.ACK": {
     arity: -2,
+    flags: ["write"],
     summary: "Acknowledges deliveries",
-    handler: acknowledge,
+    run: acknowledge,
   },
-  {
-    ...answering,
-    name: "EVENT.NACK",
+  "EVENT.NACK": {
     arity: -2,
+    flags: ["write"],
     summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
-    handler: refuse,
+    run: refuse,
   },
-  {
-    ...answering,
-    name: "EVENT.POSTPONE",
+  "EVENT.POSTPONE": {
     arity: 3,
+    flags: ["write"],
     summary: "Delivers an event again after a delay in ms, as the same attempt",
-    handler: postpone,
+    run: postpone,
   },
-  {
-    ...answering,
-    name: "EVENT.EXTEND",
+  "EVENT.EXTEND": {
     arity: -2,
+    flags: ["write"],
     summary: "Extends the time to acknowledge, in ms; default: the topic's ack timeout",
-    handler: extend,
+    run: extend,
   },
-];
+});
 
 async function subscribe(
   client: RespClient,

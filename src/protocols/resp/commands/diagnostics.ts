@@ -4,44 +4,39 @@ import type { RespClient } from "../command.ts";
 import type { LatencySample } from "../latency-monitor.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import { withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
 /** Lines and columns of a graph. */
 const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
-const latencyWords: readonly SubcommandSpec[] = [
-  { name: "latest", arity: 2, summary: "Returns each event's latest sample", handler: latest },
-  { name: "history", arity: 3, summary: "Returns the samples of an event", handler: history },
-  { name: "reset", arity: -2, summary: "Resets events, all if none is named", handler: reset },
-  { name: "graph", arity: 3, summary: "Returns a latency graph for an event", handler: graph },
-  { name: "doctor", arity: 2, summary: "Returns a latency analysis report", handler: doctor },
-  {
-    name: "histogram",
+const latencyWords: Subcommands = {
+  latest: { arity: 2, summary: "Returns each event's latest sample", run: latest },
+  history: { arity: 3, summary: "Returns the samples of an event", run: history },
+  reset: { arity: -2, summary: "Resets events, all if none is named", run: reset },
+  graph: { arity: 3, summary: "Returns a latency graph for an event", run: graph },
+  doctor: { arity: 2, summary: "Returns a latency analysis report", run: doctor },
+  histogram: {
     arity: -2,
     summary: "Returns latency histograms of commands",
-    handler: histogram,
+    run: histogram,
   },
-];
+};
 
-export const diagnosticCommands = family("server", {
+export const diagnosticCommands = family({ group: "server" }, {
   latency: {
-    arity: -2,
     flags: ["admin", "noscript", "loading", "stale"],
     since: "2.8.13",
     summary: "Reports the latency of commands and events",
-    keys: "none",
-    subcommands: latencyWords,
-    run: subcommandHandler("latency", latencyWords),
+    ...withSubcommands("latency", latencyWords),
   },
   monitor: {
     arity: 1,
     flags: ["admin", "noscript", "loading", "stale"],
     since: "1.0.0",
     summary: "Streams every executed command, until RESET or QUIT",
-    keys: "none",
     run: (client, _args, reply) => {
       client.server.clients.monitors.add(client);
       reply.ok();

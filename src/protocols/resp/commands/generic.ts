@@ -17,6 +17,7 @@ import {
   allKeys,
   argumentAt,
   family,
+  firstKey,
   firstTwoKeys,
   int32At,
   int64At,
@@ -40,7 +41,7 @@ const objectWords = [
   ["refcount", "Tells 1"],
 ] as const;
 
-export const genericCommands = family("generic", {
+export const genericCommands = family({ group: "generic", keys: firstKey }, {
   del: {
     arity: -2,
     flags: removeSlow,

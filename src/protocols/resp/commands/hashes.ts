@@ -19,6 +19,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   family,
+  firstKey,
   int64At,
   isWord,
   keyAt,
@@ -31,7 +32,7 @@ import {
 } from "./arguments.ts";
 import { hscan } from "./scan.ts";
 
-export const hashCommands = family("hash", {
+export const hashCommands = family({ group: "hash", keys: firstKey }, {
   hset: {
     arity: -4,
     flags: writeFast,

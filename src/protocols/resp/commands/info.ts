@@ -5,10 +5,11 @@
 import { productVersion } from "../../../base/product-version.ts";
 import { averageTtl } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countTimedKeys } from "../../../models/keys/keys.ts";
-import type { CommandSpec, RespClient, RespServer } from "../command.ts";
+import type { RespClient, RespServer } from "../command.ts";
 import { isCluster, knownNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
+import { family } from "./arguments.ts";
 
 type Fact = readonly [name: string, value: string | number];
 
@@ -171,17 +172,15 @@ const longSections = new Set(["commandstats", "latencystats"]);
 const everything = ["all", "everything"];
 const titles: Readonly<Record<string, string>> = { cpu: "CPU" };
 
-export const infoCommands: readonly CommandSpec[] = [
-  {
-    name: "info",
+export const infoCommands = family({ group: "server" }, {
+  info: {
     arity: -1,
     flags: ["loading", "stale"],
-    group: "server",
     since: "1.0.0",
     summary: "Returns information and statistics about the server",
-    handler: info,
+    run: info,
   },
-];
+});
 
 function info(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const wanted = new Set(args.map((name) => String(name).toLowerCase()));

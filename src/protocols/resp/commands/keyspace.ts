@@ -7,13 +7,11 @@ import { syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { family, isWord, readFast, removeSlow } from "./arguments.ts";
 
-export const keyspaceCommands = family("server", {
+export const keyspaceCommands = family({ group: "server", since: "1.0.0" }, {
   dbsize: {
     arity: 1,
     flags: readFast,
-    since: "1.0.0",
     summary: "Counts the keys of the namespace",
-    keys: "none",
     run: ({ session }, _args, reply) => {
       reply.integer(countKeys(session.view(), session.keys().space));
     },
@@ -21,9 +19,7 @@ export const keyspaceCommands = family("server", {
   flushdb: {
     arity: -1,
     flags: removeSlow,
-    since: "1.0.0",
     summary: "Removes all keys of the namespace",
-    keys: "none",
     run: (client, args, reply) => {
       const { space } = client.session.keys();
       flush(client, args, { reply, remove: (tx) => removeAllKeys(tx, space) });
@@ -32,9 +28,7 @@ export const keyspaceCommands = family("server", {
   flushall: {
     arity: -1,
     flags: removeSlow,
-    since: "1.0.0",
     summary: "Removes all keys of all namespaces",
-    keys: "none",
     run: (client, args, reply) => flush(client, args, { reply, remove: removeKeysEverywhere }),
   },
 });

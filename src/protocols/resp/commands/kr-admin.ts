@@ -4,13 +4,14 @@
  * return Kronotop's errors.
  */
 import { must } from "../../../base/assert.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, replyTexts, subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import { replyMap, replyTexts, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
 import { knownNodes } from "../known-nodes.ts";
 import type { KnownNode } from "../known-nodes.ts";
+import { family } from "./arguments.ts";
 
 const METADATA_VERSION = "1.0.0";
 const CLUSTER_NAME = "cronosdb";
@@ -19,29 +20,26 @@ const PREFIX_DIGITS = 4;
 
 const shardStatuses = new Set(["READWRITE", "READONLY", "INOPERABLE"]);
 
-const memberSubcommands: readonly SubcommandSpec[] = [
-  {
-    name: "initialize-cluster",
+const memberSubcommands: Subcommands = {
+  "initialize-cluster": {
     arity: 2,
     summary: "Always an error: the cluster is initialized from the start",
-    handler: () => {
+    run: () => {
       throw new ReplyError("ERR cluster has already been initialized");
     },
   },
-  {
-    name: "describe-member",
+  "describe-member": {
     arity: 2,
     summary: "Describes this member",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       const own = ownMember(client);
       replyMap(reply, [["member_id", own.id], ...memberFacts(client, own)]);
     },
   },
-  {
-    name: "list-members",
+  "list-members": {
     arity: 2,
     summary: "Describes all members",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       const nodes = knownNodes(client);
       reply.map(nodes.length);
       for (const node of nodes) {
@@ -50,37 +48,33 @@ const memberSubcommands: readonly SubcommandSpec[] = [
       }
     },
   },
-  {
-    name: "find-member",
+  "find-member": {
     arity: 3,
     summary: "Describes the member with an id, or with its first four digits",
-    handler: (client, [id], reply) => {
+    run: (client, [id], reply) => {
       replyMap(reply, memberFacts(client, checkedMember(client, String(id))));
     },
   },
-  {
-    name: "list-silent-members",
+  "list-silent-members": {
     arity: 2,
     summary: "Lists members that do not answer: none",
-    handler: (_client, _args, reply) => reply.array(0),
+    run: (_client, _args, reply) => reply.array(0),
   },
-  {
-    name: "remove-member",
+  "remove-member": {
     arity: 3,
     summary: "Always an error: the only member is running",
-    handler: (client, [id]) => {
+    run: (client, [id]) => {
       checkedMember(client, String(id));
       throw new ReplyError("ERR Member in RUNNING status cannot be removed");
     },
   },
-];
+};
 
-const shardSubcommands: readonly SubcommandSpec[] = [
-  {
-    name: "describe-cluster",
+const shardSubcommands: Subcommands = {
+  "describe-cluster": {
     arity: 2,
     summary: "Describes the cluster and its shard",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       reply.map(3);
       reply.text("metadata_version");
       reply.text(METADATA_VERSION);
@@ -92,62 +86,45 @@ const shardSubcommands: readonly SubcommandSpec[] = [
       describeShard(client, reply);
     },
   },
-  {
-    name: "describe-shard",
+  "describe-shard": {
     arity: 4,
     summary: "Describes a shard",
-    handler: (client, [kind, id], reply) => {
+    run: (client, [kind, id], reply) => {
       checkShard(kind, id);
       describeShard(client, reply);
     },
   },
-  { name: "set-shard-status", arity: 5, summary: "Accepts READWRITE", handler: setShardStatus },
-  { name: "route", arity: 7, summary: "Always an error: there is one member", handler: route },
-];
+  "set-shard-status": { arity: 5, summary: "Accepts READWRITE", run: setShardStatus },
+  route: { arity: 7, summary: "Always an error: there is one member", run: route },
+};
 
-const volumeSubcommands: readonly SubcommandSpec[] = [
-  {
-    name: "list",
+const volumeSubcommands: Subcommands = {
+  list: {
     arity: 2,
     summary: "Lists the volumes",
-    handler: (_client, _args, reply) => replyTexts(reply, [VOLUME]),
+    run: (_client, _args, reply) => replyTexts(reply, [VOLUME]),
   },
-  {
-    name: "describe",
+  describe: {
     arity: 3,
     summary: "Describes a volume",
-    handler: (_client, [name], reply) => {
+    run: (_client, [name], reply) => {
       checkVolume(String(name));
       replyMap(reply, [["name", VOLUME], ["status", "READWRITE"]]);
     },
   },
-  { name: "replication", arity: 4, summary: "Always an error: no standbys", handler: replication },
-];
+  replication: { arity: 4, summary: "Always an error: no standbys", run: replication },
+};
 
-export const krAdminCommands: readonly CommandSpec[] = [
-  container("KR.ADMIN", "Describes the cluster and its members", [
-    ...memberSubcommands,
-    ...shardSubcommands,
-  ]),
-  container("VOLUME.ADMIN", "Describes the volume of the shard", volumeSubcommands),
-];
-
-function container(
-  name: string,
-  summary: string,
-  subcommands: readonly SubcommandSpec[],
-): CommandSpec {
-  return {
-    name,
-    arity: -2,
-    flags: ["admin"],
-    group: "server",
-    since: "0.2.0",
-    summary,
-    subcommands,
-    handler: subcommandHandler(name, subcommands),
-  };
-}
+export const krAdminCommands = family({ group: "server", since: "0.2.0", flags: ["admin"] }, {
+  "KR.ADMIN": {
+    summary: "Describes the cluster and its members",
+    ...withSubcommands("KR.ADMIN", { ...memberSubcommands, ...shardSubcommands }),
+  },
+  "VOLUME.ADMIN": {
+    summary: "Describes the volume of the shard",
+    ...withSubcommands("VOLUME.ADMIN", volumeSubcommands),
+  },
+});
 
 /** The fields of a member besides its id. */
 function memberFacts(

@@ -7,92 +7,81 @@ import { listNamespaces, namespaceExistsIn } from "../../../models/namespaces/na
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyTexts, subcommandHandler } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import { replyTexts, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
 /** Of what changes nothing. */
 const looking = ["readonly"] as const;
 
-const subcommands: readonly SubcommandSpec[] = [
-  {
-    name: "create",
+const subcommands: Subcommands = {
+  create: {
     arity: 3,
     summary: "Creates a namespace and its missing parents",
-    handler: ({ session }, [path], reply) => {
+    run: ({ session }, [path], reply) => {
       session.writeApart((tx) => session.namespaces.create(tx, String(path)));
       reply.ok();
     },
   },
-  {
-    name: "use",
+  use: {
     arity: 3,
     flags: looking,
     summary: "Selects the namespace of this connection",
-    handler: ({ session }, [path], reply) => {
+    run: ({ session }, [path], reply) => {
       session.useNamespace(String(path));
       reply.ok();
     },
   },
-  {
-    name: "current",
+  current: {
     arity: 2,
     flags: looking,
     summary: "Returns the namespace of this connection",
-    handler: ({ session }, _args, reply) => reply.text(session.namespaceName),
+    run: ({ session }, _args, reply) => reply.text(session.namespaceName),
   },
-  {
-    name: "exists",
+  exists: {
     arity: 3,
     flags: looking,
     summary: "Returns whether a namespace exists",
-    handler: ({ session }, [path], reply) => {
+    run: ({ session }, [path], reply) => {
       const exists = session.readApart((view) => namespaceExistsIn(view, String(path)));
       reply.integer(exists ? 1 : 0);
     },
   },
-  {
-    name: "list",
+  list: {
     arity: -2,
     flags: looking,
     summary: "Lists the child namespaces of one, or of the top, that the user may use",
-    handler: list,
+    run: list,
   },
-  {
-    name: "move",
+  move: {
     arity: 4,
     summary: "Moves a namespace, with its data and children, to another path",
-    handler: ({ session }, [from, to], reply) => {
+    run: ({ session }, [from, to], reply) => {
       session.writeApart((tx) => session.namespaces.move(tx, String(from), String(to)));
       reply.ok();
     },
   },
-  {
-    name: "remove",
+  remove: {
     arity: 3,
     summary: "Removes a namespace and its children; NAMESPACE PURGE deletes the data",
-    handler: ({ session }, [path], reply) => {
+    run: ({ session }, [path], reply) => {
       session.writeApart((tx) => session.namespaces.remove(tx, String(path)));
       reply.ok();
     },
   },
-  {
-    name: "purge",
+  purge: {
     arity: 3,
     summary: "Deletes the data of a removed namespace and of its children",
-    handler: purge,
+    run: purge,
   },
-];
+};
 
-export const namespaceCommands = family("namespace", {
+export const namespaceCommands = family({ group: "namespace" }, {
   NAMESPACE: {
-    arity: -2,
     flags: ["write", "denyoom"],
     since: "0.2.0",
     summary: "Creates, selects, lists, moves and removes namespaces",
-    keys: "none",
-    subcommands,
-    run: subcommandHandler("NAMESPACE", subcommands),
+    ...withSubcommands("NAMESPACE", subcommands),
   },
 });
 

@@ -1,136 +1,112 @@
 /** Publish and subscribe: channels, patterns, shard channels. */
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
-import type { CommandHandler, CommandSpec } from "../command.ts";
+import type { CommandHandler } from "../command.ts";
 import { publish } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandHandler, tooManyArguments } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { family } from "./arguments.ts";
 
 const subscriberFlags = ["pubsub", "noscript", "loading", "stale", "when-subscribed"] as const;
 const shardKeys = { first: 1, last: -1, step: 1 } as const;
 
-const pubsubSubcommands: readonly SubcommandSpec[] = [
-  {
-    name: "channels",
+const pubsubSubcommands: Subcommands = {
+  channels: {
     arity: -2,
     summary: "Lists channels with subscribers",
-    handler: listNames("channels", "channel"),
+    run: listNames("channels", "channel"),
   },
-  {
-    name: "numpat",
+  numpat: {
     arity: 2,
     summary: "Counts patterns with subscribers",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       reply.integer(client.server.engine.pubsub.nameCount("pattern"));
     },
   },
-  {
-    name: "numsub",
+  numsub: {
     arity: -2,
     summary: "Counts subscribers of channels",
-    handler: countSubscribers("channel"),
+    run: countSubscribers("channel"),
   },
-  {
-    name: "shardchannels",
+  shardchannels: {
     arity: -2,
     summary: "Lists shard channels with subscribers",
-    handler: listNames("shardchannels", "shard"),
+    run: listNames("shardchannels", "shard"),
   },
-  {
-    name: "shardnumsub",
+  shardnumsub: {
     arity: -2,
     summary: "Counts subscribers of shard channels",
-    handler: countSubscribers("shard"),
+    run: countSubscribers("shard"),
   },
-];
+};
 
-export const pubsubCommands: readonly CommandSpec[] = [
-  {
-    name: "subscribe",
+export const pubsubCommands = family({ group: "pubsub" }, {
+  subscribe: {
     arity: -2,
     flags: subscriberFlags,
-    group: "pubsub",
     since: "2.0.0",
     summary: "Subscribes to channels",
-    handler: subscribe("channel", "subscribe"),
+    run: subscribe("channel", "subscribe"),
   },
-  {
-    name: "psubscribe",
+  psubscribe: {
     arity: -2,
     flags: subscriberFlags,
-    group: "pubsub",
     since: "2.0.0",
     summary: "Subscribes to the channels that match patterns",
-    handler: subscribe("pattern", "psubscribe"),
+    run: subscribe("pattern", "psubscribe"),
   },
-  {
-    name: "ssubscribe",
+  ssubscribe: {
     arity: -2,
     flags: subscriberFlags,
     keys: shardKeys,
-    group: "pubsub",
     since: "7.0.0",
     summary: "Subscribes to shard channels",
-    handler: subscribe("shard", "ssubscribe"),
+    run: subscribe("shard", "ssubscribe"),
   },
-  {
-    name: "unsubscribe",
+  unsubscribe: {
     arity: -1,
     flags: subscriberFlags,
-    group: "pubsub",
     since: "2.0.0",
     summary: "Ends subscriptions to channels, to all if none is named",
-    handler: unsubscribe("channel", "unsubscribe"),
+    run: unsubscribe("channel", "unsubscribe"),
   },
-  {
-    name: "punsubscribe",
+  punsubscribe: {
     arity: -1,
     flags: subscriberFlags,
-    group: "pubsub",
     since: "2.0.0",
     summary: "Ends subscriptions to patterns, to all if none is named",
-    handler: unsubscribe("pattern", "punsubscribe"),
+    run: unsubscribe("pattern", "punsubscribe"),
   },
-  {
-    name: "sunsubscribe",
+  sunsubscribe: {
     arity: -1,
     flags: subscriberFlags,
     keys: shardKeys,
-    group: "pubsub",
     since: "7.0.0",
     summary: "Ends subscriptions to shard channels, to all if none is named",
-    handler: unsubscribe("shard", "sunsubscribe"),
+    run: unsubscribe("shard", "sunsubscribe"),
   },
-  {
-    name: "publish",
+  publish: {
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
-    group: "pubsub",
     since: "2.0.0",
     summary: "Sends a message to a channel",
-    handler: publishTo("channel"),
+    run: publishTo("channel"),
   },
-  {
-    name: "spublish",
+  spublish: {
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
     keys: { first: 1, last: 1, step: 1 },
-    group: "pubsub",
     since: "7.0.0",
     summary: "Sends a message to a shard channel",
-    handler: publishTo("shard"),
+    run: publishTo("shard"),
   },
-  {
-    name: "pubsub",
-    arity: -2,
+  pubsub: {
     flags: ["pubsub", "loading", "stale"],
-    group: "pubsub",
     since: "2.8.0",
     summary: "Lists and counts subscriptions",
-    subcommands: pubsubSubcommands,
-    handler: subcommandHandler("pubsub", pubsubSubcommands),
+    ...withSubcommands("pubsub", pubsubSubcommands),
   },
-];
+});
 
 function publishTo(kind: "channel" | "shard"): CommandHandler {
   return (client, [channel, payload = Buffer.alloc(0)], reply) => {

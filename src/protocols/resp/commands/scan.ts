@@ -15,29 +15,23 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { argumentAt, family, integerAt, keyAt, readSlow, wordAt } from "./arguments.ts";
 
-export const scanCommands = family("generic", {
+export const scanCommands = family({ group: "generic", flags: readSlow }, {
   keys: {
     arity: 2,
-    flags: readSlow,
     since: "1.0.0",
     summary: "Returns all keys that match a pattern",
-    keys: "none",
     run: keys,
   },
   scan: {
     arity: -2,
-    flags: readSlow,
     since: "2.8.0",
     summary: "Iterates over the keys; returns some of them and a cursor",
-    keys: "none",
     run: scan,
   },
   randomkey: {
     arity: 1,
-    flags: readSlow,
     since: "1.0.0",
     summary: "Returns a random key",
-    keys: "none",
     run: randomkey,
   },
 });

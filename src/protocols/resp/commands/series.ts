@@ -14,30 +14,25 @@
  */
 import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { SeriesFeeds } from "../series-feeds.ts";
 import { Words } from "../words.ts";
+import { family } from "./arguments.ts";
 
-const parts = { group: "event", since: "0.1.0", flags: ["pubsub"] } as const;
-
-export const seriesCommands: readonly CommandSpec[] = [
-  {
-    ...parts,
-    name: "SERIES.STREAM",
+export const seriesCommands = family({ group: "event", since: "0.1.0", flags: ["pubsub"] }, {
+  "SERIES.STREAM": {
     arity: -3,
     summary: "Runs a streaming query: rows are pushed as they are written",
-    handler: stream,
+    run: stream,
   },
-  {
-    ...parts,
-    name: "SERIES.UNSTREAM",
+  "SERIES.UNSTREAM": {
     arity: 2,
     summary: "Ends a streaming query",
-    handler: unstream,
+    run: unstream,
   },
-];
+});
 
 function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const words = new Words(args);

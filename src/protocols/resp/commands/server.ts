@@ -1,57 +1,50 @@
 /** Small commands about the server: TIME, TICK, ROLE. */
 import { sleep } from "../../../ports/sleep.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { replyTexts } from "../subcommands.ts";
-import { integerAt } from "./arguments.ts";
+import { family, integerAt } from "./arguments.ts";
 
 const WAIT_LOOK_MS = 50;
 
-export const serverCommands: readonly CommandSpec[] = [
-  {
-    name: "time",
+export const serverCommands = family({ group: "server" }, {
+  time: {
     arity: 1,
     flags: ["loading", "stale", "fast"],
-    group: "server",
     since: "2.6.0",
     summary: "Returns the time: Unix seconds, and microseconds",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       const now = client.server.clock.now();
       reply.array(2);
       reply.text(String(Math.floor(now / 1_000)));
       reply.text(String((now % 1_000) * 1_000));
     },
   },
-  {
-    name: "TICK",
+  TICK: {
     arity: 2,
     flags: ["fast"],
-    group: "server",
     since: "0.2.0",
     summary: "Returns the current read version of the database",
-    handler: tick,
+    run: tick,
   },
-  {
-    name: "wait",
+  wait: {
     arity: 3,
     flags: ["noscript"],
     group: "generic",
     since: "3.0.0",
     summary: "Waits until a number of followers have the writes; returns how many do",
-    handler: wait,
+    run: wait,
   },
-  {
-    name: "role",
+  role: {
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast"],
-    group: "server",
     since: "2.8.12",
     summary: "Returns the role in replication, and the other nodes",
-    handler: role,
+    run: role,
   },
-];
+});
 
 function role(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const nodes = knownNodes(client);

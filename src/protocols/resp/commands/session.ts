@@ -1,35 +1,28 @@
 /** SESSION.ATTRIBUTE and SESSION.CLOSE. */
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { replyMap } from "../subcommands.ts";
+import { family } from "./arguments.ts";
 
 /** Largest LIMIT of a query. */
 const LIMIT_MAX = 10_000;
 
-export const sessionCommands: readonly CommandSpec[] = [
-  {
-    name: "SESSION.ATTRIBUTE",
+export const sessionCommands = family({ group: "session", since: "0.2.0", flags: ["fast"] }, {
+  "SESSION.ATTRIBUTE": {
     arity: -2,
-    flags: ["fast"],
-    group: "session",
-    since: "0.2.0",
     summary: "Returns and sets the document formats of this connection",
-    handler: attribute,
+    run: attribute,
   },
-  {
-    name: "SESSION.CLOSE",
+  "SESSION.CLOSE": {
     arity: 1,
-    flags: ["fast"],
-    group: "session",
-    since: "0.2.0",
     summary: "Resets the session to its initial state, except the protocol version",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       client.reset();
       reply.ok();
     },
   },
-];
+});
 
 function attribute(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [action, name, value] = args.map(String);

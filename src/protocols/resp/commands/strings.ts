@@ -25,6 +25,7 @@ import {
   argumentAt,
   everySecondKey,
   family,
+  firstKey,
   firstTwoKeys,
   int64At,
   integerAt,
@@ -40,7 +41,7 @@ import { futureTime, setWords } from "./expiry-options.ts";
 import type { SetWords, TimeForm } from "./expiry-options.ts";
 import { lcs } from "./lcs.ts";
 
-export const stringCommands = family("string", {
+export const stringCommands = family({ group: "string", keys: firstKey }, {
   get: {
     arity: 2,
     flags: readFast,

@@ -9,26 +9,25 @@
  */
 import type { EncodedDelivery } from "../../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
 import { writeEvent } from "../write-event.ts";
+import { family } from "./arguments.ts";
 
 /** Longest wait with an end: what a timer can count. */
 const BLOCK_MS_MAX = 2 ** 31 - 1;
 
-export const takeCommands: readonly CommandSpec[] = [
-  {
-    name: "EVENT.TAKE",
+export const takeCommands = family({ group: "event" }, {
+  "EVENT.TAKE": {
     arity: -4,
     flags: ["blocking"],
-    group: "event",
     since: "0.2.0",
     summary: "Returns due events to process; can wait for them",
-    handler: take,
+    run: take,
   },
-];
+});
 
 async function take(
   client: RespClient,

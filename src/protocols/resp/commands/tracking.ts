@@ -5,7 +5,7 @@ import { ClientTracking } from "../client-tracking.ts";
 import type { RespClient, Tracking, TrackingOptions } from "../command.ts";
 import { notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
 import { wordAt } from "./arguments.ts";
 
 /** Prefixes that a client may have. */
@@ -19,32 +19,28 @@ export function oldReads(): ReplyError {
   return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be stale");
 }
 
-export const trackingWords: readonly SubcommandSpec[] = [
-  {
-    name: "tracking",
+export const trackingWords: Subcommands = {
+  tracking: {
     arity: -3,
     summary: "Notifies the client when keys that it caches change",
-    handler: tracking,
+    run: tracking,
   },
-  {
-    name: "caching",
+  caching: {
     arity: 3,
     summary: "Sets whether the keys of the next command are tracked",
-    handler: caching,
+    run: caching,
   },
-  {
-    name: "getredir",
+  getredir: {
     arity: 2,
     summary: "Returns the id of the client that is notified; 0 if itself, -1 if none",
-    handler: (client, _args, reply) => reply.integer(client.tracking?.options.redirect ?? -1),
+    run: (client, _args, reply) => reply.integer(client.tracking?.options.redirect ?? -1),
   },
-  {
-    name: "trackinginfo",
+  trackinginfo: {
     arity: 2,
     summary: "Returns the options of CLIENT TRACKING",
-    handler: trackingInfo,
+    run: trackingInfo,
   },
-];
+};
 
 function tracking(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const mode = wordAt(args, 0);

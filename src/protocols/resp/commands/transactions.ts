@@ -14,132 +14,101 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Session, Transactions } from "../../../engine/sessions/session.ts";
 import { checkToken, rememberDone } from "../../../models/commits/commit-tokens.ts";
 import { versionOfStamp } from "../../../shard/stamps.ts";
-import type { CommandSpec, RespClient } from "../command.ts";
+import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { family } from "./arguments.ts";
 
 const none = "TRANSACTION there is no transaction in progress.";
 const notDone = "NOT_COMMITTED Transaction with this token was not applied, and never will be";
 const flags = ["noscript", "loading", "stale", "fast"] as const;
 
-export const transactionCommands: readonly CommandSpec[] = [
-  {
-    name: "BEGIN",
+export const transactionCommands = family({ group: "transactions", flags }, {
+  BEGIN: {
     arity: -1,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "Starts an interactive transaction; EXCLUSIVE blocks the writes of other clients",
-    handler: begin,
+    run: begin,
   },
-  {
-    name: "COMMIT",
+  COMMIT: {
     arity: -1,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "Commits the transaction; NOT_COMMITTED if something it read has changed",
-    handler: commit,
+    run: commit,
   },
-  {
-    name: "ROLLBACK",
+  ROLLBACK: {
     arity: 1,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "Rolls the transaction back",
-    handler: rollback,
+    run: rollback,
   },
-  {
-    name: "SNAPSHOTREAD",
+  SNAPSHOTREAD: {
     arity: 2,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "ON: reads of the transaction are not checked at COMMIT",
-    handler: snapshotRead,
+    run: snapshotRead,
   },
-  {
-    name: "GETREADVERSION",
+  GETREADVERSION: {
     arity: 1,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "Index of the newest record that the transaction, or the next read, sees",
-    handler: ({ session }, _args, reply) => reply.integer(session.readVersion),
+    run: ({ session }, _args, reply) => reply.integer(session.readVersion),
   },
-  {
-    name: "GETAPPROXIMATESIZE",
+  GETAPPROXIMATESIZE: {
     arity: 1,
-    flags: [...flags],
-    group: "transactions",
     since: "0.1.0",
     summary: "Bytes of the transaction's writes and read set",
-    handler: ({ session }, _args, reply) => {
+    run: ({ session }, _args, reply) => {
       if (session.transaction === undefined) throw new ReplyError(none);
       reply.integer(session.transaction.approximateSize);
     },
   },
-  {
-    name: "multi",
+  multi: {
     arity: 1,
-    flags: [...flags],
-    group: "transactions",
     since: "1.2.0",
     summary: "Starts queueing commands",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       if (client.queue !== undefined) throw new ReplyError("ERR MULTI calls can not be nested");
       client.queue = new MultiQueue();
       reply.ok();
     },
   },
-  {
-    name: "exec",
+  exec: {
     arity: 1,
     flags: ["noscript", "loading", "stale"],
-    group: "transactions",
     since: "1.2.0",
     summary: "Runs the queued commands atomically, unless a watched key has changed",
-    handler: exec,
+    run: exec,
   },
-  {
-    name: "discard",
+  discard: {
     arity: 1,
-    flags: [...flags],
-    group: "transactions",
     since: "2.0.0",
     summary: "Discards the queued commands",
-    handler: (client, _args, reply) => {
+    run: (client, _args, reply) => {
       if (client.queue === undefined) throw new ReplyError("ERR DISCARD without MULTI");
       client.queue = undefined;
       client.session.unwatch();
       reply.ok();
     },
   },
-  {
-    name: "watch",
+  watch: {
     arity: -2,
-    flags: [...flags],
     keys: { first: 1, last: -1, step: 1 },
-    group: "transactions",
     since: "2.2.0",
     summary: "Makes the next EXEC fail if one of the keys changes before it",
-    handler: watch,
+    run: watch,
   },
-  {
-    name: "unwatch",
+  unwatch: {
     arity: 1,
-    flags: ["noscript", "loading", "stale", "fast"],
-    group: "transactions",
     since: "2.2.0",
     summary: "Stops watching all keys",
-    handler: ({ session }, _args, reply) => {
+    run: ({ session }, _args, reply) => {
       session.unwatch();
       reply.ok();
     },
   },
-];
+});
 
 function begin(
   client: RespClient,

@@ -5,125 +5,110 @@
 import { binary } from "../../../engine/auth/binary.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
-import type { CommandSpec, KeyPositions, RespClient } from "../command.ts";
+import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, subcommandHandler, tooManyArguments } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
-import { family, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
+import { replyMap, tooManyArguments, withSubcommands } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
+import { family, firstKey, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
 import { writtenBy } from "./info.ts";
 
 /** Fields of a hash that MEMORY USAGE samples by default. */
 const USAGE_SAMPLES = 5;
 const usageKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 
-const memoryWords: readonly SubcommandSpec[] = [
-  {
-    name: "usage",
+const memoryWords: Subcommands = {
+  usage: {
     arity: -3,
     summary: "Returns the size of a key's rows, in bytes",
     flags: ["readonly"],
     keys: usageKeys,
-    handler: usage,
+    run: usage,
   },
-  {
-    name: "doctor",
+  doctor: {
     arity: 2,
     summary: "Reports memory problems: always none",
-    handler: (_client, _args, reply) => reply.verbatim("Memory is bounded by the configuration."),
+    run: (_client, _args, reply) => reply.verbatim("Memory is bounded by the configuration."),
   },
-  { name: "stats", arity: 2, summary: "Returns memory statistics", handler: stats },
-  { name: "purge", arity: 2, summary: "A no-op", handler: replyOk },
-];
+  stats: { arity: 2, summary: "Returns memory statistics", run: stats },
+  purge: { arity: 2, summary: "A no-op", run: replyOk },
+};
 
-const slowlogWords: readonly SubcommandSpec[] = [
-  { name: "get", arity: -2, summary: "Returns the slowest commands", handler: slowlogGet },
-  {
-    name: "len",
+const slowlogWords: Subcommands = {
+  get: { arity: -2, summary: "Returns the slowest commands", run: slowlogGet },
+  len: {
     arity: 2,
     summary: "Returns the number of entries",
-    handler: ({ server }, _args, reply) => reply.integer(server.clients.slowLog.entries.length),
+    run: ({ server }, _args, reply) => reply.integer(server.clients.slowLog.entries.length),
   },
-  {
-    name: "reset",
+  reset: {
     arity: 2,
     summary: "Removes all entries",
-    handler: ({ server }, _args, reply) => {
+    run: ({ server }, _args, reply) => {
       server.clients.slowLog.clear();
       reply.ok();
     },
   },
-];
+};
 
 const adminFlags = ["admin", "loading", "stale"] as const;
 
-export const upkeepCommands: readonly CommandSpec[] = [
-  ...family("server", {
-    memory: {
-      arity: -2,
-      flags: ["readonly"],
-      since: "4.0.0",
-      summary: "Returns the size of a key, and reports on memory",
-      keys: "none",
-      subcommands: memoryWords,
-      run: subcommandHandler("memory", memoryWords),
+export const upkeepCommands = family({ group: "server" }, {
+  memory: {
+    flags: ["readonly"],
+    since: "4.0.0",
+    summary: "Returns the size of a key, and reports on memory",
+    ...withSubcommands("memory", memoryWords),
+  },
+  slowlog: {
+    flags: adminFlags,
+    since: "2.2.12",
+    summary: "Returns and resets the log of slow commands",
+    ...withSubcommands("slowlog", slowlogWords),
+  },
+  lastsave: {
+    arity: 1,
+    flags: ["loading", "stale", "fast"],
+    since: "1.0.0",
+    summary: "Returns the time of the last save: always now, in Unix seconds",
+    run: ({ server }, _args, reply) => reply.integer(Math.floor(server.clock.now() / 1000)),
+  },
+  save: {
+    arity: 1,
+    flags: ["admin", "noscript"],
+    since: "1.0.0",
+    summary: "A no-op: every acknowledged write is already on disk",
+    run: (client, _args, reply) => {
+      noteSave(client);
+      reply.ok();
     },
-    slowlog: {
-      arity: -2,
-      flags: adminFlags,
-      since: "2.2.12",
-      summary: "Returns and resets the log of slow commands",
-      keys: "none",
-      subcommands: slowlogWords,
-      run: subcommandHandler("slowlog", slowlogWords),
+  },
+  bgsave: {
+    arity: -1,
+    flags: ["admin", "noscript"],
+    since: "1.0.0",
+    summary: "A no-op: every acknowledged write is already on disk",
+    run: (client, args, reply) => {
+      if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
+        throw syntaxError();
+      }
+      noteSave(client);
+      reply.simple("Background saving started");
     },
-    lastsave: {
-      arity: 1,
-      flags: ["loading", "stale", "fast"],
-      since: "1.0.0",
-      summary: "Returns the time of the last save: always now, in Unix seconds",
-      keys: "none",
-      run: ({ server }, _args, reply) => reply.integer(Math.floor(server.clock.now() / 1000)),
+  },
+  move: {
+    group: "generic",
+    arity: 3,
+    flags: removeFast,
+    since: "1.0.0",
+    summary: "Always an error: there is only one database",
+    keys: firstKey,
+    run: (_client, args) => {
+      if (int32At(args, 1) !== 0) throw new ReplyError("ERR DB index is out of range");
+      throw new ReplyError("ERR source and destination objects are the same");
     },
-    save: {
-      arity: 1,
-      flags: ["admin", "noscript"],
-      since: "1.0.0",
-      summary: "A no-op: every acknowledged write is already on disk",
-      keys: "none",
-      run: (client, _args, reply) => {
-        noteSave(client);
-        reply.ok();
-      },
-    },
-    bgsave: {
-      arity: -1,
-      flags: ["admin", "noscript"],
-      since: "1.0.0",
-      summary: "A no-op: every acknowledged write is already on disk",
-      keys: "none",
-      run: (client, args, reply) => {
-        if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
-          throw syntaxError();
-        }
-        noteSave(client);
-        reply.simple("Background saving started");
-      },
-    },
-  }),
-  ...family("generic", {
-    move: {
-      arity: 3,
-      flags: removeFast,
-      since: "1.0.0",
-      summary: "Always an error: there is only one database",
-      run: (_client, args) => {
-        if (int32At(args, 1) !== 0) throw new ReplyError("ERR DB index is out of range");
-        throw new ReplyError("ERR source and destination objects are the same");
-      },
-    },
-  }),
-];
+  },
+});
 
 /** Resets rdb_changes_since_last_save of INFO. */
 function noteSave({ server }: RespClient): void {

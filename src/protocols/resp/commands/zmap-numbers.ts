@@ -11,7 +11,7 @@ import type { Increment } from "../../../models/zmap/numbers.ts";
 import { zchange, zget, zset, zupdate } from "../../../models/zmap/zmap.ts";
 import type { CommandHandler } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, keyAt, readFast, writeFast } from "./arguments.ts";
+import { argumentAt, family, firstKey, keyAt, readFast, writeFast } from "./arguments.ts";
 import type { CommandRow } from "./arguments.ts";
 
 const since = "0.2.0";
@@ -52,17 +52,20 @@ const types: readonly NumberType[] = [
   },
 ];
 
-export const zmapNumberCommands = family("zmap", Object.fromEntries(types.flatMap(commandsOf)));
+export const zmapNumberCommands = family(
+  { group: "zmap", since, keys: firstKey },
+  Object.fromEntries(types.flatMap(commandsOf)),
+);
 
-function commandsOf(type: NumberType): readonly (readonly [string, CommandRow])[] {
+function commandsOf(type: NumberType): [string, CommandRow<"group" | "since">][] {
   const { name, what } = type;
-  const write = { arity: 3, flags: writeFast, since };
+  const write = { arity: 3, flags: writeFast };
   return [
     [`ZSET.${name}`, { ...write, summary: `Stores a ${what}`, run: setter(type) }],
     [`ZINC.${name}`, { ...write, summary: `Adds to a ${what}`, run: incrementer(type) }],
     [
       `ZGET.${name}`,
-      { arity: 2, flags: readFast, since, summary: `Returns a ${what}`, run: getter(type) },
+      { arity: 2, flags: readFast, summary: `Returns a ${what}`, run: getter(type) },
     ],
   ];
 }

@@ -10,7 +10,7 @@ import type { RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { argumentAt, family, keyAt, readFast, readSlow, removeFast } from "./arguments.ts";
-import { removeSlow, wordAt, writeFast } from "./arguments.ts";
+import { firstKey, removeSlow, wordAt, writeFast } from "./arguments.ts";
 
 const since = "0.2.0";
 
@@ -19,11 +19,10 @@ const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"
 /** Most arguments of ZGETRANGE: two ends, three options with a value, REVERSE. */
 const RANGE_ARGUMENTS_MAX = 9;
 
-export const zmapCommands = family("zmap", {
+export const zmapCommands = family({ group: "zmap", since, keys: firstKey }, {
   ZSET: {
     arity: 3,
     flags: writeFast,
-    since,
     summary: "Stores a value under a key",
     run: ({ session }, args, reply) => {
       const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
@@ -35,7 +34,6 @@ export const zmapCommands = family("zmap", {
   ZGET: {
     arity: 2,
     flags: readFast,
-    since,
     summary: "Returns the value under a key",
     run: ({ session }, args, reply) => {
       const space = session.zmap;
@@ -45,7 +43,6 @@ export const zmapCommands = family("zmap", {
   ZDEL: {
     arity: 2,
     flags: removeFast,
-    since,
     summary: "Deletes a key, if it exists",
     run: ({ session }, args, reply) => {
       const space = session.zmap;
@@ -56,7 +53,6 @@ export const zmapCommands = family("zmap", {
   ZDELRANGE: {
     arity: 3,
     flags: removeSlow,
-    since,
     summary: "Deletes a range of keys; the end is exclusive",
     keys: "none",
     findRange: halfOpenRange,
@@ -69,7 +65,6 @@ export const zmapCommands = family("zmap", {
   ZGETRANGE: {
     arity: -3,
     flags: readSlow,
-    since,
     summary: "Returns the keys and values of a range, in order",
     keys: "none",
     findRange: selectedRange,
@@ -78,14 +73,12 @@ export const zmapCommands = family("zmap", {
   ZGETKEY: {
     arity: -2,
     flags: readFast,
-    since,
     summary: "Returns the key that a key selector selects",
     run: getKey,
   },
   ZGETRANGESIZE: {
     arity: 3,
     flags: readSlow,
-    since,
     summary: "Estimates the size of a range, in bytes",
     keys: "none",
     findRange: halfOpenRange,
@@ -98,7 +91,6 @@ export const zmapCommands = family("zmap", {
   ZMUTATE: {
     arity: 4,
     flags: writeFast,
-    since,
     summary: "Applies an atomic operation to a value, without conflicts",
     run: mutate,
   },

@@ -5,12 +5,12 @@ import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { notAnInteger, syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family, isWord, keyAt } from "./arguments.ts";
+import { family, firstKey, isWord, keyAt } from "./arguments.ts";
 
 /** Longest time-out: what a timer can count. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-export const zwatchCommands = family("zmap", {
+export const zwatchCommands = family({ group: "zmap", keys: firstKey }, {
   ZWATCH: {
     arity: -2,
     flags: ["readonly", "blocking"],

@@ -9,7 +9,7 @@ import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { replyTexts } from "../subcommands.ts";
-import type { SubcommandSpec } from "../subcommands.ts";
+import type { Subcommands } from "../subcommands.ts";
 import { inBucket, noSuchIndex, typeWord } from "./bucket-errors.ts";
 import { writeFact } from "./facts.ts";
 import type { Facts } from "./facts.ts";
@@ -23,56 +23,50 @@ const bucketKey = { first: 2, last: 2, step: 1 } as const;
 const reads = ["readonly"] as const;
 const writes = ["write", "denyoom"] as const;
 
-export const indexSubcommands: readonly SubcommandSpec[] = [
-  {
-    name: "create",
+export const indexSubcommands: Subcommands = {
+  create: {
     arity: 4,
     summary: "Creates indexes, which are built in the background",
     flags: writes,
     keys: bucketKey,
-    handler: create,
+    run: create,
   },
-  {
-    name: "list",
+  list: {
     arity: 3,
     summary: "Lists the names of all indexes",
     flags: reads,
     keys: bucketKey,
-    handler: list,
+    run: list,
   },
-  {
-    name: "describe",
+  describe: {
     arity: 4,
     summary: "Describes an index",
     flags: reads,
     keys: bucketKey,
-    handler: describe,
+    run: describe,
   },
-  {
-    name: "drop",
+  drop: {
     arity: 4,
     summary: "Drops an index",
     flags: ["write"],
     keys: bucketKey,
-    handler: drop,
+    run: drop,
   },
-  {
-    name: "tasks",
+  tasks: {
     arity: 4,
     summary: "Shows the progress of an index build",
     flags: reads,
     keys: bucketKey,
-    handler: tasks,
+    run: tasks,
   },
-  {
-    name: "analyze",
+  analyze: {
     arity: 4,
     summary: "For compatibility: plans are chosen by probing the indexes, not by statistics",
     flags: reads,
     keys: bucketKey,
-    handler: analyze,
+    run: analyze,
   },
-];
+};
 
 function create(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
