@@ -11,7 +11,7 @@ import type { Answer } from "./request/answer.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
 
-/** A command that is being done. */
+/** A running command. */
 export interface Call {
   readonly client: MongoClient;
   readonly args: CommandArguments;
@@ -59,3 +59,6 @@ export interface MongoCommand {
   readonly isRetryable?: true;
   readonly run: (call: Call) => Soon<Answer>;
 }
+
+export type CommandRow = Omit<MongoCommand, "name">;
+export type CommandRows = Readonly<Record<string, CommandRow>>;

@@ -21,25 +21,7 @@ import { sessionCommands } from "./commands/sessions.ts";
 import { userCommands } from "./commands/users.ts";
 import { writeCommands } from "./commands/writes.ts";
 
-class CommandTable implements CommandLookup {
-  readonly all: readonly MongoCommand[];
-  readonly #byName = new Map<string, MongoCommand>();
-
-  constructor(commands: readonly MongoCommand[]) {
-    this.all = commands;
-    for (const command of commands) {
-      for (const name of [command.name, ...(command.aliases ?? [])]) {
-        this.#byName.set(name, command);
-      }
-    }
-  }
-
-  find(name: string): MongoCommand | undefined {
-    return this.#byName.get(name);
-  }
-}
-
-export const mongoCommands: CommandLookup = new CommandTable([
+const all: readonly MongoCommand[] = Object.entries({
   ...readCommands,
   ...writeCommands,
   ...findAndModifyCommands,
@@ -60,4 +42,11 @@ export const mongoCommands: CommandLookup = new CommandTable([
   ...operationCommands,
   ...replicaSetCommands,
   ...failPointCommands,
-]);
+}).map(([name, row]) => ({ name, ...row }));
+
+const byName = new Map<string, MongoCommand>();
+for (const command of all) {
+  for (const name of [command.name, ...(command.aliases ?? [])]) byName.set(name, command);
+}
+
+export const mongoCommands: CommandLookup = { all, find: (name) => byName.get(name) };

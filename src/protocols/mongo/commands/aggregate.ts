@@ -6,7 +6,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { placeOf } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -75,9 +75,8 @@ function sourceOf(call: Call, request: AggregateRequest): Soon<BatchSource> {
   });
 }
 
-export const aggregateCommands: readonly MongoCommand[] = [
-  {
-    name: "aggregate",
+export const aggregateCommands: CommandRows = {
+  aggregate: {
     takes: aggregateArguments,
     operations: (call) => {
       const args = [call.args.value("pipeline")];
@@ -87,4 +86,4 @@ export const aggregateCommands: readonly MongoCommand[] = [
     readsSnapshots: true,
     run: aggregate,
   },
-];
+};

@@ -7,7 +7,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import type { Call, MongoCommand, OperationCall } from "../command.ts";
+import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
@@ -211,9 +211,8 @@ function size(args: Call["args"]): number {
   return Fields.of("bulkWrite.cursor", cursor).count("batchSize") ?? Number.POSITIVE_INFINITY;
 }
 
-export const bulkWriteCommands: readonly MongoCommand[] = [
-  {
-    name: "bulkWrite",
+export const bulkWriteCommands: CommandRows = {
+  bulkWrite: {
     takes: [
       "ops",
       "nsInfo",
@@ -231,4 +230,4 @@ export const bulkWriteCommands: readonly MongoCommand[] = [
     isRetryable: true,
     run: bulkWrite,
   },
-];
+};

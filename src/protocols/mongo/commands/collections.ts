@@ -12,7 +12,7 @@ import { cappedOptions } from "../capped.ts";
 import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
 import { expiringOptions, isTimeseries } from "../expiring.ts";
 import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
-import type { Call, MongoCommand, OperationCall } from "../command.ts";
+import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
@@ -222,9 +222,8 @@ const createFields = (
 ).split(" ");
 const validation = ["validator", "validationLevel", "validationAction"] as const;
 
-export const collectionCommands: readonly MongoCommand[] = [
-  {
-    name: "create",
+export const collectionCommands: CommandRows = {
+  create: {
     takes: [
       ...createFields,
       ...validation,
@@ -236,28 +235,24 @@ export const collectionCommands: readonly MongoCommand[] = [
     inTransaction: true,
     run: create,
   },
-  {
-    name: "drop",
+  drop: {
     takes: [],
     operations: onCollection(documentOperations.drop),
     run: drop,
   },
-  {
-    name: "renameCollection",
+  renameCollection: {
     takes: ["to", "dropTarget"],
     operations: renameOperations,
     run: rename,
   },
-  {
-    name: "collMod",
+  collMod: {
     takes: ["index", "dryRun", images, ...validation],
     operations: onCollection(documentOperations.create),
     run: collMod,
   },
-  {
-    name: "listCollections",
+  listCollections: {
     takes: ["filter", "nameOnly", "authorizedCollections", "cursor"],
     operations: onDatabase(documentOperations.list),
     run: listCollections,
   },
-];
+};

@@ -4,7 +4,7 @@ import { typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { Soon } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import type { Batch, Wait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
@@ -93,20 +93,18 @@ function killCursors({ args, client }: Call): Answer {
   });
 }
 
-export const cursorCommands: readonly MongoCommand[] = [
-  {
-    name: "getMore",
+export const cursorCommands: CommandRows = {
+  getMore: {
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
     // A cursor is of the user who has opened it.
     operations: "user",
     inTransaction: true,
     run: getMore,
   },
-  {
-    name: "killCursors",
+  killCursors: {
     takes: ["cursors"],
     operations: "user",
     inTransaction: true,
     run: killCursors,
   },
-];
+};

@@ -6,7 +6,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onDatabase } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import { checkDatabaseName } from "../request/names.ts";
 import { databaseFigures } from "./figures.ts";
@@ -63,16 +63,14 @@ export function matcher(filter: BsonDocument | undefined): (document: BsonDocume
   return (document) => compiled.matches(encodeDocument(document));
 }
 
-export const databaseCommands: readonly MongoCommand[] = [
-  {
-    name: "listDatabases",
+export const databaseCommands: CommandRows = {
+  listDatabases: {
     takes: ["filter", "nameOnly", "authorizedDatabases"],
     // Only those are listed that the user may use.
     operations: "user",
     run: listDatabases,
   },
-  {
-    name: "dropDatabase",
+  dropDatabase: {
     takes: [],
     operations: onDatabase(documentOperations.dropAll),
     run({ client, session }) {
@@ -80,4 +78,4 @@ export const databaseCommands: readonly MongoCommand[] = [
       return new Map();
     },
   },
-];
+};

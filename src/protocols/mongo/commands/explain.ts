@@ -6,7 +6,7 @@ import type { Explanation, Soon } from "../../../engine/documents/documents-api.
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
@@ -118,9 +118,8 @@ function executionStats(
   });
 }
 
-export const explainCommands: readonly MongoCommand[] = [
-  {
-    name: "explain",
+export const explainCommands: CommandRows = {
+  explain: {
     takes: ["verbosity"],
     operations: (call) => {
       const { args } = call;
@@ -131,4 +130,4 @@ export const explainCommands: readonly MongoCommand[] = [
     },
     run: explain,
   },
-];
+};

@@ -1,12 +1,11 @@
 /** configureFailPoint, if the server allows it: see fail-points.ts. */
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
-import type { MongoCommand } from "../command.ts";
+import type { CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 
-export const failPointCommands: readonly MongoCommand[] = [
-  {
-    name: "configureFailPoint",
+export const failPointCommands: CommandRows = {
+  configureFailPoint: {
     takes: ["mode", "data"],
     operations: onServer("debug"),
     run({ args, client }) {
@@ -20,4 +19,4 @@ export const failPointCommands: readonly MongoCommand[] = [
       return documentOf({ count: 0 });
     },
   },
-];
+};

@@ -9,7 +9,7 @@ import { isView } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
 import { isViewInfo } from "../view-options.ts";
@@ -165,9 +165,8 @@ function checkFields({ found, figures, misplaced, invalid, indexes }: BucketChec
   });
 }
 
-export const figureCommands: readonly MongoCommand[] = [
-  {
-    name: "collStats",
+export const figureCommands: CommandRows = {
+  collStats: {
     aliases: ["collstats"],
     takes: ["scale"],
     operations: onCollection(documentOperations.describe),
@@ -177,15 +176,13 @@ export const figureCommands: readonly MongoCommand[] = [
       return new Map([["ns", ns], ...collectionFigures(call, bucket, scaleIn(call))]);
     },
   },
-  {
-    name: "dbStats",
+  dbStats: {
     aliases: ["dbstats"],
     takes: ["scale", "freeStorage"],
     operations: onDatabase(documentOperations.describe),
     run: dbStats,
   },
-  {
-    name: "dataSize",
+  dataSize: {
     aliases: ["datasize"],
     takes: ["keyPattern", "min", "max", "estimate"],
     operations: (call) => {
@@ -194,10 +191,9 @@ export const figureCommands: readonly MongoCommand[] = [
     },
     run: dataSize,
   },
-  {
-    name: "validate",
+  validate: {
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
     operations: onCollection(documentOperations.describe),
     run: validate,
   },
-];
+};

@@ -5,7 +5,7 @@ import { Binary } from "../../../bson/types.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 
@@ -47,9 +47,8 @@ async function digestOf(cursor: DocumentCursor): Promise<Answer> {
   return documentOf({ numChunks: count, md5: hash.digest("hex") });
 }
 
-export const fileCommands: readonly MongoCommand[] = [
-  {
-    name: "filemd5",
+export const fileCommands: CommandRows = {
+  filemd5: {
     takes: ["root"],
     operations: (call) => {
       const operation = documentOperations.find;
@@ -57,4 +56,4 @@ export const fileCommands: readonly MongoCommand[] = [
     },
     run: fileDigest,
   },
-];
+};

@@ -9,7 +9,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
-import type { MongoCommand } from "../command.ts";
+import type { CommandRows } from "../command.ts";
 import { documentOf, writeDocument } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import type { CommandArguments } from "../request/arguments.ts";
@@ -77,9 +77,8 @@ function named(error: unknown): unknown {
   return new CronosError(code, text, { cause: error, details });
 }
 
-export const findAndModifyCommands: readonly MongoCommand[] = [
-  {
-    name: "findAndModify",
+export const findAndModifyCommands: CommandRows = {
+  findAndModify: {
     aliases: ["findandmodify"],
     takes: [
       "query",
@@ -115,4 +114,4 @@ export const findAndModifyCommands: readonly MongoCommand[] = [
       }
     },
   },
-];
+};

@@ -8,7 +8,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { leaderOf } from "../../../cluster/cluster-view.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import type { MongoCommand } from "../command.ts";
+import type { CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { Fields } from "../request/fields.ts";
@@ -143,16 +143,14 @@ function noteClient(client: MongoClient, facts: BsonDocument | undefined): void 
   };
 }
 
-export const helloCommands: readonly MongoCommand[] = [
-  {
-    name: "hello",
+export const helloCommands: CommandRows = {
+  hello: {
     operations: "login",
     run: ({ client, args }) => hello(client, args, false),
   },
-  {
-    name: "isMaster",
+  isMaster: {
     aliases: ["ismaster"],
     operations: "login",
     run: ({ client, args }) => hello(client, args, true),
   },
-];
+};

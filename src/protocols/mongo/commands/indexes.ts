@@ -9,7 +9,7 @@ import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
 import { documentOf } from "../request/answer.ts";
@@ -147,29 +147,26 @@ function refuseSearchIndex(): never {
   throw mqlError("SearchNotEnabled", text);
 }
 
-export const indexCommands: readonly MongoCommand[] = [
-  ...searchIndexCommands.map((name): MongoCommand => {
+export const indexCommands: CommandRows = {
+  ...Object.fromEntries(searchIndexCommands.map((name) => {
     const operations = onCollection(documentOperations.createIndex);
-    return { name, operations, run: refuseSearchIndex };
-  }),
-  {
-    name: "createIndexes",
+    return [name, { operations, run: refuseSearchIndex }];
+  })),
+  createIndexes: {
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
     operations: onCollection(documentOperations.createIndex),
     inTransaction: true,
     run: createIndexes,
   },
-  {
-    name: "listIndexes",
+  listIndexes: {
     takes: ["cursor"],
     operations: onCollection(documentOperations.listIndexes),
     run: listIndexes,
   },
-  {
-    name: "dropIndexes",
+  dropIndexes: {
     aliases: ["deleteIndexes"],
     takes: ["index"],
     operations: onCollection(documentOperations.dropIndex),
     run: dropIndexes,
   },
-];
+};

@@ -3,7 +3,7 @@ import { Binary } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import type { MongoCommand } from "../command.ts";
+import type { CommandRows } from "../command.ts";
 import { authenticationFailed, ScramConversation } from "../login/scram-conversation.ts";
 import { documentOf } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
@@ -66,21 +66,18 @@ function payloadOf(fields: Fields): string {
   throw authenticationFailed();
 }
 
-export const loginCommands: readonly MongoCommand[] = [
-  {
-    name: "saslStart",
+export const loginCommands: CommandRows = {
+  saslStart: {
     takes: ["mechanism", "payload", "options", "autoAuthorize"],
     operations: "login",
     run: ({ client, args }) => startLogin(client, args),
   },
-  {
-    name: "saslContinue",
+  saslContinue: {
     takes: ["conversationId", "payload"],
     operations: "login",
     run: ({ client, args }) => continueLogin(client, args),
   },
-  {
-    name: "logout",
+  logout: {
     takes: [],
     operations: "login",
     run({ client }) {
@@ -88,4 +85,4 @@ export const loginCommands: readonly MongoCommand[] = [
       return new Map();
     },
   },
-];
+};

@@ -2,7 +2,7 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { Client } from "../../clients.ts";
 import { onServer } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 
 /** Clients of all protocols. */
@@ -36,14 +36,12 @@ function describe(client: Client, isActive: boolean): BsonDocument {
   });
 }
 
-export const operationCommands: readonly MongoCommand[] = [
-  {
-    name: "currentOp",
+export const operationCommands: CommandRows = {
+  currentOp: {
     operations: onServer("client|list"),
     run: (call) => documentOf({ inprog: operationsInProgress(call) }),
   },
-  {
-    name: "killOp",
+  killOp: {
     takes: ["op"],
     operations: onServer("client|kill"),
     run({ args, client }) {
@@ -51,4 +49,4 @@ export const operationCommands: readonly MongoCommand[] = [
       return documentOf({ info: "attempting to kill op" });
     },
   },
-];
+};

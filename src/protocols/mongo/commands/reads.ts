@@ -15,7 +15,7 @@ import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { onCollection } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRow, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -56,8 +56,7 @@ function tail({ client, session }: Call, request: FindRequest): Soon<BatchSource
   }));
 }
 
-const find: MongoCommand = {
-  name: "find",
+const find: CommandRow = {
   takes: findArguments,
   operations: onCollection(documentOperations.find),
   inTransaction: true,
@@ -82,8 +81,7 @@ const find: MongoCommand = {
   },
 };
 
-const count: MongoCommand = {
-  name: "count",
+const count: CommandRow = {
   takes: ["query", "limit", "skip", "fields", ...queryArguments],
   operations: onCollection(documentOperations.count),
   run({ args, session, client }) {
@@ -93,8 +91,7 @@ const count: MongoCommand = {
   },
 };
 
-const distinct: MongoCommand = {
-  name: "distinct",
+const distinct: CommandRow = {
   takes: ["key", "query", ...queryArguments],
   operations: onCollection(documentOperations.distinct),
   inTransaction: true,
@@ -134,4 +131,4 @@ function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): Soon<T> {
   return inSlices(rest(), () => {}, clock).then(() => result);
 }
 
-export const readCommands: readonly MongoCommand[] = [find, count, distinct];
+export const readCommands: CommandRows = { find, count, distinct };

@@ -2,7 +2,7 @@
 import { BsonDate } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { onServer } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import { requireAdmin } from "./databases.ts";
 import { membership, setName } from "./hello.ts";
@@ -39,7 +39,7 @@ function config(call: Call): BsonDocument {
   });
 }
 
-export const replicaSetCommands: readonly MongoCommand[] = [
-  { name: "replSetGetStatus", takes: [], operations: onServer("info"), run: status },
-  { name: "replSetGetConfig", takes: [], operations: onServer("info"), run: config },
-];
+export const replicaSetCommands: CommandRows = {
+  replSetGetStatus: { takes: [], operations: onServer("info"), run: status },
+  replSetGetConfig: { takes: [], operations: onServer("info"), run: config },
+};

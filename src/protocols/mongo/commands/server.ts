@@ -4,7 +4,7 @@ import { BsonDate, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { rolesOf } from "../login/roles.ts";
 import { documentOf, wholeNumber } from "../request/answer.ts";
 import { countsDocument } from "../traffic.ts";
@@ -121,42 +121,37 @@ function listCommands({ commands: { all } }: Call): BsonDocument {
   return documentOf({ commands: new Map<string, BsonValue>(commands) });
 }
 
-export const serverCommands: readonly MongoCommand[] = [
-  { name: "ping", takes: [], operations: "login", run: () => new Map() },
-  { name: "buildInfo", aliases: ["buildinfo"], takes: [], operations: "login", run: buildInfo },
-  { name: "serverStatus", operations: onServer("info"), run: serverStatus },
-  {
-    name: "hostInfo",
+export const serverCommands: CommandRows = {
+  ping: { takes: [], operations: "login", run: () => new Map() },
+  buildInfo: { aliases: ["buildinfo"], takes: [], operations: "login", run: buildInfo },
+  serverStatus: { operations: onServer("info"), run: serverStatus },
+  hostInfo: {
     aliases: ["hostinfo"],
     takes: [],
     operations: onServer("info"),
     run: hostInfo,
   },
-  { name: "getParameter", operations: "user", run: getParameter },
-  { name: "getLog", takes: [], operations: onServer("info"), run: getLog },
-  {
-    name: "connectionStatus",
+  getParameter: { operations: "user", run: getParameter },
+  getLog: { takes: [], operations: onServer("info"), run: getLog },
+  connectionStatus: {
     takes: ["showPrivileges"],
     operations: "login",
     run: connectionStatus,
   },
-  {
-    name: "getCmdLineOpts",
+  getCmdLineOpts: {
     takes: [],
     operations: onServer("info"),
     run: () => documentOf({ argv: ["cronosdb", "serve"], parsed: new Map() }),
   },
-  {
-    name: "whatsmyuri",
+  whatsmyuri: {
     takes: [],
     operations: "login",
     run: ({ client }) => documentOf({ you: client.remoteAddress }),
   },
-  {
-    name: "features",
+  features: {
     takes: [],
     operations: "user",
     run: () => documentOf({ js: documentOf({ utf8: true }) }),
   },
-  { name: "listCommands", takes: [], operations: "user", run: listCommands },
-];
+  listCommands: { takes: [], operations: "user", run: listCommands },
+};

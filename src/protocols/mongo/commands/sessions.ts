@@ -4,7 +4,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import { sessionIdIn, sessionsOf, transactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
@@ -43,13 +43,12 @@ function transactionOf({ args, transaction }: Call): readonly [ClientSession, bi
   throw mqlError("NoSuchTransaction", text);
 }
 
-export const sessionCommands: readonly MongoCommand[] = [
-  { name: "startSession", takes: [], operations: "user", run: startSession },
+export const sessionCommands: CommandRows = {
+  startSession: { takes: [], operations: "user", run: startSession },
   // A session is known by its id alone: there is nothing to refresh.
-  { name: "refreshSessions", takes: [], operations: "user", run: () => done },
-  { name: "endSessions", takes: [], operations: "user", run: endSessions },
-  {
-    name: "killSessions",
+  refreshSessions: { takes: [], operations: "user", run: () => done },
+  endSessions: { takes: [], operations: "user", run: endSessions },
+  killSessions: {
     takes: [],
     operations: "user",
     run(call) {
@@ -59,8 +58,7 @@ export const sessionCommands: readonly MongoCommand[] = [
       return done;
     },
   },
-  {
-    name: "killAllSessions",
+  killAllSessions: {
     takes: [],
     operations: onServer("client|kill"),
     run({ client }) {
@@ -68,8 +66,7 @@ export const sessionCommands: readonly MongoCommand[] = [
       return done;
     },
   },
-  {
-    name: "commitTransaction",
+  commitTransaction: {
     takes: ["recoveryToken"],
     operations: "user",
     endsTransaction: true,
@@ -79,8 +76,7 @@ export const sessionCommands: readonly MongoCommand[] = [
       return done;
     },
   },
-  {
-    name: "abortTransaction",
+  abortTransaction: {
     takes: ["recoveryToken"],
     operations: "user",
     endsTransaction: true,
@@ -91,4 +87,4 @@ export const sessionCommands: readonly MongoCommand[] = [
       return done;
     },
   },
-];
+};

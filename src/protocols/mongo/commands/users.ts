@@ -12,7 +12,7 @@ import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import { binary } from "../../../engine/auth/binary.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRows } from "../command.ts";
 import { rightsOf, rolesOf } from "../login/roles.ts";
 import { documentOf } from "../request/answer.ts";
 
@@ -124,28 +124,24 @@ function describe({ name, access: { state } }: Account, database: string): BsonD
   });
 }
 
-export const userCommands: readonly MongoCommand[] = [
-  {
-    name: "createUser",
+export const userCommands: CommandRows = {
+  createUser: {
     takes: userArguments,
     operations: onServer("acl|setuser"),
     run: createUser,
   },
-  {
-    name: "updateUser",
+  updateUser: {
     takes: userArguments,
     operations: onServer("acl|setuser"),
     run: updateUser,
   },
-  { name: "dropUser", takes: [], operations: onServer("acl|deluser"), run: dropUser },
-  {
-    name: "dropAllUsersFromDatabase",
+  dropUser: { takes: [], operations: onServer("acl|deluser"), run: dropUser },
+  dropAllUsersFromDatabase: {
     takes: [],
     operations: onServer("acl|deluser"),
     run: dropAllUsersFromDatabase,
   },
-  {
-    name: "usersInfo",
+  usersInfo: {
     takes: ["showCredentials", "showCustomData", "showPrivileges", "filter"],
     operations: onServer("acl|list"),
     run({ args, client }) {
@@ -155,4 +151,4 @@ export const userCommands: readonly MongoCommand[] = [
       return documentOf({ users: found.map((account) => describe(account, args.database)) });
     },
   },
-];
+};

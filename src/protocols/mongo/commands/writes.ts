@@ -7,7 +7,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
-import type { Call, MongoCommand } from "../command.ts";
+import type { Call, CommandRow, CommandRows } from "../command.ts";
 import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { withinRoom } from "../request/failure.ts";
@@ -21,8 +21,7 @@ const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtId
 /** mongorestore sends it; timestamps are stored as they came. */
 const timestamps = "bypassEmptyTsReplacement";
 
-const insert: MongoCommand = {
-  name: "insert",
+const insert: CommandRow = {
   takes: ["documents", timestamps, ...writeArguments],
   operations: onCollection(documentOperations.insertMany),
   inTransaction: true,
@@ -112,8 +111,7 @@ export function withConstants(
   return all;
 }
 
-const update: MongoCommand = {
-  name: "update",
+const update: CommandRow = {
   takes: ["updates", "let", timestamps, ...writeArguments],
   operations: onCollection(documentOperations.updateMany),
   inTransaction: true,
@@ -169,8 +167,7 @@ function deleteRequest(args: Call["args"], bytes: Buffer): Omit<DeleteRequest, "
   };
 }
 
-const remove: MongoCommand = {
-  name: "delete",
+const remove: CommandRow = {
   takes: ["deletes", "let", ...writeArguments],
   operations: onCollection(documentOperations.deleteMany),
   inTransaction: true,
@@ -203,8 +200,8 @@ const remove: MongoCommand = {
   },
 };
 
-/** With w: 0 the client does not want to know what has become of it. */
-function quiet(command: MongoCommand): MongoCommand {
+/** With w: 0 the client expects no result. */
+function quiet(command: CommandRow): CommandRow {
   return {
     ...command,
     run(call) {
@@ -215,4 +212,8 @@ function quiet(command: MongoCommand): MongoCommand {
   };
 }
 
-export const writeCommands: readonly MongoCommand[] = [insert, update, remove].map(quiet);
+export const writeCommands: CommandRows = {
+  insert: quiet(insert),
+  update: quiet(update),
+  delete: quiet(remove),
+};
