@@ -158,8 +158,7 @@ function invalidation(version: RespVersion, keys: readonly Key[] | undefined): B
   }
   if (keys === undefined) reply.null();
   else {
-    reply.array(keys.length);
-    for (const key of keys) reply.binary(key);
+    reply.binaries(keys);
   }
   const bytes = Buffer.from(reply.take() ?? "");
   newest = { keys, version, bytes };

@@ -30,6 +30,15 @@ const none = Buffer.alloc(0);
 
 export type RespVersion = 2 | 3;
 
+/** A reply as plain data. Strings are UTF-8, undefined is null, and objects are maps. */
+export type ReplyValue = Scalar | readonly ReplyValue[] | ReplyMap | ReplyFields;
+type ReplyMap = ReadonlyMap<Scalar, ReplyValue>;
+type Scalar = string | Uint8Array | number | bigint | boolean | null | undefined;
+
+export interface ReplyFields {
+  readonly [name: string]: ReplyValue;
+}
+
 /** The bytes that one writer after the other writes to. */
 export class ReplySlab {
   #buffer: Buffer = none;
@@ -249,6 +258,34 @@ export class ReplyWriter {
     this.raw(Buffer.from(body));
     this.#reserve(2);
     this.#end();
+  }
+
+  /** Writes a value of any depth. Hot paths call the method for their type instead. */
+  value(value: ReplyValue): void {
+    if (value === null || value === undefined) this.null();
+    else if (typeof value === "string") this.text(value);
+    else if (typeof value === "boolean") this.boolean(value);
+    else if (typeof value === "number" && !Number.isInteger(value)) this.double(value);
+    else if (typeof value !== "object") this.integer(value);
+    else if (ArrayBuffer.isView(value)) this.bulk(value);
+    else if (Array.isArray(value)) {
+      this.array(value.length);
+      for (const item of value) this.value(item);
+    } else {
+      const isMap = Symbol.iterator in value;
+      const entries = isMap ? [...(value as ReplyMap)] : Object.entries(value);
+      this.map(entries.length);
+      for (const [name, item] of entries) {
+        this.value(name);
+        this.value(item);
+      }
+    }
+  }
+
+  /** An array of binary strings. */
+  binaries(texts: readonly string[]): void {
+    this.array(texts.length);
+    for (const text of texts) this.binary(text);
   }
 
   /** Bytes that are replies already. */

@@ -88,22 +88,3 @@ function help(command: string, all: readonly SubcommandShape[], reply: ReplyWrit
   reply.array(text.length);
   for (const line of text) reply.simple(line);
 }
-
-/** Writes an array of texts. */
-export function replyTexts(reply: ReplyWriter, texts: readonly string[]): void {
-  reply.array(texts.length);
-  for (const text of texts) reply.text(text);
-}
-
-/** Writes a map of texts and numbers. */
-export function replyMap(
-  reply: ReplyWriter,
-  entries: readonly (readonly [string, string | number])[],
-): void {
-  reply.map(entries.length);
-  for (const [key, value] of entries) {
-    reply.text(key);
-    if (typeof value === "number") reply.integer(value);
-    else reply.text(value);
-  }
-}

@@ -1,7 +1,6 @@
 /** ACL: users and their permissions. The rules are in engine/auth/access.ts. */
-import { keyFromBytes } from "../../../base/key.ts";
+import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { isAbsent } from "../../../engine/auth/absent-commands.ts";
-import type { AccessLogEntry } from "../../../engine/auth/access-log.ts";
 import type { Denial } from "../../../engine/auth/access-request.ts";
 import { exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { namedOperations } from "../../../engine/operations/event-operations.ts";
@@ -19,7 +18,6 @@ import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, checkSubcommand, findSubcommand } from "../subcommands.ts";
-import { replyTexts } from "../subcommands.ts";
 import { tooManyArguments, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { argumentAt, family, integerAt, isWord, keyAt } from "./arguments.ts";
@@ -38,7 +36,7 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Lists the names of the users",
     run: ({ server }, _args, reply) => {
-      replyBinaries(reply, server.engine.users.all.map(({ name }) => name));
+      reply.binaries(server.engine.users.all.map(({ name }) => name));
     },
   },
   list: {
@@ -46,10 +44,7 @@ const subcommands: Subcommands = {
     summary: "Lists the users with their rules",
     run: ({ server }, _args, reply) => {
       const { all } = server.engine.users;
-      replyBinaries(
-        reply,
-        all.map(({ name, access }) => `user ${name} ${describeAccess(access.state)}`),
-      );
+      reply.binaries(all.map(({ name, access }) => `user ${name} ${describeAccess(access.state)}`));
     },
   },
   getuser: { arity: 3, summary: "Returns the rules of a user", run: getUser },
@@ -144,46 +139,29 @@ function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
     return;
   }
   const { state } = account.access;
-  reply.map(8);
-  reply.text("flags");
-  replyTexts(reply, [state.isOn ? "on" : "off", ...(state.noPassword ? ["nopass"] : [])]);
-  reply.text("passwords");
-  replyTexts(reply, state.passwords);
-  replyFields(reply, {
+  reply.value({
+    flags: [state.isOn ? "on" : "off", ...(state.noPassword ? ["nopass"] : [])],
+    passwords: state.passwords,
     ...ruleTexts(state),
-    namespaces: state.namespaces.map((pattern) => `ns:${pattern}`).join(" "),
-    home: state.home === undefined ? "" : `home:${state.home}`,
+    namespaces: keyToBytes(state.namespaces.map((pattern) => `ns:${pattern}`).join(" ")),
+    home: keyToBytes(state.home === undefined ? "" : `home:${state.home}`),
+    selectors: (state.selectors ?? []).map(ruleTexts),
   });
-  const { selectors = [] } = state;
-  reply.text("selectors");
-  reply.array(selectors.length);
-  for (const selector of selectors) {
-    reply.map(3);
-    replyFields(reply, ruleTexts(selector));
-  }
 }
 
-function ruleTexts({ commands, keys, channels }: Rules): Readonly<Record<keyof Rules, string>> {
+function ruleTexts({ commands, keys, channels }: Rules): Record<keyof Rules, Uint8Array> {
   return {
-    commands: commands.join(" "),
-    keys: keys.map(describeKeys).join(" "),
-    channels: channels.map((pattern) => `&${pattern}`).join(" "),
+    commands: keyToBytes(commands.join(" ")),
+    keys: keyToBytes(keys.map(describeKeys).join(" ")),
+    channels: keyToBytes(channels.map((pattern) => `&${pattern}`).join(" ")),
   };
-}
-
-/** Part of a map, with binary values. */
-function replyFields(reply: ReplyWriter, fields: Readonly<Record<string, string>>): void {
-  for (const [name, value] of Object.entries(fields)) {
-    reply.text(name);
-    reply.binary(value);
-  }
 }
 
 function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) throw tooManyArguments("acl", "cat");
   const [name] = args;
   if (name === undefined) {
-    replyTexts(reply, [...allCategories(server.allCommands)].toSorted());
+    reply.value([...allCategories(server.allCommands)].toSorted());
     return;
   }
   const category = String(name).toLowerCase();
@@ -195,7 +173,7 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const operations = [...namedOperations.keys()].filter((each) => {
     return namedOperations.get(each)?.rule.categories.includes(category);
   });
-  replyTexts(reply, [...specs.map((spec) => spec.name.toLowerCase()), ...operations]);
+  reply.value([...specs.map((spec) => spec.name.toLowerCase()), ...operations]);
 }
 
 function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -213,17 +191,13 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
     reply.map(7);
     reply.text("count");
     reply.integer(times);
-    reply.text("reason");
-    reply.text(entry.reason);
-    logFields(reply, entry);
+    const { reason, context, object, user, client } = entry;
+    const info = client.startsWith("id=") ? client : unknownClientLine(client, user);
+    const fields = { reason, context, object, username: user, "client-info": info };
+    for (const text of Object.entries(fields).flat()) reply.binary(text);
     reply.text("age-seconds");
     reply.double((server.clock.now() - entry.at) / 1000);
   }
-}
-
-function logFields(reply: ReplyWriter, { context, object, user, client }: AccessLogEntry): void {
-  const info = client.startsWith("id=") ? client : unknownClientLine(client, user);
-  replyFields(reply, { context, object, username: user, "client-info": info });
 }
 
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -274,9 +248,4 @@ function dryRefusal({ reason, object }: Denial): string {
   const what =
     reason === "command" ? `run the '${object}' command` : `access the '${object}' ${reason}`;
   return `This user has no permissions to ${what}`;
-}
-
-function replyBinaries(reply: ReplyWriter, texts: readonly string[]): void {
-  reply.array(texts.length);
-  for (const text of texts) reply.binary(text);
 }

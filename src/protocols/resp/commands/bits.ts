@@ -212,13 +212,13 @@ function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const { session } = client;
   const at = session.keys();
   if (writes.length === 0) {
-    writeIntegers(readSteps(getString(session.view(), at, key) ?? none, steps), reply);
+    reply.value(readSteps(getString(session.view(), at, key) ?? none, steps));
     return;
   }
   const ends = writes.map(({ offset, type }) => Math.ceil((offset + type.bits) / 8));
   const lengthMin = Math.max(...ends);
   const change = (bytes: Buffer): (bigint | undefined)[] => readSteps(bytes, steps);
-  writeIntegers(session.write((tx) => changeBytes(tx, at, { key, lengthMin, change })), reply);
+  reply.value(session.write((tx) => changeBytes(tx, at, { key, lengthMin, change })));
 }
 
 function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -228,7 +228,7 @@ function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   }
   const { session } = client;
   const bytes = getString(session.view(), session.keys(), keyAt(args, 0)) ?? none;
-  writeIntegers(readSteps(bytes, steps), reply);
+  reply.value(readSteps(bytes, steps));
 }
 
 /** Does the steps, the writing ones in place; what each answers. */
@@ -250,14 +250,6 @@ function wanted(
 ): bigint {
   if (kind !== "SET") return before + operand;
   return type.signed ? operand : BigInt.asUintN(64, operand);
-}
-
-function writeIntegers(values: readonly (bigint | undefined)[], reply: ReplyWriter): void {
-  reply.array(values.length);
-  for (const value of values) {
-    if (value === undefined) reply.null();
-    else reply.integer(value);
-  }
 }
 
 const overflows: readonly string[] = ["WRAP", "SAT", "FAIL"];

@@ -1,6 +1,6 @@
 /**
- * CLUSTER, for clients of Redis Cluster. With one shard the node that leads has every slot, and
- * those that follow are its replicas. With several, each has the slots that the map gives it.
+ * CLUSTER, for clients of Redis Cluster. With one shard the leader has every slot, and
+ * the followers are its replicas. With several, each has the slots that the map gives it.
  */
 import { keySlot, SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
@@ -9,7 +9,7 @@ import type { RespClient } from "../command.ts";
 import { knownShards, nodeId } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, withSubcommands } from "../subcommands.ts";
+import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { argumentAt, family, integerAt } from "./arguments.ts";
 import type { CommandRow } from "./arguments.ts";
@@ -87,42 +87,25 @@ function slots(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
   const all = knownShards(client).flatMap(({ ranges, nodes }) => {
     return nodes.length === 0 ? [] : ranges.map((range) => ({ range, nodes }));
   });
-  reply.array(all.length);
-  for (const { range, nodes } of all.sort((a, b) => a.range[0] - b.range[0])) {
-    reply.array(2 + nodes.length);
-    for (const slot of range) reply.integer(slot);
-    for (const { host, port, id } of nodes) {
-      reply.array(4);
-      reply.text(host);
-      reply.integer(port);
-      reply.text(id);
-      reply.array(0);
-    }
-  }
+  all.sort((a, b) => a.range[0] - b.range[0]);
+  reply.value(all.map(({ range, nodes }) => {
+    return [...range, ...nodes.map(({ host, port, id }) => [host, port, id, []])];
+  }));
 }
 
 function shards(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const all = knownShards(client);
-  reply.array(all.length);
-  for (const { ranges, nodes, isUp } of all) {
-    reply.map(2);
-    reply.text("slots");
-    reply.array(2 * ranges.length);
-    for (const slot of ranges.flat()) reply.integer(slot);
-    reply.text("nodes");
-    reply.array(nodes.length);
-    for (const { id, host, port, isLeader, index } of nodes) {
-      replyMap(reply, [
-        ["id", id],
-        ["port", port],
-        ["ip", host],
-        ["endpoint", host],
-        ["role", isLeader ? "master" : "replica"],
-        ["replication-offset", index],
-        ["health", isUp || !isLeader ? "online" : "failed"],
-      ]);
-    }
-  }
+  reply.value(knownShards(client).map(({ ranges, nodes, isUp }) => ({
+    slots: ranges.flat(),
+    nodes: nodes.map(({ id, host, port, isLeader, index }) => ({
+      id,
+      port,
+      ip: host,
+      endpoint: host,
+      role: isLeader ? "master" : "replica",
+      "replication-offset": index,
+      health: isUp || !isLeader ? "online" : "failed",
+    })),
+  })));
 }
 
 function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
@@ -173,8 +156,7 @@ function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: Reply
     throw new ReplyError("ERR Invalid slot or number of keys");
   }
   const keys = keysInSlot(client, slot, count);
-  reply.array(keys.length);
-  for (const key of keys) reply.binary(key);
+  reply.binaries(keys);
 }
 
 function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {

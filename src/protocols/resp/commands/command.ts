@@ -10,7 +10,7 @@ import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { asCommand, findSubcommand, helpShape } from "../subcommands.ts";
-import { replyMap, replyTexts, withSubcommands } from "../subcommands.ts";
+import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
@@ -77,7 +77,7 @@ const wireFlags: Readonly<Record<string, string>> = {
 
 function describe(spec: CommandSpec, reply: ReplyWriter): void {
   const { subcommands: words } = spec;
-  // For a command with second words, each of those has its own key positions.
+  // For a command with subcommands, each of those has its own key positions.
   const keys = words === undefined ? spec.keys : undefined;
   const flags = spec.flags
     .filter((flag) => flag !== "when-subscribed")
@@ -132,23 +132,11 @@ function describeKeys({ first, last, step, flags }: KeySpecification, reply: Rep
   reply.text("flags");
   replyFlags(reply, flags);
   reply.text("begin_search");
-  describeSearch(reply, "index", { index: first });
+  reply.value({ type: "index", spec: { index: first } });
   reply.text("find_keys");
   // The last key is counted from the first, or from the end.
   const lastkey = last < 0 ? last : last - first;
-  describeSearch(reply, "range", { lastkey, keystep: step, limit: 0 });
-}
-
-function describeSearch(
-  reply: ReplyWriter,
-  type: string,
-  numbers: Readonly<Record<string, number>>,
-): void {
-  reply.map(2);
-  reply.text("type");
-  reply.text(type);
-  reply.text("spec");
-  replyMap(reply, Object.entries(numbers));
+  reply.value({ type: "range", spec: { lastkey, keystep: step, limit: 0 } });
 }
 
 /** The command of a name like GET, or OBJECT|ENCODING. */
@@ -189,7 +177,7 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     if (args.length !== 3 || filterBy?.toLowerCase() !== "filterby") throw syntaxError();
     specs = specs.filter(listFilter(kind ?? "", value ?? ""));
   }
-  replyTexts(reply, specs.map(({ name }) => name.toLowerCase()));
+  reply.value(specs.map(({ name }) => name.toLowerCase()));
 }
 
 function listFilter(kind: string, value: string): (spec: CommandSpec) => boolean {
@@ -206,9 +194,7 @@ function listFilter(kind: string, value: string): (spec: CommandSpec) => boolean
 }
 
 function getKeys({ server }: RespClient, words: readonly Buffer[], reply: ReplyWriter): void {
-  const { keys } = keysIn(server, words);
-  reply.array(keys.length);
-  for (const key of keys) reply.bulk(key);
+  reply.value(keysIn(server, words).keys);
 }
 
 function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: ReplyWriter): void {

@@ -195,11 +195,7 @@ function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter
   const found = Object.entries(parameters).filter(([name]) => {
     return texts.some((pattern) => globMatches(pattern, name));
   });
-  reply.map(found.length);
-  for (const [name, parameter] of found) {
-    reply.text(name);
-    reply.text(parameter.get(client.server));
-  }
+  reply.value(new Map(found.map(([name, parameter]) => [name, parameter.get(client.server)])));
 }
 
 /** All or none: if one fails, the previous ones are restored. */

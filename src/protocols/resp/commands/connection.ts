@@ -75,9 +75,7 @@ function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   if (args.length > 1) throw arityError("ping");
   if (client.version === 2 && !client.subscriptions.none) {
     // In the form of a pushed message, which subscribed clients of RESP2 expect.
-    reply.array(2);
-    reply.text("pong");
-    reply.bulk(message ?? Buffer.alloc(0));
+    reply.value(["pong", message ?? ""]);
     return;
   }
   if (message === undefined) reply.pong();
@@ -169,21 +167,15 @@ function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
   if (options.name !== undefined) client.name = checkedName(options.name);
   setVersion(client, reply, version);
   if (options.password !== undefined) admitLogin(client);
-  reply.map(7);
-  reply.text("server");
-  reply.text("cronosdb");
-  reply.text("version");
-  reply.text(redisVersion);
-  reply.text("proto");
-  reply.integer(version);
-  reply.text("id");
-  reply.integer(client.id);
-  reply.text("mode");
-  reply.text("cluster");
-  reply.text("role");
-  reply.text(client.server.leader === undefined ? "master" : "replica");
-  reply.text("modules");
-  reply.array(0);
+  reply.value({
+    server: "cronosdb",
+    version: redisVersion,
+    proto: version,
+    id: client.id,
+    mode: "cluster",
+    role: client.server.leader === undefined ? "master" : "replica",
+    modules: [],
+  });
 }
 
 function helloVersion(client: RespClient, argument: Buffer | undefined): 2 | 3 {

@@ -46,25 +46,15 @@ export const diagnosticCommands = family({ group: "server" }, {
 
 function latest({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { latency } = server.clients;
-  reply.array(latency.names.length);
-  for (const name of latency.names) {
+  reply.value(latency.names.map((name) => {
     const last = latency.history(name).at(-1);
-    reply.array(4);
-    reply.text(name);
-    reply.integer(last?.at ?? 0);
-    reply.integer(last?.ms ?? 0);
-    reply.integer(latency.longestMs(name));
-  }
+    return [name, last?.at ?? 0, last?.ms ?? 0, latency.longestMs(name)];
+  }));
 }
 
 function history({ server }: RespClient, [name]: readonly Buffer[], reply: ReplyWriter): void {
   const samples = server.clients.latency.history(String(name));
-  reply.array(samples.length);
-  for (const { at, ms } of samples) {
-    reply.array(2);
-    reply.integer(at);
-    reply.integer(ms);
-  }
+  reply.value(samples.map(({ at, ms }) => [at, ms]));
 }
 
 function reset({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -120,7 +110,7 @@ function age(seconds: number): string {
   return seconds < 86_400 ? `${Math.floor(seconds / 3_600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }
 
-/** Of the commands that are named, second words too; names that there are not are left out. */
+/** For the named commands and their subcommands; unknown names are ignored. */
 function histogram({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const names = args.map((name) => String(name).toLowerCase());
   const isWanted = ({ name, hasTimes }: CommandCounts): boolean => {
@@ -132,14 +122,6 @@ function histogram({ server }: RespClient, args: readonly Buffer[], reply: Reply
   reply.map(found.length);
   for (const counts of found) {
     reply.text(counts.name.toLowerCase());
-    reply.map(2);
-    reply.text("calls");
-    reply.integer(counts.calls);
-    reply.text("histogram_usec");
-    reply.map(counts.histogram.length);
-    for (const [us, calls] of counts.histogram) {
-      reply.integer(us);
-      reply.integer(calls);
-    }
+    reply.value({ calls: counts.calls, histogram_usec: new Map(counts.histogram) });
   }
 }

@@ -196,8 +196,7 @@ async function pending(
     ...(after === undefined ? {} : { after }),
   });
   reply.array(2);
-  if (page.next === undefined) reply.null();
-  else reply.text(page.next);
+  reply.value(page.next);
   reply.array(page.items.length);
   for (const event of page.items) writeEvent(reply, event);
 }
@@ -218,8 +217,7 @@ async function state(
   const words = new Words(args);
   const events = await settledEvents(client);
   const found = await events.eventState(words.text(), words.text());
-  if (found === undefined) reply.null();
-  else reply.text(found);
+  reply.value(found);
 }
 
 async function replay(

@@ -1,13 +1,13 @@
 /**
  * KR.ADMIN and VOLUME.ADMIN, for tools of Kronotop. They show the nodes as members with one shard:
- * the node that leads is its primary, the others are standbys. Commands that would change that
+ * the leader is its primary, the others are standbys. Commands that would change that
  * return Kronotop's errors.
  */
 import { must } from "../../../base/assert.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
-import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, replyTexts, withSubcommands } from "../subcommands.ts";
+import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
+import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { knownNodes } from "../known-nodes.ts";
 import type { KnownNode } from "../known-nodes.ts";
@@ -33,7 +33,7 @@ const memberSubcommands: Subcommands = {
     summary: "Describes this member",
     run: (client, _args, reply) => {
       const own = ownMember(client);
-      replyMap(reply, [["member_id", own.id], ...memberFacts(client, own)]);
+      reply.value({ member_id: own.id, ...memberFacts(client, own) });
     },
   },
   "list-members": {
@@ -41,18 +41,14 @@ const memberSubcommands: Subcommands = {
     summary: "Describes all members",
     run: (client, _args, reply) => {
       const nodes = knownNodes(client);
-      reply.map(nodes.length);
-      for (const node of nodes) {
-        reply.text(node.id);
-        replyMap(reply, memberFacts(client, node));
-      }
+      reply.value(new Map(nodes.map((node) => [node.id, memberFacts(client, node)])));
     },
   },
   "find-member": {
     arity: 3,
     summary: "Describes the member with an id, or with its first four digits",
     run: (client, [id], reply) => {
-      replyMap(reply, memberFacts(client, checkedMember(client, String(id))));
+      reply.value(memberFacts(client, checkedMember(client, String(id))));
     },
   },
   "list-silent-members": {
@@ -75,15 +71,8 @@ const shardSubcommands: Subcommands = {
     arity: 2,
     summary: "Describes the cluster and its shard",
     run: (client, _args, reply) => {
-      reply.map(3);
-      reply.text("metadata_version");
-      reply.text(METADATA_VERSION);
-      reply.text("cluster_name");
-      reply.text(CLUSTER_NAME);
-      reply.text("bucket");
-      reply.map(1);
-      reply.integer(0);
-      describeShard(client, reply);
+      const bucket = new Map([[0, shardFacts(client)]]);
+      reply.value({ metadata_version: METADATA_VERSION, cluster_name: CLUSTER_NAME, bucket });
     },
   },
   "describe-shard": {
@@ -91,7 +80,7 @@ const shardSubcommands: Subcommands = {
     summary: "Describes a shard",
     run: (client, [kind, id], reply) => {
       checkShard(kind, id);
-      describeShard(client, reply);
+      reply.value(shardFacts(client));
     },
   },
   "set-shard-status": { arity: 5, summary: "Accepts READWRITE", run: setShardStatus },
@@ -102,14 +91,14 @@ const volumeSubcommands: Subcommands = {
   list: {
     arity: 2,
     summary: "Lists the volumes",
-    run: (_client, _args, reply) => replyTexts(reply, [VOLUME]),
+    run: (_client, _args, reply) => reply.value([VOLUME]),
   },
   describe: {
     arity: 3,
     summary: "Describes a volume",
     run: (_client, [name], reply) => {
       checkVolume(String(name));
-      replyMap(reply, [["name", VOLUME], ["status", "READWRITE"]]);
+      reply.value({ name: VOLUME, status: "READWRITE" });
     },
   },
   replication: { arity: 4, summary: "Always an error: no standbys", run: replication },
@@ -127,20 +116,17 @@ export const krAdminCommands = family({ group: "server", since: "0.2.0", flags: 
 });
 
 /** The fields of a member besides its id. */
-function memberFacts(
-  client: RespClient,
-  { host, port }: KnownNode,
-): readonly (readonly [string, string | number])[] {
+function memberFacts(client: RespClient, { host, port }: KnownNode): ReplyFields {
   const { clock, startedAt } = client.server;
-  return [
-    ["status", "RUNNING"],
-    ["process_id", String(startedAt)],
-    ["external_host", host],
-    ["external_port", port],
-    ["internal_host", host],
-    ["internal_port", port],
-    ["latest_heartbeat", clock.now()],
-  ];
+  return {
+    status: "RUNNING",
+    process_id: String(startedAt),
+    external_host: host,
+    external_port: port,
+    internal_host: host,
+    internal_port: port,
+    latest_heartbeat: clock.now(),
+  };
 }
 
 function ownMember(client: RespClient): KnownNode {
@@ -166,17 +152,14 @@ function checkShard(kind: Buffer | undefined, id: Buffer | undefined, all = ""):
   if (text !== "0" && text !== all) throw new ReplyError("ERR invalid shard id");
 }
 
-function describeShard(client: RespClient, reply: ReplyWriter): void {
-  reply.map(4);
+function shardFacts(client: RespClient): ReplyFields {
   const nodes = knownNodes(client);
-  reply.text("primary");
-  reply.text(nodes.find(({ isLeader }) => isLeader)?.id ?? "");
-  reply.text("standbys");
-  replyTexts(reply, nodes.filter(({ isLeader }) => !isLeader).map(({ id }) => id));
-  reply.text("status");
-  reply.text("READWRITE");
-  reply.text("linked_volumes");
-  replyTexts(reply, [VOLUME]);
+  return {
+    primary: nodes.find(({ isLeader }) => isLeader)?.id ?? "",
+    standbys: nodes.filter(({ isLeader }) => !isLeader).map(({ id }) => id),
+    status: "READWRITE",
+    linked_volumes: [VOLUME],
+  };
 }
 
 function setShardStatus(_client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -62,18 +62,9 @@ function writeMatches(
   reply: ReplyWriter,
 ): void {
   const matches = findMatches(table).filter((match) => match.length >= lengthMin);
-  reply.map(2);
-  reply.text("matches");
-  reply.array(matches.length);
-  for (const { first, second, length } of matches) {
-    reply.array(withLength ? 3 : 2);
-    for (const start of [first, second]) {
-      reply.array(2);
-      reply.integer(start);
-      reply.integer(start + length - 1);
-    }
-    if (withLength) reply.integer(length);
-  }
-  reply.text("len");
-  reply.integer(table.length);
+  const shown = matches.map(({ first, second, length }) => {
+    const ranges = [first, second].map((start) => [start, start + length - 1]);
+    return withLength ? [...ranges, length] : ranges;
+  });
+  reply.value({ matches: shown, len: table.length });
 }

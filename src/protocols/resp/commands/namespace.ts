@@ -7,7 +7,7 @@ import { listNamespaces, namespaceExistsIn } from "../../../models/namespaces/na
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyTexts, withSubcommands } from "../subcommands.ts";
+import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
@@ -91,7 +91,7 @@ function list({ session, account }: RespClient, args: readonly Buffer[], reply: 
   }
   const path = args[0] === undefined ? undefined : String(args[0]);
   const names = session.readApart((view) => listNamespaces(view, path));
-  replyTexts(reply, usableNames(names, path, account.access));
+  reply.value(usableNames(names, path, account.access));
 }
 
 /** It takes many steps, which are not one transaction: see in-transaction.ts. */

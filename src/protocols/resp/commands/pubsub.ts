@@ -160,8 +160,7 @@ function listNames(word: string, kind: SubscriptionKind): CommandHandler {
     const { access } = client.account;
     const all = client.server.engine.pubsub.names(kind, filter);
     const names = access.isUnrestricted ? all : all.filter((name) => access.mayHear(name, false));
-    reply.array(names.length);
-    for (const name of names) reply.binary(name);
+    reply.binaries(names);
   };
 }
 

@@ -62,8 +62,7 @@ function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
     for (const { key } of page.keys) if (globMatches(pattern, key)) found.push(key);
     from = page.next !== undefined && isBehind(page.next, prefix) ? undefined : page.next;
   }
-  reply.array(found.length);
-  for (const key of found) reply.binary(key);
+  reply.binaries(found);
 }
 
 function scan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -113,9 +112,7 @@ export function hscan({ session }: RespClient, args: readonly Buffer[], reply: R
   const of = at.space.hashFields(key);
   const length = countFields(session.view(), at, key);
   if (length === 0) {
-    reply.array(2);
-    reply.text("0");
-    reply.array(0);
+    reply.value(["0", []]);
     return;
   }
   const options = scanOptions(args, { from: 2, withType: false });

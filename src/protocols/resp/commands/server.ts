@@ -4,7 +4,6 @@ import type { RespClient } from "../command.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyTexts } from "../subcommands.ts";
 import { family, integerAt } from "./arguments.ts";
 
 const WAIT_LOOK_MS = 50;
@@ -17,9 +16,7 @@ export const serverCommands = family({ group: "server" }, {
     summary: "Returns the time: Unix seconds, and microseconds",
     run: (client, _args, reply) => {
       const now = client.server.clock.now();
-      reply.array(2);
-      reply.text(String(Math.floor(now / 1_000)));
-      reply.text(String((now % 1_000) * 1_000));
+      reply.value([Math.floor(now / 1_000), (now % 1_000) * 1_000].map(String));
     },
   },
   TICK: {
@@ -51,22 +48,13 @@ function role(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
   const own = nodes.find(({ isSelf }) => isSelf);
   const leader = nodes.find(({ isLeader }) => isLeader);
   if (own !== undefined && !own.isLeader) {
-    reply.array(5);
-    reply.text("slave");
-    reply.text(leader?.host ?? "");
-    reply.integer(leader?.port ?? 0);
-    reply.text(leader === undefined ? "connecting" : "connected");
-    reply.integer(own.index);
+    const state = leader === undefined ? "connecting" : "connected";
+    reply.value(["slave", leader?.host ?? "", leader?.port ?? 0, state, own.index]);
     return;
   }
   const followers = nodes.filter(({ isSelf }) => !isSelf);
-  reply.array(3);
-  reply.text("master");
-  reply.integer(own?.index ?? 0);
-  reply.array(followers.length);
-  for (const { host, port, index } of followers) {
-    replyTexts(reply, [host, String(port), String(index)]);
-  }
+  const replicas = followers.map(({ host, port, index }) => [host, String(port), String(index)]);
+  reply.value(["master", own?.index ?? 0, replicas]);
 }
 
 /** An acknowledged write is durable already: this is about what followers show. */

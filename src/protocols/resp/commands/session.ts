@@ -2,7 +2,6 @@
 import type { RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
 /** Largest LIMIT of a query. */
@@ -41,13 +40,13 @@ function attribute(client: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function list({ attributes }: RespClient, reply: ReplyWriter): void {
-  replyMap(reply, [
-    ["reply_type", attributes.replyType],
-    ["input_type", attributes.inputType],
-    ["limit", attributes.limit],
-    ["object_id_format", attributes.objectIdFormat],
-    ...(attributes.routing === undefined ? [] : [["routing", attributes.routing] as const]),
-  ]);
+  reply.value({
+    reply_type: attributes.replyType,
+    input_type: attributes.inputType,
+    limit: attributes.limit,
+    object_id_format: attributes.objectIdFormat,
+    ...(attributes.routing === undefined ? {} : { routing: attributes.routing }),
+  });
 }
 
 function set({ attributes }: RespClient, name: string, value: string): void {

@@ -179,8 +179,7 @@ function trackingInfo(client: RespClient, _args: readonly Buffer[], reply: Reply
   reply.text("redirect");
   reply.integer(now?.options.redirect ?? -1);
   reply.text("prefixes");
-  reply.array(prefixes.length);
-  for (const prefix of prefixes) reply.binary(prefix);
+  reply.binaries(prefixes);
 }
 
 function flagsOf({ options, isChosen, isBroken }: Tracking): readonly string[] {

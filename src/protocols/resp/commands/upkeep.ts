@@ -8,7 +8,7 @@ import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyMap, tooManyArguments, withSubcommands } from "../subcommands.ts";
+import { tooManyArguments, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family, firstKey, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
 import { writtenBy } from "./info.ts";
@@ -124,8 +124,7 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   }
   const limit = samples === 0 ? Number.POSITIVE_INFINITY : samples;
   const bytes = bytesOfKey(session.view(), session.keys(), { key: keyAt(args, 0), samples: limit });
-  if (bytes === undefined) reply.null();
-  else reply.integer(bytes);
+  reply.value(bytes);
 }
 
 /** Those of Redis' figures that exist here. Keys are counted as INFO does. */
@@ -141,7 +140,7 @@ function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
   if (account.access.mayEnter(binary(session.namespaceName))) {
     figures.push(["keys.count", countKeys(session.view(), session.keys().space)]);
   }
-  replyMap(reply, figures);
+  reply.value(new Map(figures));
 }
 
 function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -152,17 +151,9 @@ function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: Repl
   }
   const { entries } = server.clients.slowLog;
   const shown = text === "-1" ? entries : entries.slice(0, Number(text));
-  reply.array(shown.length);
-  for (const { id, at, durationMs, words, client, clientName } of shown) {
-    reply.array(6);
-    reply.integer(id);
-    reply.integer(Math.floor(at / 1_000));
-    reply.integer(Math.round(durationMs * 1_000));
-    reply.array(words.length);
-    for (const word of words) reply.bulk(word);
-    reply.text(client);
-    reply.text(clientName);
-  }
+  reply.value(shown.map(({ id, at, durationMs, words, client, clientName }) => {
+    return [id, Math.floor(at / 1_000), Math.round(durationMs * 1_000), words, client, clientName];
+  }));
 }
 
 function replyOk(_client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {

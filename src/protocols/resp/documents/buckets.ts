@@ -6,7 +6,6 @@ import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { replyTexts } from "../subcommands.ts";
 import { inBucket, noSuchBucket } from "./bucket-errors.ts";
 import { collationIn, duplicateArgument, expected, unknownArgument } from "./bucket-options.ts";
 import { isBson, newDocumentIn, writeIds } from "./document-forms.ts";
@@ -88,17 +87,14 @@ export function create(client: RespClient, args: readonly Buffer[], reply: Reply
 
 export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const buckets = documentsOf(client).listBuckets(client.session);
-  replyTexts(reply, buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
+  reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
 /** All buckets are where the node that leads is. */
 export function locate(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   openBucket(client, argumentAt(args, 0));
   const [leader, ...others] = knownNodes(client).map(({ host, port }) => `${host}:${port}`);
-  reply.array(3);
-  reply.integer(SHARD);
-  reply.text(leader ?? "");
-  replyTexts(reply, others);
+  reply.value([SHARD, leader ?? "", others]);
 }
 
 export function remove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

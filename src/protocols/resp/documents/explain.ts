@@ -9,11 +9,9 @@ import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
-import type { ReplyWriter } from "../reply-writer.ts";
+import type { ReplyFields, ReplyValue, ReplyWriter } from "../reply-writer.ts";
 import { inBucket } from "./bucket-errors.ts";
 import { bucketOptions } from "./bucket-options.ts";
-import { writeFact } from "./facts.ts";
-import type { Fact, Facts } from "./facts.ts";
 import { findRequest, queryIn, textOf } from "./find.ts";
 import { bucketName, primaryIndex } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";
@@ -38,12 +36,12 @@ export function explain(
     (explanation) => {
       const plan = new PlanFacts().of(explanation.winningPlan, node);
       // Plans are made for each query: there is no cache.
-      writeFact(reply, { is_cached: false, plan, ...analysisOf(explanation) });
+      reply.value({ is_cached: false, plan, ...analysisOf(explanation) });
     },
   );
 }
 
-function analysisOf(explanation: Explanation): Facts {
+function analysisOf(explanation: Explanation): ReplyFields {
   const { keysExamined, documentsExamined, documentsReturned, durationMs } = explanation;
   if (keysExamined === undefined) return {};
   return {
@@ -65,7 +63,7 @@ class PlanFacts {
   #id = 0;
 
   /** The stages of a plan for a filter. */
-  of(stage: BsonDocument, filter: FilterNode): Facts {
+  of(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const name = stage.get("stage");
     const inner = stage.get("inputStage");
     if (name === "SORT" && isDocument(inner)) return this.#withSort(stage, inner, filter);
@@ -87,11 +85,11 @@ class PlanFacts {
     });
   }
 
-  #node(nodeType: string, facts: Facts): Facts {
+  #node(nodeType: string, facts: ReplyFields): ReplyFields {
     return { planner_version: PLANNER_VERSION, nodeType, id: ++this.#id, ...facts };
   }
 
-  #withSort(stage: BsonDocument, inner: BsonDocument, filter: FilterNode): Facts {
+  #withSort(stage: BsonDocument, inner: BsonDocument, filter: FilterNode): ReplyFields {
     const plan = this.of(inner, filter);
     const pattern = stage.get("sortPattern");
     const fields = Array.from(isDocument(pattern) ? pattern : [], ([selector, way]) => {
@@ -100,7 +98,7 @@ class PlanFacts {
     return withNext(plan, this.#node("Sort", { operation: "SORT", fields }));
   }
 
-  #union(stage: BsonDocument, filter: FilterNode): Facts {
+  #union(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const stages = stage.get("inputStages");
     const parts = filter.kind === "or" ? filter.filters : [];
     const children = (isArray(stages) ? stages : []).filter(isDocument).map((each, at) => {
@@ -110,7 +108,7 @@ class PlanFacts {
   }
 
   /** Two indexes, each with its own conditions; all are checked on the documents. */
-  #intersection(stage: BsonDocument, filter: FilterNode): Facts {
+  #intersection(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const stages = stage.get("inputStages");
     const children = (isArray(stages) ? stages : []).filter(isDocument).map((each) => {
       const { next: _, ...scan } = this.#scan(each, filter);
@@ -123,7 +121,7 @@ class PlanFacts {
   }
 
   /** An index with the conditions that it is used for; the others are checked on the documents. */
-  #scan(stage: BsonDocument, filter: FilterNode): Facts {
+  #scan(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const pattern = stage.get("keyPattern");
     const index = bucketName(String(stage.get("indexName")));
     const fields = isDocument(pattern) ? [...pattern.keys()] : [];
@@ -144,7 +142,7 @@ class PlanFacts {
   }
 
   /** Of $in each value is looked up. */
-  #points(index: string, { path, values }: Extract<Comparison, { kind: "in" }>): Facts {
+  #points(index: string, { path, values }: Extract<Comparison, { kind: "in" }>): ReplyFields {
     const children = values.slice(0, POINTS_SHOWN).map((value) => {
       const own = comparisonFacts({ kind: "compare", path, operator: "eq", value });
       return this.#node("IndexScan", { scanType: "INDEX_SCAN", index, ...own });
@@ -154,12 +152,12 @@ class PlanFacts {
     return this.#node("Union", { operation: "UNION", children });
   }
 
-  #compound(index: string, used: readonly Comparison[]): Facts {
+  #compound(index: string, used: readonly Comparison[]): ReplyFields {
     const filters = used.map(comparisonFacts);
     return this.#node("CompoundIndexScan", { scanType: "COMPOUND_INDEX_SCAN", index, filters });
   }
 
-  #single(index: string, used: readonly Comparison[]): Facts {
+  #single(index: string, used: readonly Comparison[]): ReplyFields {
     const [first, second] = used;
     if (first?.kind === "in" && first.regexes.length === 0) return this.#points(index, first);
     if (first === undefined || second === undefined) {
@@ -168,7 +166,7 @@ class PlanFacts {
     }
     const lower = used.find((each) => each.kind === "compare" && each.operator.startsWith("g"));
     const upper = used.find((each) => each.kind === "compare" && each.operator.startsWith("l"));
-    const bound = (each: Comparison | undefined): Fact => {
+    const bound = (each: Comparison | undefined): ReplyValue => {
       return each?.kind === "compare" ? textOf(each.value) : null;
     };
     const isIncluded = (each: Comparison | undefined): boolean => {
@@ -189,10 +187,10 @@ class PlanFacts {
 /** Values of $in that a plan lists one by one. */
 const POINTS_SHOWN = 100;
 
-function withNext(facts: Facts, next: Facts): Facts {
+function withNext(facts: ReplyFields, next: ReplyFields): ReplyFields {
   const { next: inner, ...own } = facts;
   const isNode = inner !== undefined && typeof inner === "object";
-  return { ...own, next: isNode ? withNext(inner as Facts, next) : next };
+  return { ...own, next: isNode ? withNext(inner as ReplyFields, next) : next };
 }
 
 /** From the first field on: those with single values, then one with a range. */
@@ -212,7 +210,7 @@ function usedConditions(
   return used;
 }
 
-function comparisonFacts(comparison: Comparison): Facts {
+function comparisonFacts(comparison: Comparison): ReplyFields {
   const isIn = comparison.kind === "in";
   return {
     selector: comparison.path,
@@ -221,11 +219,11 @@ function comparisonFacts(comparison: Comparison): Facts {
   };
 }
 
-function predicateWith(selector: string, operator: string, operand: BsonValue): Facts {
+function predicateWith(selector: string, operator: string, operand: BsonValue): ReplyFields {
   return { type: "PREDICATE", selector, operator, operand: textOf(operand) };
 }
 
-function predicateOf(node: FilterNode): Facts {
+function predicateOf(node: FilterNode): ReplyFields {
   switch (node.kind) {
     case "always":
       return { type: "ALWAYS_TRUE" };
@@ -280,7 +278,7 @@ function predicateOf(node: FilterNode): Facts {
   }
 }
 
-function negated(filter: FilterNode): Facts {
+function negated(filter: FilterNode): ReplyFields {
   const isNe = filter.kind === "compare" && filter.operator === "eq";
   if (isNe) return predicateWith(filter.path, "NE", filter.value);
   if (filter.kind === "in") return predicateWith(filter.path, "NIN", filter.values);

@@ -7,12 +7,9 @@ import { vectorIndexOf } from "../../../models/documents/vector/vector-index.ts"
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
-import type { ReplyWriter } from "../reply-writer.ts";
-import { replyTexts } from "../subcommands.ts";
+import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { inBucket, noSuchIndex, typeWord } from "./bucket-errors.ts";
-import { writeFact } from "./facts.ts";
-import type { Facts } from "./facts.ts";
 import { findBucket, openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { bucketName, onlyField, primaryIndex } from "./index-names.ts";
@@ -107,7 +104,7 @@ function isSameKey(a: BsonDocument, b: BsonDocument): boolean {
 function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const names = documents.listIndexes(client.session, name).map((index) => bucketName(index.name));
-  replyTexts(reply, [primaryIndex, ...names]);
+  reply.value([primaryIndex, ...names]);
 }
 
 /** Undefined: the one of _id. */
@@ -128,12 +125,12 @@ function describe(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const index = indexAt(client, bucket, args);
   const cardinality = bucket.documents.stats(client.session, bucket.name).documents;
   const facts = index === undefined ? primary : factsOf(index);
-  writeFact(reply, { ...facts, statistics: { cardinality } });
+  reply.value({ ...facts, statistics: { cardinality } });
 }
 
 const states = { building: "BUILDING", ready: "READY", failed: "FAILED" } as const;
 
-function factsOf(index: IndexInfo): Facts {
+function factsOf(index: IndexInfo): ReplyFields {
   const { id, key, state, isUnique = false, collation } = index;
   const status = states[state];
   const vector = vectorIndexOf(index);
@@ -173,7 +170,7 @@ const collationNames = [
   ["max_variable", "maxVariable"],
 ] as const;
 
-function collationFacts(collation: BsonDocument | undefined): Facts {
+function collationFacts(collation: BsonDocument | undefined): ReplyFields {
   const options = collation && makeCollation(collation)?.options;
   return Object.fromEntries(
     collationNames.map(([name, own]) => [name, plain(options?.get(own))]),
@@ -181,7 +178,7 @@ function collationFacts(collation: BsonDocument | undefined): Facts {
 }
 
 /** The index of _id. */
-const primary: Facts = {
+const primary: ReplyFields = {
   index_type: "single_field",
   id: 0,
   selector: "_id",
@@ -215,7 +212,7 @@ function tasks(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
     reply.map(0);
     return;
   }
-  writeFact(reply, {
+  reply.value({
     [`build-${index.id}`]: {
       kind: "BUILD",
       status: index.state === "failed" ? "FAILED" : "RUNNING",

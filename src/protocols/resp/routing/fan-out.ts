@@ -51,8 +51,7 @@ const merges: Readonly<Record<string, Merge>> = {
   },
   keys: (reply, { replies }) => {
     const keys = replies.flatMap(itemsIn).map((item) => bytesIn(item).toString("latin1"));
-    reply.array(keys.length);
-    for (const key of keys.sort()) reply.binary(key);
+    reply.binaries(keys.sort());
   },
   randomkey: (reply, { replies, client }) => {
     const found = replies.filter((each) => numberIn(each) >= 0);
@@ -144,8 +143,7 @@ async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): 
   }
   reply.array(2);
   reply.text(from === undefined ? "0" : String(shared.cursors.add(of, from)));
-  reply.array(found.length);
-  for (const key of found) reply.binary(key);
+  reply.binaries(found);
 }
 
 function throwIfError(replies: readonly Buffer[]): void {
