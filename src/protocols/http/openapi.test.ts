@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openApiDocument } from "./openapi.ts";
-import { json, ok, route } from "./route.ts";
+import { json, ok, route, routeGroup } from "./route.ts";
 import { array, integer, object, optional, string } from "./schema.ts";
 
 const Pet = object({ name: string(), age: optional(integer({ minimum: 0 })) }, { title: "Pet" });
@@ -9,8 +9,6 @@ const Pet = object({ name: string(), age: optional(integer({ minimum: 0 })) }, {
 const putPet = route({
   method: "PUT",
   path: "/pets/{name}",
-  name: "putPet",
-  tag: "Pets",
   summary: "Store a pet",
   params: object({ name: string({ description: "Its name" }) }),
   query: object({ force: optional(integer()) }),
@@ -22,7 +20,7 @@ const putPet = route({
 });
 
 test("openApiDocument() says what the route says, titled schemas as components", () => {
-  const document = JSON.parse(JSON.stringify(openApiDocument([putPet])));
+  const document = JSON.parse(JSON.stringify(openApiDocument(routeGroup("Pets", { putPet }))));
   assert.equal(document.openapi, "3.1.0");
   const { put } = document.paths["/pets/{name}"];
   assert.equal(put.operationId, "putPet");
@@ -51,5 +49,6 @@ test("openApiDocument() says what the route says, titled schemas as components",
 
 test("openApiDocument() refuses two schemas of one title", () => {
   const other = { ...putPet, path: "/other", body: object({}, { title: "Pet" }) };
-  assert.throws(() => openApiDocument([putPet, other]), /Two schemas are called Pet/);
+  const routes = routeGroup("Pets", { putPet, other });
+  assert.throws(() => openApiDocument(routes), /Two schemas are called Pet/);
 });

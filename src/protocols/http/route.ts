@@ -232,18 +232,31 @@ export function isInNamespace({ path }: Pick<Route, "path">): boolean {
   return path.startsWith("/api/") && !isOfSeries({ path }) && !path.startsWith(limitsPath);
 }
 
+/** A route before routeGroup() names it. It has a tag only to override that of its group. */
+export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown>
+  extends Omit<Route<P, Q, B>, "name" | "tag"> {
+  readonly tag?: string;
+}
+
+/** The keys are public: they are the operationIds of the OpenAPI document. */
+export type Routes = Readonly<Record<string, UnnamedRoute>>;
+
+export function routeGroup(tag: string, routes: Routes): readonly Route[] {
+  return Object.entries(routes).map(([name, each]) => ({ name, tag, ...each }));
+}
+
 const noFields = object({});
 
 /** Completes a route; params, query and body that are not given are empty. */
 export function route<P = object, Q = object, B = undefined>(
-  definition: Omit<Route<P, Q, B>, "params" | "query"> & {
+  definition: Omit<UnnamedRoute<P, Q, B>, "params" | "query"> & {
     readonly params?: Schema<P>;
     readonly query?: Schema<Q>;
   },
-): Route {
+): UnnamedRoute {
   // The server calls handle() only with what passed the schemas that P, Q and B come from.
   const isUnlimited = definition.operation?.isUnlimited === true;
-  return { params: noFields, query: noFields, isUnlimited, ...definition } as Route;
+  return { params: noFields, query: noFields, isUnlimited, ...definition } as UnnamedRoute;
 }
 
 /** A JSON answer of this shape. */

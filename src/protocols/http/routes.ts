@@ -2,8 +2,8 @@
  * The table of routes: all that the HTTP interface serves, and all that /openapi.json says. The
  * paths of InfluxDB (/write, /query, /ping) stay free for the series model.
  */
-import type { Route } from "./route.ts";
-import { route } from "./route.ts";
+import type { Route, UnnamedRoute } from "./route.ts";
+import { route, routeGroup } from "./route.ts";
 import { openApiDocument } from "./openapi.ts";
 import { activityRoutes } from "./routes/activity-routes.ts";
 import { keyRoutes } from "./routes/key-routes.ts";
@@ -15,7 +15,7 @@ import { documentRoutes } from "./routes/document-routes.ts";
 import { documentWatchRoutes } from "./routes/document-watch-routes.ts";
 import { eventRoutes } from "./routes/event-routes.ts";
 import { groupRoutes } from "./routes/group-routes.ts";
-import { operationRoutes } from "./routes/operation-routes.ts";
+import { operationRoutes, probeRoutes } from "./routes/operation-routes.ts";
 import { publishRoutes } from "./routes/publish-routes.ts";
 import { replayRoutes } from "./routes/replay-routes.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
@@ -31,11 +31,9 @@ import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { shardRoutes } from "./routes/shard-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
 
-const document: Route = route({
+const getOpenApi: UnnamedRoute = route({
   method: "GET",
   path: "/openapi.json",
-  name: "getOpenApi",
-  tag: "Operation",
   summary: "This document",
   responses: {
     200: { description: "OpenAPI 3.1", content: { "application/json": { type: "object" } } },
@@ -67,9 +65,10 @@ export const routes: readonly Route[] = [
   ...bindingRoutes,
   ...seriesKeyRoutes,
   ...limitRoutes,
+  ...probeRoutes,
   ...operationRoutes,
   ...serverRoutes,
   ...shardRoutes,
   ...sessionRoutes,
-  document,
+  ...routeGroup("Operation", { getOpenApi }),
 ];

@@ -3,8 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, topicName } from "../event-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import type { Route } from "../route.ts";
-import { json, ok, queriesPath, route } from "../route.ts";
+import { json, ok, queriesPath, route, routeGroup } from "../route.ts";
 import { array, integer, object, optional, string } from "../schema.ts";
 import { after, limit, next } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
@@ -28,9 +27,7 @@ const Change = object(
 const listChanges = route({
   method: "GET",
   path: "/api/v1/changes",
-  name: "listChanges",
   operation: eventOperations.listGroups,
-  tag: "Monitor",
   summary: "Audit log of pauses, moves, deletions and configuration changes, newest first",
   query: object({
     topic: optional(topicName),
@@ -65,7 +62,6 @@ const Query = object(
 const listQueries = route({
   method: "GET",
   path: queriesPath,
-  name: "listQueries",
   tag: "Time series",
   summary: "Running time-series queries, with user and client, oldest first",
   responses: {
@@ -86,4 +82,4 @@ const listQueries = route({
   },
 });
 
-export const activityRoutes: readonly Route[] = [listChanges, listQueries];
+export const activityRoutes = routeGroup("Monitor", { listChanges, listQueries });

@@ -11,11 +11,9 @@ import { asBody } from "../documents/document-schemas.ts";
 import { bindingsOf, documentsOf } from "../documents/http-documents.ts";
 import type { CallersDocuments } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, object, optional, string } from "../schema.ts";
 
-const tag = "Documents";
 const path = "/api/v1/bindings/{name}";
 const params = object({ name: string({ description: "Name of the binding", minLength: 1 }) });
 
@@ -67,12 +65,10 @@ function plain(value: BsonValue | undefined): unknown {
   return value === undefined ? undefined : (JSON.parse(printExtendedValue(value)) as unknown);
 }
 
-const list = route({
+const listBindings = route({
   method: "GET",
   path: "/api/v1/bindings",
-  name: "listBindings",
   operation: documentOperations.list,
-  tag,
   summary: "The bindings of the namespace's topics to buckets",
   responses: { 200: json("In the order of their names", object({ bindings: array(Binding) })) },
   async handle(_request, backend) {
@@ -82,11 +78,9 @@ const list = route({
   },
 });
 
-const put = route({
+const putBinding = route({
   method: "PUT",
   path,
-  name: "putBinding",
-  tag,
   summary: "Make due events of a topic write documents, each exactly once",
   params,
   body: asBody(bodyFields, "NewBinding"),
@@ -132,11 +126,9 @@ function requestIn(fields: RequestFields): Omit<BindingRequest, "name"> {
   };
 }
 
-const remove = route({
+const deleteBinding = route({
   method: "DELETE",
   path,
-  name: "deleteBinding",
-  tag,
   summary: "Delete a binding; the documents that it wrote remain",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -148,4 +140,4 @@ const remove = route({
   },
 });
 
-export const bindingRoutes: readonly Route[] = [list, put, remove];
+export const bindingRoutes = routeGroup("Documents", { listBindings, putBinding, deleteBinding });

@@ -11,11 +11,9 @@ import { defaultName } from "../../../models/documents/define-index.ts";
 import { asBody, bucketName, bucketParams, IndexState } from "../documents/document-schemas.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
-const tag = "Documents";
 const bucketPath = "/api/v1/buckets/{bucket}";
 const levels = ["off", "strict", "moderate"] as const;
 const actions = ["error", "warn"] as const;
@@ -59,9 +57,7 @@ function plain(document: BsonDocument | undefined): unknown {
 const listBuckets = route({
   method: "GET",
   path: "/api/v1/buckets",
-  name: "listBuckets",
   operation: documentOperations.list,
-  tag,
   summary: "The buckets of the namespace",
   responses: { 200: json("In the order of their names", object({ buckets: array(Bucket) })) },
   async handle(_request, backend) {
@@ -74,9 +70,7 @@ const listBuckets = route({
 const getBucket = route({
   method: "GET",
   path: bucketPath,
-  name: "getBucket",
   operation: documentOperations.describe,
-  tag,
   summary: "One bucket with its size",
   params: bucketParams,
   responses: {
@@ -110,9 +104,7 @@ function noBucket(bucket: string): CronosError {
 const configureBucket = route({
   method: "PUT",
   path: bucketPath,
-  name: "configureBucket",
   operation: documentOperations.create,
-  tag,
   summary: "Create a bucket, or change how its documents are validated",
   params: bucketParams,
   body: asBody(optionFields, "BucketOptions"),
@@ -165,9 +157,7 @@ function oneIn<T extends string>(
 const dropBucket = route({
   method: "DELETE",
   path: bucketPath,
-  name: "dropBucket",
   operation: documentOperations.drop,
-  tag,
   summary: "Delete a bucket with its documents and indexes",
   params: bucketParams,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -180,9 +170,7 @@ const dropBucket = route({
 const listIndexes = route({
   method: "GET",
   path: `${bucketPath}/indexes`,
-  name: "listIndexes",
   operation: documentOperations.listIndexes,
-  tag,
   summary: "The indexes of a bucket, with their build progress",
   params: bucketParams,
   responses: { 200: json("Excludes the _id index", object({ indexes: array(IndexState) })) },
@@ -226,9 +214,7 @@ const indexFields = {
 const createIndex = route({
   method: "POST",
   path: `${bucketPath}/indexes`,
-  name: "createIndex",
   operation: documentOperations.createIndex,
-  tag,
   summary: "Create an index; the response comes when it is built",
   params: bucketParams,
   query: object({
@@ -265,9 +251,7 @@ function indexIn(fields: RequestFields): IndexRequest {
 const dropIndex = route({
   method: "DELETE",
   path: `${bucketPath}/indexes/{name}`,
-  name: "dropIndex",
   operation: documentOperations.dropIndex,
-  tag,
   summary: "Delete an index",
   params: object({ bucket: bucketName, name: string({ minLength: 1 }) }),
   responses: { 200: json("It existed", object({ deleted: boolean() })) },
@@ -280,7 +264,7 @@ const dropIndex = route({
   },
 });
 
-export const bucketRoutes: readonly Route[] = [
+export const bucketRoutes = routeGroup("Documents", {
   listBuckets,
   getBucket,
   configureBucket,
@@ -288,4 +272,4 @@ export const bucketRoutes: readonly Route[] = [
   listIndexes,
   createIndex,
   dropIndex,
-];
+});

@@ -4,8 +4,7 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Words } from "../../resp/lone-commands.ts";
 import { base64Bytes } from "../event-json.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { anything, array, object } from "../schema.ts";
 
 const WORDS_MAX = 10_000;
@@ -14,10 +13,8 @@ const BODY_BYTES_MAX = 32 * 1024 * 1024;
 const runCommand = route({
   method: "POST",
   path: "/api/v1/command",
-  name: "runCommand",
   // Its commands count, as they do over RESP.
   isUnlimited: true,
-  tag: "Commands",
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,
   body: object({
@@ -52,7 +49,7 @@ const runCommand = route({
   },
 });
 
-export const commandRoutes: readonly Route[] = [runCommand];
+export const commandRoutes = routeGroup("Commands", { runCommand });
 
 function wordsOf(command: unknown, field: string): Words {
   const isList = Array.isArray(command) && command.length <= WORDS_MAX;

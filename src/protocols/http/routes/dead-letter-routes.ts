@@ -1,11 +1,8 @@
 /** Dead letters: events whose attempts are used up. */
-import type { DeadLetterSelector } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { DeadLetterBody, deadLetterJson, eventId, topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, integer, object, optional } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
 import { after, limit, next } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
 
@@ -23,9 +20,7 @@ const Selector = object(
 const listDeadLetters = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/dead-letters",
-  name: "listDeadLetters",
   operation: eventOperations.listDeadLetters,
-  tag: "Dead letters",
   summary: "Dead letters with payload, attempts and last error",
   params,
   query: object({ group: optional(groupName), limit: optional(limit), after: optional(after) }),
@@ -41,40 +36,32 @@ const listDeadLetters = route({
 const redriveDeadLetters = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/dead-letters/redrive",
-  name: "redriveDeadLetters",
   operation: eventOperations.redriveDeadLetters,
-  tag: "Dead letters",
   summary: "Deliver dead letters again to their group, from attempt 1",
   params,
   body: Selector,
   isBodyOptional: true,
   responses: { 200: json("How many", object({ redriven: integer() })) },
   async handle({ params: { topic }, body }, { events }) {
-    return ok({ redriven: await events.redriveDeadLetters(selector(topic, body)) });
+    return ok({ redriven: await events.redriveDeadLetters({ topic, ...body }) });
   },
 });
 
 const purgeDeadLetters = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/dead-letters/purge",
-  name: "purgeDeadLetters",
   operation: eventOperations.purgeDeadLetters,
-  tag: "Dead letters",
   summary: "Delete dead letters",
   params,
   body: Selector,
   responses: { 200: json("How many", object({ purged: integer() })) },
   async handle({ params: { topic }, body }, { events }) {
-    return ok({ purged: await events.purgeDeadLetters(selector(topic, body)) });
+    return ok({ purged: await events.purgeDeadLetters({ topic, ...body }) });
   },
 });
 
-export const deadLetterRoutes: readonly Route[] = [
+export const deadLetterRoutes = routeGroup("Dead letters", {
   listDeadLetters,
   redriveDeadLetters,
   purgeDeadLetters,
-];
-
-function selector(topic: string, body: ValueOf<typeof Selector>): DeadLetterSelector {
-  return { topic, ...body };
-}
+});

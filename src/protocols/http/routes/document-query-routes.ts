@@ -21,13 +21,12 @@ import { documentsOf } from "../documents/http-documents.ts";
 import type { CallersDocuments } from "../documents/http-documents.ts";
 import type { PagedQuery } from "../documents/held-cursors.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import type { Route, RouteAnswer } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { Route, RouteAnswer, Routes } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
 import { next } from "./event-routes.ts";
 
-const tag = "Documents";
 const bucketPath = "/api/v1/buckets/{bucket}";
 
 interface Asked {
@@ -52,14 +51,12 @@ interface Question {
 }
 
 /** A route that takes its question from the URL. */
-function asked(path: string, question: Question): Route {
+function asked(path: string, question: Question): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
-  return route({
+  const served = route({
     method: "GET",
     path,
-    name,
     operation,
-    tag,
     summary,
     params: bucketParams,
     query: object({ ...fields, ...form }) as Schema<Asked["form"]>,
@@ -70,17 +67,16 @@ function asked(path: string, question: Question): Route {
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
     },
   });
+  return { [name]: served };
 }
 
 /** A route that takes it from the body. */
-function posted(path: string, question: Question): Route {
+function posted(path: string, question: Question): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
-  return route({
+  const served = route({
     method: "POST",
     path,
-    name,
     operation,
-    tag,
     summary,
     params: bucketParams,
     query: object(form) as Schema<Asked["form"]>,
@@ -94,18 +90,19 @@ function posted(path: string, question: Question): Route {
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
     },
   });
+  return { [name]: served };
 }
 
-/** The same question by both ways; `postedName` is the operation that takes a body. */
+/** The same query as GET and as POST; `postedName` is the operation that takes a body. */
 function both(
   paths: { readonly get: string; readonly post: string; readonly postedName: string },
   question: Question,
-): readonly Route[] {
+): Routes {
   const summary = `${question.summary}; parameters in the body`;
-  return [
-    asked(`${bucketPath}/${paths.get}`, question),
-    posted(`${bucketPath}/${paths.post}`, { ...question, name: paths.postedName, summary }),
-  ];
+  return {
+    ...asked(`${bucketPath}/${paths.get}`, question),
+    ...posted(`${bucketPath}/${paths.post}`, { ...question, name: paths.postedName, summary }),
+  };
 }
 
 function optionsIn(fields: RequestFields) {
@@ -201,7 +198,7 @@ const aggregate: Answering = async ({ bucket, fields, form, accept }, place) => 
   return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
 };
 
-const queries: readonly Route[] = [
+const queries: Routes = {
   ...both(
     { get: "documents", post: "find", postedName: "postFind" },
     {
@@ -255,7 +252,7 @@ const queries: readonly Route[] = [
       answer: aggregate,
     },
   ),
-];
+};
 
 const updateFields = {
   filter: string({ description: "Which documents; {} for all" }),
@@ -331,4 +328,8 @@ const deleteMany = posted(`${bucketPath}/delete`, {
   },
 });
 
-export const documentQueryRoutes: readonly Route[] = [...queries, updateMany, deleteMany];
+export const documentQueryRoutes = routeGroup("Documents", {
+  ...queries,
+  ...updateMany,
+  ...deleteMany,
+});

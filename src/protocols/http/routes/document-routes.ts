@@ -20,20 +20,17 @@ import type { CallersDocuments } from "../documents/http-documents.ts";
 import { insertArray, insertLines, insertOne } from "../documents/insert-documents.ts";
 import { LINE_BYTES_MAX } from "../documents/json-lines.ts";
 import { mergePatch } from "../documents/merge-patch.ts";
-import type { Route, RouteAnswer } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { RouteAnswer } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, object, optional } from "../schema.ts";
 
-const tag = "Documents";
 const documentPath = "/api/v1/buckets/{bucket}/documents/{id}";
 const anyId = anything({ description: "An _id" });
 
-const insert = route({
+const insertDocuments = route({
   method: "POST",
   path: "/api/v1/buckets/{bucket}/documents",
-  name: "insertDocuments",
   operation: documentOperations.insertMany,
-  tag,
   summary: "Insert a document or an array of them, or one per line (NDJSON) of any number",
   params: bucketParams,
   query: object(jsonStyle),
@@ -104,12 +101,10 @@ function notFound({ bucket, id }: NamedDocument): CronosError {
   return new CronosError("NOT_FOUND", message, { details: { bucket, id } });
 }
 
-const read = route({
+const getDocument = route({
   method: "GET",
   path: documentPath,
-  name: "getDocument",
   operation: documentOperations.find,
-  tag,
   summary: "The document with this _id",
   params: documentParams,
   query: object(jsonStyle),
@@ -142,12 +137,10 @@ function answerDocument(found: Buffer, query: Parameters<typeof styleOf>[0]): Ro
   return { status: 200, body: printExtendedJson(found, styleOf(query)), contentType: plainJson };
 }
 
-const replace = route({
+const replaceDocument = route({
   method: "PUT",
   path: documentPath,
-  name: "replaceDocument",
   operation: documentOperations.put,
-  tag,
   summary: "Replace the document with this _id, or insert it",
   params: documentParams,
   body: DocumentBody,
@@ -181,12 +174,10 @@ function isOperators(update: BsonDocument): boolean {
   return first.startsWith("$");
 }
 
-const patch = route({
+const patchDocument = route({
   method: "PATCH",
   path: documentPath,
-  name: "patchDocument",
   operation: documentOperations.updateMany,
-  tag,
   summary: "Change the document with this _id, by update operators or a merge patch",
   params: documentParams,
   query: object(jsonStyle),
@@ -237,12 +228,10 @@ function atOnce<T>(result: Soon<T>): T {
   return result;
 }
 
-const remove = route({
+const deleteDocument = route({
   method: "DELETE",
   path: documentPath,
-  name: "deleteDocument",
   operation: documentOperations.deleteMany,
-  tag,
   summary: "Delete the document with this _id",
   params: documentParams,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -255,4 +244,10 @@ const remove = route({
   },
 });
 
-export const documentRoutes: readonly Route[] = [insert, read, replace, patch, remove];
+export const documentRoutes = routeGroup("Documents", {
+  insertDocuments,
+  getDocument,
+  replaceDocument,
+  patchDocument,
+  deleteDocument,
+});

@@ -5,8 +5,7 @@ import { streamChanges } from "../documents/change-stream.ts";
 import { bucketParams, formFields, styleOf } from "../documents/document-schemas.ts";
 import { ndjson } from "../documents/document-stream.ts";
 import { documentsOf } from "../documents/http-documents.ts";
-import type { Route } from "../route.ts";
-import { route } from "../route.ts";
+import { route, routeGroup } from "../route.ts";
 import { anything, array, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const kinds = ["insert", "update", "replace", "delete", "drop", "rename", "dropDatabase"] as const;
@@ -25,12 +24,10 @@ const Change = object(
   { title: "DocumentChange" },
 );
 
-const watch = route({
+const watchDocuments = route({
   method: "GET",
   path: "/api/v1/buckets/{bucket}/watch",
-  name: "watchDocuments",
   operation: documentOperations.watch,
-  tag: "Documents",
   summary: "Changes of a bucket, until the client disconnects",
   params: bucketParams,
   query: object({
@@ -61,4 +58,4 @@ const watch = route({
   },
 });
 
-export const documentWatchRoutes: readonly Route[] = [watch];
+export const documentWatchRoutes = routeGroup("Documents", { watchDocuments });

@@ -1,13 +1,12 @@
 /** Stored events: look one up, list what is pending, cancel and reschedule. */
-import type { ChangedEvents, EventSelector } from "../../../engine/events/events-api.ts";
+import type { ChangedEvents } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-json.ts";
 import { dueFields, dueTime, storedFields, time, toMs, topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
 import { record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
@@ -70,9 +69,7 @@ const History = object(
 const getEvent = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}",
-  name: "getEvent",
   operation: eventOperations.get,
-  tag: "Events",
   summary: "The stored event with this id, fired or not",
   params: eventParams,
   query: object({
@@ -101,9 +98,7 @@ const getEvent = route({
 const getEventState = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/state",
-  name: "getEventState",
   operation: eventOperations.eventState,
-  tag: "Events",
   summary: "The state of the event with this id",
   params: eventParams,
   responses: { 200: json("With several groups, the most advanced unfinished state", State) },
@@ -116,9 +111,7 @@ const getEventState = route({
 const cancelEvent = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/events/{id}",
-  name: "cancelEvent",
   operation: eventOperations.cancelEvents,
-  tag: "Events",
   summary: "Cancel an unfinished event; a handler that is processing it is notified",
   params: eventParams,
   responses: { 200: json("How many were cancelled: 0 or 1", Cancelled) },
@@ -130,9 +123,7 @@ const cancelEvent = route({
 const rescheduleEvent = route({
   method: "PATCH",
   path: "/api/v1/topics/{topic}/events/{id}",
-  name: "rescheduleEvent",
   operation: eventOperations.rescheduleEvents,
-  tag: "Events",
   summary: "Reschedule an unfinished event",
   params: eventParams,
   body: object(dueFields("the new due time")),
@@ -146,40 +137,34 @@ const rescheduleEvent = route({
 const cancelEvents = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/cancel",
-  name: "cancelEvents",
   operation: eventOperations.cancelEvents,
-  tag: "Events",
   summary: "Cancel the unfinished events that match a selector",
   params: topicParams,
   body: Selector,
   responses: { 200: json("How many were cancelled", Cancelled) },
   async handle({ params: { topic }, body }, { events }) {
-    return ok(cancelled(await events.cancelEvents(selector(topic, body))));
+    return ok(cancelled(await events.cancelEvents({ topic, ...body })));
   },
 });
 
 const rescheduleEvents = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/reschedule",
-  name: "rescheduleEvents",
   operation: eventOperations.rescheduleEvents,
-  tag: "Events",
   summary: "Reschedule the unfinished events that match a selector",
   params: topicParams,
   body: object({ ...selectorFields, ...dueFields("the new due time") }),
   responses: { 200: json("How many were rescheduled", Rescheduled) },
   async handle({ params: { topic }, body: { at, delayMs, ...selected } }, { events, clock }) {
     const due = newTime({ at, delayMs }, clock);
-    return ok(rescheduled(await events.rescheduleEvents(selector(topic, selected), due)));
+    return ok(rescheduled(await events.rescheduleEvents({ topic, ...selected }, due)));
   },
 });
 
-const listPending = route({
+const listPendingEvents = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/pending",
-  name: "listPendingEvents",
   operation: eventOperations.listPending,
-  tag: "Events",
   summary: "Events not yet due, in order of due time",
   params: topicParams,
   query: object({
@@ -196,15 +181,15 @@ const listPending = route({
   },
 });
 
-export const eventRoutes: readonly Route[] = [
+export const eventRoutes = routeGroup("Events", {
   getEvent,
   getEventState,
   cancelEvent,
   rescheduleEvent,
   cancelEvents,
   rescheduleEvents,
-  listPending,
-];
+  listPendingEvents,
+});
 
 /** The bounds of a time window that are given, in Unix ms. */
 export function window(
@@ -236,8 +221,4 @@ function newTime(body: Parameters<typeof dueTime>[0], clock: Clock): number {
   const at = dueTime(body, { now: clock.now(), field: "body" });
   if (at !== undefined) return at;
   throw invalid("body.at", undefined, "at or delayMs");
-}
-
-function selector(topic: string, body: ValueOf<typeof Selector>): EventSelector {
-  return { topic, ...body };
 }

@@ -3,8 +3,8 @@ import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { time, toMs, topicName } from "../event-json.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
 import { record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
@@ -86,9 +86,7 @@ const Seek = object({
 const listGroups = route({
   method: "GET",
   path: "/api/v1/groups",
-  name: "listGroups",
   operation: eventOperations.listGroups,
-  tag: "Groups",
   summary: "All groups, with an entry for each topic of a group",
   query: object({ topic: optional(topicName) }),
   responses: { 200: json("The groups", Groups) },
@@ -102,9 +100,7 @@ const listGroups = route({
 const getGroup = route({
   method: "GET",
   path: "/api/v1/groups/{group}",
-  name: "getGroup",
   operation: eventOperations.getGroup,
-  tag: "Groups",
   summary: "One group, with an entry for each of its topics; empty if there is no such group",
   params: groupParams,
   responses: { 200: json("The group", Groups) },
@@ -116,9 +112,7 @@ const getGroup = route({
 const createGroup = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}",
-  name: "createGroup",
   operation: eventOperations.createGroup,
-  tag: "Groups",
   summary: "Create a group that starts at the oldest event; an existing one is kept",
   params,
   responses: { 200: json("The group", Group) },
@@ -130,9 +124,7 @@ const createGroup = route({
 const getTopicGroup = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/groups/{group}",
-  name: "getTopicGroup",
   operation: eventOperations.getGroup,
-  tag: "Groups",
   summary: "The position of a group in a topic",
   params,
   responses: { 200: json("The group", Group) },
@@ -151,9 +143,7 @@ const getTopicGroup = route({
 const deleteGroup = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/groups/{group}",
-  name: "deleteGroup",
   operation: eventOperations.deleteGroup,
-  tag: "Groups",
   summary: "Delete a group's position in a topic",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -162,40 +152,24 @@ const deleteGroup = route({
   },
 });
 
-const pauseGroup = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/groups/{group}/pause",
-  name: "pauseGroup",
-  operation: eventOperations.pauseGroup,
-  tag: "Groups",
-  summary: "Pause deliveries to a group",
-  params,
-  responses: { 200: json("The updated group", Group) },
-  async handle({ params: { topic, group } }, { events }) {
-    return ok(groupJson(await events.pauseGroup(group, topic, true)));
-  },
-});
-
-const resumeGroup = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/groups/{group}/resume",
-  name: "resumeGroup",
-  operation: eventOperations.pauseGroup,
-  tag: "Groups",
-  summary: "Resume deliveries to a paused group",
-  params,
-  responses: { 200: json("The updated group", Group) },
-  async handle({ params: { topic, group } }, { events }) {
-    return ok(groupJson(await events.pauseGroup(group, topic, false)));
-  },
-});
+function pauseRoute(verb: "pause" | "resume", summary: string) {
+  return route({
+    method: "POST",
+    path: `/api/v1/topics/{topic}/groups/{group}/${verb}`,
+    operation: eventOperations.pauseGroup,
+    summary,
+    params,
+    responses: { 200: json("The updated group", Group) },
+    async handle({ params: { topic, group } }, { events }) {
+      return ok(groupJson(await events.pauseGroup(group, topic, verb === "pause")));
+    },
+  });
+}
 
 const limitGroup = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/groups/{group}/limits",
-  name: "limitGroup",
   operation: eventOperations.limitGroup,
-  tag: "Groups",
   summary: "Set the limits of a group's rate and concurrency, for all its members together",
   params,
   body: Limits,
@@ -208,9 +182,7 @@ const limitGroup = route({
 const seekGroup = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/seek",
-  name: "seekGroup",
   operation: eventOperations.seekGroup,
-  tag: "Groups",
   summary: "Move a group to an end, an offset or a due time; its open deliveries become invalid",
   params,
   body: Seek,
@@ -222,17 +194,17 @@ const seekGroup = route({
   },
 });
 
-export const groupRoutes: readonly Route[] = [
+export const groupRoutes = routeGroup("Groups", {
   listGroups,
   getGroup,
   createGroup,
   getTopicGroup,
   deleteGroup,
-  pauseGroup,
-  resumeGroup,
+  pauseGroup: pauseRoute("pause", "Pause deliveries to a group"),
+  resumeGroup: pauseRoute("resume", "Resume deliveries to a paused group"),
   limitGroup,
   seekGroup,
-];
+});
 
 function seekPosition(position: ValueOf<typeof Seek>["position"]): SeekPosition {
   if (typeof position === "string") return position;

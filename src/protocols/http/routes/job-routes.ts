@@ -10,8 +10,7 @@ import {
   timeFields,
 } from "../monitor/filter-fields.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
@@ -65,8 +64,6 @@ const JobBody = object(
 const startJob = route({
   method: "POST",
   path: "/api/v1/jobs",
-  name: "startJob",
-  tag: "Jobs",
   summary: "Start a job; the response comes when it is done, or after 200 ms",
   body: object({
     ...requestFields,
@@ -83,8 +80,6 @@ const startJob = route({
 const listJobs = route({
   method: "GET",
   path: "/api/v1/jobs",
-  name: "listJobs",
-  tag: "Jobs",
   summary: "Unfinished jobs and the last 100 finished ones, newest first",
   responses: { 200: json("The jobs, without dry runs", object({ jobs: array(JobBody) })) },
   async handle(_request, backend) {
@@ -95,8 +90,6 @@ const listJobs = route({
 const getJob = route({
   method: "GET",
   path: "/api/v1/jobs/{id}",
-  name: "getJob",
-  tag: "Jobs",
   summary: "The progress of a job",
   params,
   responses: { 200: json("The job", JobBody) },
@@ -105,12 +98,10 @@ const getJob = route({
   },
 });
 
-function changing(verb: string, state: "running" | "paused" | "stopped", summary: string): Route {
+function changing(verb: string, state: "running" | "paused" | "stopped", summary: string) {
   return route({
     method: "POST",
     path: `/api/v1/jobs/{id}/${verb}`,
-    name: `${verb}Job`,
-    tag: "Jobs",
     summary,
     params,
     responses: { 200: json("The job; a finished job is unchanged", JobBody) },
@@ -120,14 +111,14 @@ function changing(verb: string, state: "running" | "paused" | "stopped", summary
   });
 }
 
-export const jobRoutes: readonly Route[] = [
+export const jobRoutes = routeGroup("Jobs", {
   startJob,
   listJobs,
   getJob,
-  changing("pause", "paused", "Pause a job"),
-  changing("resume", "running", "Resume a paused job"),
-  changing("stop", "stopped", "Stop a job; its changes so far remain"),
-];
+  pauseJob: changing("pause", "paused", "Pause a job"),
+  resumeJob: changing("resume", "running", "Resume a paused job"),
+  stopJob: changing("stop", "stopped", "Stop a job; its changes so far remain"),
+});
 
 function numberOf(id: string): number {
   if (/^\d+$/.test(id)) return Number(id);

@@ -3,8 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, integer, object, oneOf, optional, string } from "../schema.ts";
 import { after, limit, next } from "./event-routes.ts";
 
@@ -22,8 +21,6 @@ const ListedKey = object(
 const listKeys = route({
   method: "GET",
   path: "/api/v1/keys",
-  name: "listKeys",
-  tag: "Commands",
   summary: "Keys with a prefix and the levels below it, in byte order; scans for at most 200 ms",
   query: object({
     prefix: optional(string()),
@@ -55,7 +52,7 @@ const listKeys = route({
   },
 });
 
-export const keyRoutes: readonly Route[] = [listKeys];
+export const keyRoutes = routeGroup("Commands", { listKeys });
 
 function keyFields(key: Key): object {
   const bytes = keyToBytes(key);

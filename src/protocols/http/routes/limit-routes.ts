@@ -6,8 +6,8 @@ import { kindNames, limitDefinitions, limitNames } from "../../../engine/limits/
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
 import { limitsFor } from "../../../engine/operations/limits-for.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, limitsPath, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, limitsPath, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { OptionalSchema } from "../schema.ts";
 
@@ -35,12 +35,10 @@ const valueFields = Object.fromEntries(
   }),
 ) as Record<LimitName, OptionalSchema<number>>;
 
-const list = route({
+const listLimits = route({
   method: "GET",
   path: limitsPath,
-  name: "listLimits",
   isUnlimited: true,
-  tag: "Limits",
   summary: "Limits with their usage and rejections: all, or those that apply to the caller",
   responses: { 200: json("By kind, name and limit", LimitList) },
   async handle(_request, { limits, sender, seriesAccess: access }) {
@@ -50,12 +48,10 @@ const list = route({
   },
 });
 
-const put = route({
+const putLimits = route({
   method: "PUT",
   path: `${limitsPath}/{kind}/{name}`,
-  name: "putLimits",
   isUnlimited: true,
-  tag: "Limits",
   summary: "Replace the limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
   body: object(valueFields, { title: "LimitValues", description: "Omitted limits do not apply" }),
@@ -65,12 +61,10 @@ const put = route({
   },
 });
 
-const remove = route({
+const deleteLimits = route({
   method: "DELETE",
   path: `${limitsPath}/{kind}/{name}`,
-  name: "deleteLimits",
   isUnlimited: true,
-  tag: "Limits",
   summary: "Remove all limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
   responses: { 200: json("Whether it had any", object({ deleted: boolean() })) },
@@ -79,7 +73,7 @@ const remove = route({
   },
 });
 
-export const limitRoutes: readonly Route[] = [list, put, remove];
+export const limitRoutes = routeGroup("Limits", { listLimits, putLimits, deleteLimits });
 
 function changeable({ limits, sender }: HttpBackend): Limits {
   if (sender?.account !== undefined) requireAccess(sender.account, adminRequest("config|set"));

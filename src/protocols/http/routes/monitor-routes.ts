@@ -12,8 +12,7 @@ import {
 } from "../monitor/monitor-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 import { noticeStream } from "../monitor/notice-stream.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
 import { after, limit, next } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
@@ -59,9 +58,7 @@ const Timeline = object({
 const getTimeline = route({
   method: "GET",
   path: "/api/v1/timeline",
-  name: "getTimeline",
   operation: eventOperations.listPartitions,
-  tag: "Monitor",
   summary: "How many events are due, waiting, done and dead in each span of time",
   query: object({
     topic: optional(topicName),
@@ -111,9 +108,7 @@ const FoundEvent = object(
 const searchEvents = route({
   method: "GET",
   path: "/api/v1/events",
-  name: "searchEvents",
   operation: eventOperations.replay,
-  tag: "Monitor",
   summary: "Search events in any state by id, tags, text and due time; scans for at most 200 ms",
   query: object({
     ...scope,
@@ -140,9 +135,7 @@ const searchEvents = route({
 const watchTopic = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/watch",
-  name: "watchTopic",
   operation: eventOperations.replay,
-  tag: "Monitor",
   summary: "Watch events fire and settle, as Server-Sent Events, without consuming them",
   params: object({ topic: topicName }),
   responses: {
@@ -159,7 +152,6 @@ const watchTopic = route({
 const searchDeadLetters = route({
   method: "GET",
   path: "/api/v1/dead-letters",
-  name: "searchDeadLetters",
   operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "Dead letters of all topics, newest first; scans for at most 200 ms",
@@ -203,7 +195,6 @@ const DeadError = object(
 const listDeadLetterErrors = route({
   method: "GET",
   path: "/api/v1/dead-letters/errors",
-  name: "listDeadLetterErrors",
   operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "How many dead letters each error has, the most frequent first",
@@ -222,9 +213,7 @@ const highest = array(number(), { description: "The maximum of each bin" });
 const getRates = route({
   method: "GET",
   path: "/api/v1/rates",
-  name: "getRates",
   operation: eventOperations.listPartitions,
-  tag: "Monitor",
   summary: "Rates and backlog over time, of all topics, a topic or a group",
   query: object({ ...scope, ...timeFields("default the last hour;"), bins }),
   responses: {
@@ -255,11 +244,11 @@ const getRates = route({
   },
 });
 
-export const monitorRoutes: readonly Route[] = [
+export const monitorRoutes = routeGroup("Monitor", {
   getTimeline,
   searchEvents,
   watchTopic,
   getRates,
   searchDeadLetters,
   listDeadLetterErrors,
-];
+});

@@ -6,8 +6,7 @@ import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
-import { alone, json, noBrokers, ok, refuseAlone, route } from "../route.ts";
+import { alone, json, noBrokers, ok, refuseAlone, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
 import { LentBody } from "../lent-body.ts";
@@ -30,11 +29,9 @@ const healthy = {
   version: influxVersion,
 };
 
-const health = route({
+const getHealth = route({
   method: "GET",
   path: "/health",
-  name: "getHealth",
-  tag: "Operation",
   summary: "OK once the server has started",
   responses: {
     200: {
@@ -49,18 +46,15 @@ const health = route({
 });
 
 /** It differs from /health before the listener runs: see server/probe-responder.ts. */
-const liveness: Route = {
-  ...health,
+const getLiveness = {
+  ...getHealth,
   path: "/health/live",
-  name: "getLiveness",
   summary: "200 as long as the process responds, also during a slow start or stop",
 };
 
-const readiness = route({
+const getReadiness = route({
   method: "GET",
   path: "/health/ready",
-  name: "getReadiness",
-  tag: "Operation",
   summary: "Whether the server is ready for traffic",
   responses: {
     200: json("It is ready", Ready),
@@ -73,11 +67,9 @@ const readiness = route({
   },
 });
 
-const metrics = route({
+const getMetrics = route({
   method: "GET",
   path: "/metrics",
-  name: "getMetrics",
-  tag: "Operation",
   summary: "Metrics as Prometheus text",
   responses: { 200: { description: "Metrics", content: { "text/plain": text } } },
   async handle(_request, backend) {
@@ -122,11 +114,9 @@ const statsFields = {
   }),
 } as const satisfies Record<keyof EngineStats, Schema<number>>;
 
-const stats = route({
+const getStats = route({
   method: "GET",
   path: "/api/v1/stats",
-  name: "getStats",
-  tag: "Operation",
   summary: "Counts and sizes of the stored data",
   responses: { 200: json("Figures", object(statsFields, { title: "Stats" })) },
   async handle(_request, backend) {
@@ -134,11 +124,9 @@ const stats = route({
   },
 });
 
-const cluster = route({
+const getCluster = route({
   method: "GET",
   path: "/api/v1/cluster",
-  name: "getCluster",
-  tag: "Operation",
   summary: "The nodes of the cluster: the leader, and the lag of the followers",
   responses: {
     200: json(
@@ -177,11 +165,9 @@ const cluster = route({
   },
 });
 
-const brokers = route({
+const getClusterBrokers = route({
   method: "GET",
   path: "/api/v1/cluster/brokers",
-  name: "getClusterBrokers",
-  tag: "Operation",
   summary: "The NATS servers that keep the log of a cluster, with configuration warnings",
   responses: {
     200: json(
@@ -230,11 +216,9 @@ const brokers = route({
   },
 });
 
-const transfer = route({
+const transferLeadership = route({
   method: "POST",
   path: "/api/v1/cluster/transfer",
-  name: "transferLeadership",
-  tag: "Operation",
   summary: "Transfer leadership to another node",
   body: object({
     to: optional(string({ description: "Default: the follower that is most up to date" })),
@@ -247,11 +231,9 @@ const transfer = route({
   },
 });
 
-const verify = route({
+const verifyReplicas = route({
   method: "POST",
   path: "/api/v1/cluster/verify",
-  name: "verifyReplicas",
-  tag: "Operation",
   summary: "Compare the rows of all nodes",
   body: object({ after: optional(string({ description: "`next` of the previous response" })) }),
   isBodyOptional: true,
@@ -271,12 +253,10 @@ const verify = route({
   },
 });
 
-const scheduler = route({
+const getSchedulerStatus = route({
   method: "GET",
   path: "/api/v1/scheduler",
-  name: "getSchedulerStatus",
   operation: eventOperations.schedulerStatus,
-  tag: "Operation",
   summary: "Waiting events, and the delay of first deliveries since the start",
   query: object({ partition: optional(integer({ minimum: 0 })) }),
   responses: {
@@ -295,12 +275,10 @@ const scheduler = route({
   },
 });
 
-const retention = route({
+const runRetention = route({
   method: "POST",
   path: "/api/v1/retention",
-  name: "runRetention",
   operation: eventOperations.runRetention,
-  tag: "Operation",
   summary: "Remove old events now, except those that are not fired or not acknowledged",
   body: object(
     {
@@ -335,11 +313,9 @@ const retention = route({
 
 const shardEnds = /^[1-9]\d?:\d{1,15}:\d{1,10}(?:,[1-9]\d?:\d{1,15}:\d{1,10})*$/;
 
-const backup = route({
+const getBackup = route({
   method: "GET",
   path: "/api/v1/backup",
-  name: "getBackup",
-  tag: "Operation",
   summary: "A backup of the whole database in one file, for `cronosdb restore`",
   query: object({
     since: optional(integer({ description: "Only the log after this record", minimum: 0 })),
@@ -375,19 +351,16 @@ const backup = route({
   },
 });
 
-export const probeRoutes: readonly Route[] = [health, liveness, readiness];
+export const probeRoutes = routeGroup("Operation", { getHealth, getLiveness, getReadiness });
 
-export const operationRoutes: readonly Route[] = [
-  health,
-  liveness,
-  readiness,
-  metrics,
-  stats,
-  cluster,
-  brokers,
-  transfer,
-  verify,
-  scheduler,
-  retention,
-  backup,
-];
+export const operationRoutes = routeGroup("Operation", {
+  getMetrics,
+  getStats,
+  getCluster,
+  getClusterBrokers,
+  transferLeadership,
+  verifyReplicas,
+  getSchedulerStatus,
+  runRetention,
+  getBackup,
+});

@@ -4,8 +4,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
-import type { Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string, unchecked } from "../schema.ts";
 
 /** A payload of 4 MB (the most there is) is 5.6 MB of base64; text is seldom escaped to more. */
@@ -60,12 +59,10 @@ const BatchReceipt = object(
   { title: "BatchReceipt" },
 );
 
-const publish = route({
+const publishEvent = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/events",
-  name: "publishEvent",
   operation: eventOperations.publish,
-  tag: "Publish",
   summary: "Publish an event with a due time; the response comes when it is durable",
   params,
   query: object({ allowDuplicate: optional(allowDuplicate), replace: optional(replace) }),
@@ -84,12 +81,10 @@ const publish = route({
   },
 });
 
-const publishBatch = route({
+const publishEvents = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/events/batch",
-  name: "publishEvents",
   operation: eventOperations.publish,
-  tag: "Publish",
   summary: "Publish many events at once; a rejected one does not affect the others",
   params,
   body: object({
@@ -110,4 +105,4 @@ const publishBatch = route({
   },
 });
 
-export const publishRoutes: readonly Route[] = [publish, publishBatch];
+export const publishRoutes = routeGroup("Publish", { publishEvent, publishEvents });

@@ -3,19 +3,16 @@ import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventList, StoredEventBody, time, topicName } from "../event-json.ts";
 import { jsonForm, ndjsonForm, replayStream } from "../event-stream.ts";
-import type { Route } from "../route.ts";
-import { route } from "../route.ts";
+import { route, routeGroup } from "../route.ts";
 import { integer, number, object, oneOf, optional } from "../schema.ts";
 import { window } from "./event-routes.ts";
 
 const ndjson = "application/x-ndjson";
 
-const replay = route({
+const replayEvents = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/replay",
-  name: "replayEvents",
   operation: eventOperations.replay,
-  tag: "Replay",
   summary: "Stored events, fired or not, by schedule time, as a stream of any length",
   params: object({ topic: topicName }),
   query: object({
@@ -56,4 +53,4 @@ const replay = route({
   },
 });
 
-export const replayRoutes: readonly Route[] = [replay];
+export const replayRoutes = routeGroup("Replay", { replayEvents });

@@ -10,8 +10,8 @@ import { cronLine, payloadOf, ScheduleBody, scheduleJson } from "../event-json.t
 import { StoredScheduleBody, time, toMs, topicName } from "../event-json.ts";
 import { filterOf, timeFields } from "../monitor/filter-fields.ts";
 import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
-import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend, RouteAnswer } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 import { after, limit, next } from "./event-routes.ts";
@@ -38,9 +38,7 @@ const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunRecei
 const putSchedule = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}/schedules/{name}",
-  name: "putSchedule",
   operation: eventOperations.schedule,
-  tag: "Schedules",
   summary: "Create or replace a recurring schedule; its runs are events of the topic",
   params,
   body: ScheduleBody,
@@ -54,9 +52,7 @@ const putSchedule = route({
 const listSchedules = route({
   method: "GET",
   path: "/api/v1/schedules",
-  name: "listSchedules",
   operation: eventOperations.listSchedules,
-  tag: "Schedules",
   summary: "All recurring schedules, or those of a topic; in pages with search, limit or after",
   query: object({
     topic: optional(topicName),
@@ -102,9 +98,7 @@ const ScheduleRuns = object(
 const listScheduleRuns = route({
   method: "GET",
   path: "/api/v1/schedules/runs",
-  name: "listScheduleRuns",
   operation: eventOperations.listSchedules,
-  tag: "Schedules",
   summary: "The runs of schedules: on time, late, missed, skipped, refused and planned",
   query: object({
     ...timeFields("default a day before and after now;"),
@@ -136,9 +130,7 @@ const listScheduleRuns = route({
 const previewSchedule = route({
   method: "GET",
   path: "/api/v1/schedules/preview",
-  name: "previewSchedule",
   operation: eventOperations.previewSchedule,
-  tag: "Schedules",
   summary: "The next run times of a cron line, without storing anything",
   query: object({
     cron: cronLine,
@@ -165,40 +157,24 @@ const previewSchedule = route({
   },
 });
 
-const pauseSchedule = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/schedules/{name}/pause",
-  name: "pauseSchedule",
-  operation: eventOperations.pauseSchedule,
-  tag: "Schedules",
-  summary: "Pause a schedule",
-  params,
-  responses: { 200: json("The schedule", StoredScheduleBody) },
-  async handle({ params: { topic, name } }, backend) {
-    return one(await backend.events.pauseSchedule(topic, name, true), backend);
-  },
-});
-
-const resumeSchedule = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/schedules/{name}/resume",
-  name: "resumeSchedule",
-  operation: eventOperations.pauseSchedule,
-  tag: "Schedules",
-  summary: "Resume a paused schedule",
-  params,
-  responses: { 200: json("The schedule", StoredScheduleBody) },
-  async handle({ params: { topic, name } }, backend) {
-    return one(await backend.events.pauseSchedule(topic, name, false), backend);
-  },
-});
+function pauseRoute(verb: "pause" | "resume", summary: string) {
+  return route({
+    method: "POST",
+    path: `/api/v1/topics/{topic}/schedules/{name}/${verb}`,
+    operation: eventOperations.pauseSchedule,
+    summary,
+    params,
+    responses: { 200: json("The schedule", StoredScheduleBody) },
+    async handle({ params: { topic, name } }, backend) {
+      return one(await backend.events.pauseSchedule(topic, name, verb === "pause"), backend);
+    },
+  });
+}
 
 const runSchedule = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/schedules/{name}/run",
-  name: "runSchedule",
   operation: eventOperations.runSchedule,
-  tag: "Schedules",
   summary: "Publish one run now, regardless of the cron line or a pause",
   params,
   responses: { 201: json("Partition and offset of the run's event", RunReceipt) },
@@ -211,9 +187,7 @@ const runSchedule = route({
 const deleteSchedule = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}/schedules/{name}",
-  name: "deleteSchedule",
   operation: eventOperations.deleteSchedule,
-  tag: "Schedules",
   summary: "Remove a schedule; its events that are already stored remain",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -222,16 +196,16 @@ const deleteSchedule = route({
   },
 });
 
-export const scheduleRoutes: readonly Route[] = [
+export const scheduleRoutes = routeGroup("Schedules", {
   putSchedule,
   listSchedules,
   listScheduleRuns,
   previewSchedule,
-  pauseSchedule,
-  resumeSchedule,
+  pauseSchedule: pauseRoute("pause", "Pause a schedule"),
+  resumeSchedule: pauseRoute("resume", "Resume a paused schedule"),
   runSchedule,
   deleteSchedule,
-];
+});
 
 /** As JSON, with their last runs. */
 async function shown(schedules: readonly Schedule[], backend: HttpBackend): Promise<object[]> {

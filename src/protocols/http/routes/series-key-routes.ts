@@ -3,8 +3,8 @@
  * the same as CREATE, SHOW and DROP API KEY of InfluxQL.
  */
 import { CronosError } from "../../../base/errors.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const database = string({ description: "Name of the database of time series" });
@@ -24,13 +24,10 @@ const KeyInfo = object(
 );
 
 const path = "/api/v1/series/databases/{database}/keys";
-const tag = "Time series";
 
-const createKey = route({
+const createSeriesKey = route({
   method: "POST",
   path,
-  name: "createSeriesKey",
-  tag,
   summary: "Create an API key",
   params: object({ database }),
   body: NewKey,
@@ -47,11 +44,9 @@ const createKey = route({
   },
 });
 
-const listKeys = route({
+const listSeriesKeys = route({
   method: "GET",
   path,
-  name: "listSeriesKeys",
-  tag,
   summary: "The API keys of a database, without the keys themselves",
   params: object({ database }),
   responses: { 200: json("In the order of their creation", object({ keys: array(KeyInfo) })) },
@@ -63,11 +58,9 @@ const listKeys = route({
   },
 });
 
-const revokeKey = route({
+const revokeSeriesKey = route({
   method: "DELETE",
   path: `${path}/{name}`,
-  name: "revokeSeriesKey",
-  tag,
   summary: "Revoke an API key, from the next request on",
   params: object({ database, name: string() }),
   responses: { 200: json("It existed", object({ deleted: boolean() })) },
@@ -77,7 +70,11 @@ const revokeKey = route({
   },
 });
 
-export const seriesKeyRoutes: readonly Route[] = [createKey, listKeys, revokeKey];
+export const seriesKeyRoutes = routeGroup("Time series", {
+  createSeriesKey,
+  listSeriesKeys,
+  revokeSeriesKey,
+});
 
 function keysOf({ seriesKeys }: HttpBackend): NonNullable<HttpBackend["seriesKeys"]> {
   if (seriesKeys !== undefined) return seriesKeys;

@@ -4,17 +4,15 @@ import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import type { ServerControl } from "../server-control.ts";
 import { Reloaded, ServerStatus } from "../server-control.ts";
 
-const status = route({
+const getServer = route({
   method: "GET",
   path: "/api/v1/server",
-  name: "getServer",
   isUnlimited: true,
-  tag: "Operation",
   summary: "This node: version, addresses, disk, memory, connections and settings",
   responses: { 200: json("The node that was asked", ServerStatus) },
   async handle(_request, backend) {
@@ -22,12 +20,10 @@ const status = route({
   },
 });
 
-const reload = route({
+const reloadSettings = route({
   method: "POST",
   path: "/api/v1/reload",
-  name: "reloadSettings",
   isUnlimited: true,
-  tag: "Operation",
   summary: "Read the configuration file and the TLS files of this node again",
   responses: { 200: json("What has changed, and what has not", Reloaded) },
   async handle(_request, backend) {
@@ -35,7 +31,7 @@ const reload = route({
   },
 });
 
-export const serverRoutes: readonly Route[] = [status, reload];
+export const serverRoutes = routeGroup("Operation", { getServer, reloadSettings });
 
 function controlFor(need: AccessRequest, { caller, server }: HttpBackend): ServerControl {
   if (caller?.account !== undefined) requireAccess(caller.account, need);

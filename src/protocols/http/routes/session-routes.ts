@@ -7,11 +7,10 @@ import type { Users } from "../../../engine/auth/users.ts";
 import { describeSession, Session } from "../console/describe-session.ts";
 import { cookieHeader, cookieName, sessionCookies } from "../console/session-cookie.ts";
 import { otherSiteError } from "../cross-origin.ts";
-import type { Browser, HttpBackend, Route, RouteAnswer } from "../route.ts";
-import { json, route, sessionPath as path } from "../route.ts";
+import type { Browser, HttpBackend, RouteAnswer } from "../route.ts";
+import { json, route, routeGroup, sessionPath as path } from "../route.ts";
 import { boolean, object, optional, string } from "../schema.ts";
 
-const tag = "Session";
 const BODY_BYTES_MAX = 64 * 1024;
 const ORIGIN_CHARACTERS_MAX = 300;
 const refusedLogin = { reason: "auth", object: "AUTH" } as const;
@@ -22,8 +21,6 @@ const query = object({
 const getSession = route({
   method: "GET",
   path,
-  name: "getSession",
-  tag,
   summary: "Who is logged in, and what that user may do; it needs no login itself",
   query,
   responses: { 200: json("The session of the cookie, or of the request's credentials", Session) },
@@ -44,8 +41,6 @@ const getSession = route({
 const createSession = route({
   method: "POST",
   path,
-  name: "createSession",
-  tag,
   summary: "Log in for 24 hours; the response sets a cookie",
   query,
   body: object({ user: string(), password: string() }),
@@ -82,8 +77,6 @@ const createSession = route({
 const deleteSession = route({
   method: "DELETE",
   path,
-  name: "deleteSession",
-  tag,
   summary: "Log out",
   responses: { 200: json("Whether there was a session", object({ deleted: boolean() })) },
   async handle(_request, backend) {
@@ -94,7 +87,7 @@ const deleteSession = route({
   },
 });
 
-export const sessionRoutes: readonly Route[] = [getSession, createSession, deleteSession];
+export const sessionRoutes = routeGroup("Session", { getSession, createSession, deleteSession });
 
 /** Returns what removes their cookies. Those of other servers on the host are left alone. */
 async function endSessions({ logins }: Users, { headers, isSecure }: Browser): Promise<string[]> {

@@ -6,11 +6,10 @@ import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { ShardChange, TopicChange } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
-import type { HttpBackend, Route, RouteAnswer } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend, RouteAnswer } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 
-const tag = "Operation";
 const shard = integer({ minimum: 0, maximum: SHARDS_MAX - 1 });
 const node = string({ description: "The --node-id of a node of the cluster", maxLength: 256 });
 
@@ -41,11 +40,9 @@ const Shards = object(
 );
 const responses = { 200: json("The change is stored and continues in the background", Shards) };
 
-const list = route({
+const getShards = route({
   method: "GET",
   path: "/api/v1/shards",
-  name: "getShards",
-  tag,
   summary: "The shards: their slots, sizes and leaders",
   responses: { 200: json("`shards` is empty if the server runs as one process", Shards) },
   async handle(_request, { caller, shards }) {
@@ -54,11 +51,9 @@ const list = route({
   },
 });
 
-const add = route({
+const addShards = route({
   method: "POST",
   path: "/api/v1/shards/add",
-  name: "addShards",
-  tag,
   summary: "Add shards, or let a drained node lead again",
   body: object({
     count: optional(integer({ minimum: 1, maximum: SHARDS_MAX, description: "Default: 1" })),
@@ -74,11 +69,9 @@ const add = route({
   },
 });
 
-const drain = route({
+const drainShards = route({
   method: "POST",
   path: "/api/v1/shards/drain",
-  name: "drainShards",
-  tag,
   summary: "Move the slots of a shard, or the shards of a node, to the others",
   body: object({ shard: optional(shard), node: optional(node) }),
   responses,
@@ -91,11 +84,9 @@ const drain = route({
   },
 });
 
-const move = route({
+const moveShards = route({
   method: "POST",
   path: "/api/v1/shards/move",
-  name: "moveShards",
-  tag,
   summary: "Move slots or a topic to a shard, or a shard to a node",
   body: object({
     shard,
@@ -126,17 +117,21 @@ const move = route({
   },
 });
 
-const rebalance = route({
+const rebalanceShards = route({
   method: "POST",
   path: "/api/v1/shards/rebalance",
-  name: "rebalanceShards",
-  tag,
   summary: "Balance slots across shards, and shards across nodes",
   responses,
   handle: (_request, backend) => change(backend, () => ({ kind: "rebalance" })),
 });
 
-export const shardRoutes: readonly Route[] = [list, add, drain, move, rebalance];
+export const shardRoutes = routeGroup("Operation", {
+  getShards,
+  addShards,
+  drainShards,
+  moveShards,
+  rebalanceShards,
+});
 
 async function change(
   { caller, shards }: HttpBackend,

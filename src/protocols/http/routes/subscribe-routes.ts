@@ -8,8 +8,8 @@ import { answers, eventOperations } from "../../../engine/operations/event-opera
 import { DeliveryBody, topicName } from "../event-json.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
 import { groupName } from "./group-routes.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const settledIdsMax = 10_000;
@@ -33,9 +33,7 @@ const Settled = object({
 const subscribe = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/subscribe",
-  name: "subscribe",
   operation: eventOperations.subscribe,
-  tag: "Subscribe",
   summary: "Due events as Server-Sent Events, until the client disconnects",
   params: object({ topic: topicName }),
   query: object({
@@ -102,12 +100,10 @@ async function open(
   }
 }
 
-const acknowledge = route({
+const acknowledgeDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/ack",
-  name: "acknowledgeDelivery",
   operation: answers.ack,
-  tag: "Subscribe",
   summary: "Acknowledge a delivery; the response comes when that is durable",
   params: deliveryParams,
   responses: { 200: json("Acknowledged", Settled) },
@@ -117,12 +113,10 @@ const acknowledge = route({
   },
 });
 
-const giveBack = route({
+const rejectDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/nack",
-  name: "rejectDelivery",
   operation: answers.nack,
-  tag: "Subscribe",
   summary: "Reject a delivery: it is retried after the backoff, or becomes a dead letter",
   params: deliveryParams,
   body: object({
@@ -139,12 +133,10 @@ const giveBack = route({
   },
 });
 
-const postpone = route({
+const postponeDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/postpone",
-  name: "postponeDelivery",
   operation: answers.postpone,
-  tag: "Subscribe",
   summary: "Postpone a delivery: it is redelivered after a delay, as the same attempt",
   params: deliveryParams,
   body: object({ delayMs: waitMs("Time until it is delivered again") }),
@@ -155,12 +147,10 @@ const postpone = route({
   },
 });
 
-const extend = route({
+const extendDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/extend",
-  name: "extendDelivery",
   operation: answers.extend,
-  tag: "Subscribe",
   summary: "Extend the time to acknowledge a delivery",
   params: deliveryParams,
   body: object({
@@ -175,12 +165,10 @@ const extend = route({
   },
 });
 
-const acknowledgeMany = route({
+const acknowledgeDeliveries = route({
   method: "POST",
   path: "/api/v1/deliveries/ack",
-  name: "acknowledgeDeliveries",
   operation: answers.ack,
-  tag: "Subscribe",
   summary: "Acknowledge many deliveries at once",
   body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),
   responses: {
@@ -198,14 +186,14 @@ const acknowledgeMany = route({
   },
 });
 
-export const subscribeRoutes: readonly Route[] = [
+export const subscribeRoutes = routeGroup("Subscribe", {
   subscribe,
-  acknowledge,
-  giveBack,
-  postpone,
-  extend,
-  acknowledgeMany,
-];
+  acknowledgeDelivery,
+  rejectDelivery,
+  postponeDelivery,
+  extendDelivery,
+  acknowledgeDeliveries,
+});
 
 async function settle(
   id: string,

@@ -2,8 +2,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { TopicInfo } from "../../../engine/events/events-api.ts";
 import { topicStandingFields } from "../monitor/monitor-json.ts";
@@ -65,9 +65,7 @@ const Partition = object(
 const listTopics = route({
   method: "GET",
   path: "/api/v1/topics",
-  name: "listTopics",
   operation: eventOperations.listTopics,
-  tag: "Topics",
   summary: "All topics with their settings",
   responses: { 200: json("The topics", object({ topics: array(Topic) })) },
   async handle(_request, backend) {
@@ -78,9 +76,7 @@ const listTopics = route({
 const getTopic = route({
   method: "GET",
   path: "/api/v1/topics/{topic}",
-  name: "getTopic",
   operation: eventOperations.listTopics,
-  tag: "Topics",
   summary: "One topic with its settings",
   params,
   responses: { 200: json("The topic", Topic) },
@@ -98,9 +94,7 @@ const getTopic = route({
 const configureTopic = route({
   method: "PUT",
   path: "/api/v1/topics/{topic}",
-  name: "configureTopic",
   operation: eventOperations.configureTopic,
-  tag: "Topics",
   summary: "Create a topic, or change its settings (not its partitions)",
   params,
   body: SettingsBody,
@@ -111,40 +105,24 @@ const configureTopic = route({
   },
 });
 
-const pauseTopic = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/pause",
-  name: "pauseTopic",
-  operation: eventOperations.pauseTopic,
-  tag: "Topics",
-  summary: "Pause the deliveries of a topic; its events still become due",
-  params,
-  responses: { 200: json("The updated topic", Topic) },
-  async handle({ params: { topic } }, { events }) {
-    return ok(await events.pauseTopic(topic, true));
-  },
-});
-
-const resumeTopic = route({
-  method: "POST",
-  path: "/api/v1/topics/{topic}/resume",
-  name: "resumeTopic",
-  operation: eventOperations.pauseTopic,
-  tag: "Topics",
-  summary: "Resume the deliveries of a paused topic",
-  params,
-  responses: { 200: json("The updated topic", Topic) },
-  async handle({ params: { topic } }, { events }) {
-    return ok(await events.pauseTopic(topic, false));
-  },
-});
+function pauseRoute(verb: "pause" | "resume", summary: string) {
+  return route({
+    method: "POST",
+    path: `/api/v1/topics/{topic}/${verb}`,
+    operation: eventOperations.pauseTopic,
+    summary,
+    params,
+    responses: { 200: json("The updated topic", Topic) },
+    async handle({ params: { topic } }, { events }) {
+      return ok(await events.pauseTopic(topic, verb === "pause"));
+    },
+  });
+}
 
 const deleteTopic = route({
   method: "DELETE",
   path: "/api/v1/topics/{topic}",
-  name: "deleteTopic",
   operation: eventOperations.deleteTopic,
-  tag: "Topics",
   summary: "Remove a topic with its events, groups, schedules and dead letters",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -156,9 +134,7 @@ const deleteTopic = route({
 const listPartitions = route({
   method: "GET",
   path: "/api/v1/topics/{topic}/partitions",
-  name: "listPartitions",
   operation: eventOperations.listPartitions,
-  tag: "Topics",
   summary: "The partitions of a topic",
   params,
   responses: { 200: json("The partitions", object({ partitions: array(Partition) })) },
@@ -167,15 +143,15 @@ const listPartitions = route({
   },
 });
 
-export const topicRoutes: readonly Route[] = [
+export const topicRoutes = routeGroup("Topics", {
   listTopics,
   getTopic,
   configureTopic,
-  pauseTopic,
-  resumeTopic,
+  pauseTopic: pauseRoute("pause", "Pause the deliveries of a topic; its events still become due"),
+  resumeTopic: pauseRoute("resume", "Resume the deliveries of a paused topic"),
   deleteTopic,
   listPartitions,
-];
+});
 
 async function withStandings(
   topics: readonly TopicInfo[],

@@ -3,12 +3,11 @@ import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
-import type { HttpBackend, Route } from "../route.ts";
-import { json, ok, route } from "../route.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
 
-const tag = "Webhooks";
 const path = "/api/v1/topics/{topic}/groups/{group}/webhook";
 const params = object({ topic: topicName, group: groupName });
 
@@ -31,8 +30,6 @@ const Webhook = object(
 const putWebhook = route({
   method: "PUT",
   path,
-  name: "putWebhook",
-  tag,
   summary: "Post each due event of a group to a URL, signed; the group is created if it is new",
   params,
   body: object({
@@ -57,9 +54,7 @@ const putWebhook = route({
 const deleteWebhook = route({
   method: "DELETE",
   path,
-  name: "deleteWebhook",
   operation: eventOperations.createGroup,
-  tag,
   summary: "Delete a webhook; the events of its group then wait",
   params,
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
@@ -72,9 +67,7 @@ const deleteWebhook = route({
 const listWebhooks = route({
   method: "GET",
   path: "/api/v1/webhooks",
-  name: "listWebhooks",
   operation: eventOperations.listGroups,
-  tag,
   summary: "The webhooks of the namespace",
   responses: { 200: json("Without their secrets", object({ webhooks: array(Webhook) })) },
   async handle(_request, backend) {
@@ -83,7 +76,7 @@ const listWebhooks = route({
   },
 });
 
-export const webhookRoutes: readonly Route[] = [putWebhook, deleteWebhook, listWebhooks];
+export const webhookRoutes = routeGroup("Webhooks", { putWebhook, deleteWebhook, listWebhooks });
 
 function webhooksOf({ webhooks, caller }: HttpBackend) {
   if (webhooks === undefined) throw new CronosError("NOT_FOUND", "This server has no webhooks");
