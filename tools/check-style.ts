@@ -83,7 +83,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/engine/documents/library/": "test/contracts/, here and over the network",
   "src/engine/keys/zmap-scope.ts": "zmap-service.test.ts",
   "src/protocols/mongo/commands/": "test/mongo, with the official driver",
-  "src/protocols/mongo/listen.ts": "connection.test.ts",
   "src/protocols/mongo/request/fields.ts": "arguments.test.ts",
   "src/protocols/mongo/sessions/client-session.ts": "client-sessions.test.ts",
   "src/protocols/mongo/capped.ts": "test/mongo/driver.test.ts",
