@@ -83,7 +83,7 @@ export type CommandGroup =
   | "session"
   | "cluster";
 
-/** The description of a second word, for COMMAND. */
+/** The description of a subcommand, for COMMAND. */
 export interface SubcommandShape {
   /** In small letters. */
   readonly name: string;
@@ -112,7 +112,7 @@ export interface CommandSpec {
   /** Version of Redis, or of CronosDB for our own, that it came with. */
   readonly since: string;
   readonly summary: string;
-  /** Second words, for commands that must have one, HELP left out. */
+  /** Subcommands, for commands that must have one, HELP left out. */
   readonly subcommands?: readonly SubcommandShape[];
   /** Returns a promise to await before the handler is called, or MULTI queues the command. */
   readonly prepare?: (client: RespClient, args: readonly Buffer[]) => Promise<void> | undefined;
@@ -229,9 +229,9 @@ export interface RespServer {
   readonly limits?: Limits | undefined;
   /** Form of documents in replies, unless a client chooses; absent: BSON. */
   readonly documentForm?: (() => "bson" | "json") | undefined;
-  /** What this node is called. */
+  /** The name of this node. */
   readonly nodeName: string;
-  /** On a node that follows. */
+  /** On a follower. */
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
@@ -335,12 +335,8 @@ export interface NamedConsumption extends Consumption {
 /** A connected client: its session, and what it said about itself. */
 export interface RespClient extends Client {
   readonly server: RespServer;
-  readonly id: number;
   readonly session: Session;
   readonly connection: ClientConnection;
-  /** host:port of both ends. */
-  readonly remoteAddress: string;
-  readonly localAddress: string;
   /** Unix ms. */
   readonly connectedAt: number;
   /** Monotonic ms. */
@@ -360,7 +356,7 @@ export interface RespClient extends Client {
   version: RespVersion;
   replyMode: ReplyMode;
   authenticated: boolean;
-  /** On a node that follows: it reads what may be old (READONLY). */
+  /** On a follower: it allows stale reads (READONLY). */
   readsOld: boolean;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;

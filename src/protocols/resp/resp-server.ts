@@ -15,36 +15,12 @@ import { MessageEncoder } from "./subscriptions.ts";
 /** Default of the most connections at a time; further ones get an error and are closed. */
 const CLIENTS_MAX = 10_000;
 
-export interface RespServerOptions {
-  readonly engine: RespEngine;
-  readonly clock: Clock;
-  readonly table: CommandLookup;
-  /** Those of the whole server; absent: the same. */
-  readonly allCommands?: CommandLookup;
-  /** Called with unexpected errors of commands. */
-  readonly onFault: (fault: unknown, command: string) => void;
-  readonly memoryBytes: () => number;
-  /** Absent: INFO does not tell. */
-  readonly cpuUsage?: RespServer["cpuUsage"];
-  /** What this node is called. */
-  readonly nodeName: string;
-  readonly clientsMax?: number;
-  /** Form of documents in replies, unless a client chooses; absent: BSON. */
-  readonly documentForm?: () => "bson" | "json";
-  /** Those of all listeners of the server; absent: this is the only one. */
-  readonly clients?: Clients;
-  /** Absent: nothing is limited here. */
-  readonly limits?: Limits | undefined;
-  /** On a node that follows. */
-  readonly leader?: LeaderRoute | undefined;
-  /** On a node of a cluster. */
-  readonly cluster?: (() => ClusterView) | undefined;
-  readonly routing?: RespServer["routing"];
-  readonly oldReads?: RespServer["oldReads"];
-  readonly redirects?: boolean;
-  /** Called with the latency of a number of commands. */
-  readonly onAnswered?: (durationMs: number, commands: number) => void;
-}
+type Defaulted = "allCommands" | "clients" | "clientsMax" | "cpuUsage" | "redirects" | "routing";
+type Derived = "accessLog" | "startedAt" | "host" | "port" | "isClosing";
+
+/** Without `allCommands` and `clients`, the listener is the only one of its server. */
+export interface RespServerOptions
+  extends Omit<RespServer, Defaulted | Derived>, Partial<Pick<RespServer, Defaulted>> {}
 
 export class ListeningServer implements RespServer {
   readonly engine: RespEngine;

@@ -2,6 +2,7 @@
  * Reads the arguments of a command one after another.
  */
 import { isUtf8 } from "node:buffer";
+import { isWord } from "./commands/arguments.ts";
 import { notAnInteger, ReplyError, syntaxError } from "./reply-error.ts";
 
 export class Words {
@@ -40,9 +41,7 @@ export class Words {
 
   /** Takes the next word if it is this one, in any case. */
   isWord(word: string): boolean {
-    const arg = this.#args[this.#at];
-    if (arg === undefined || arg.length !== word.length) return false;
-    if (arg.toString("latin1").toUpperCase() !== word) return false;
+    if (!isWord(this.#args[this.#at], word)) return false;
     this.#at++;
     return true;
   }

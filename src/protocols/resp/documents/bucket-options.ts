@@ -1,5 +1,5 @@
 /**
- * The words behind the arguments of BUCKET commands. Each command has some of them, in any order,
+ * The options after the arguments of BUCKET commands. Each command has some of them, in any order,
  * each at most once:
  *
  *   SORTBY field ASC|DESC      in the order of an index, which must exist
@@ -20,22 +20,6 @@ import { engineName } from "./index-names.ts";
 
 /** Most documents of a batch. */
 export const BATCH_MAX = 10_000;
-
-export type OptionWord =
-  | "SORTBY"
-  | "RESULTSORT"
-  | "SORT"
-  | "PROJECTION"
-  | "COLLATION"
-  | "HINT"
-  | "LIMIT"
-  | "SKIP"
-  | "TOTAL"
-  | "UPSERT"
-  | "NEW"
-  | "ANALYZE"
-  | "COUNT"
-  | "ALL";
 
 export interface SortBy {
   readonly field: string;
@@ -61,24 +45,27 @@ export interface BucketOptions {
   readonly isAll?: true;
 }
 
-type Values = { -readonly [Name in keyof BucketOptions]: BucketOptions[Name] };
+/** The number of values of an option, and the function that parses them. */
+type Parser = readonly [count: number, parse: (values: readonly Buffer[]) => BucketOptions];
 
-const allWords: ReadonlySet<string> = new Set<OptionWord>([
-  "SORTBY",
-  "RESULTSORT",
-  "SORT",
-  "PROJECTION",
-  "COLLATION",
-  "HINT",
-  "LIMIT",
-  "SKIP",
-  "TOTAL",
-  "UPSERT",
-  "NEW",
-  "ANALYZE",
-  "COUNT",
-  "ALL",
-]);
+const parsers = {
+  SORTBY: [2, (values) => ({ sortBy: sortIn("SORTBY", values) })],
+  RESULTSORT: [2, (values) => ({ resultSort: sortIn("RESULTSORT", values) })],
+  SORT: [1, ([value]) => ({ sort: specIn("SORT", value) })],
+  PROJECTION: [1, ([value]) => ({ projection: specIn("PROJECTION", value) })],
+  COLLATION: [1, ([value]) => ({ collation: collationIn(value) })],
+  HINT: [1, ([value]) => ({ hint: hintIn(value) })],
+  LIMIT: [1, ([value]) => ({ limit: Math.min(countIn("LIMIT", value), BATCH_MAX) })],
+  SKIP: [1, ([value]) => ({ skip: countIn("SKIP", value) })],
+  TOTAL: [1, ([value]) => ({ total: countIn("TOTAL", value) })],
+  UPSERT: [0, () => ({ isUpsert: true })],
+  NEW: [0, () => ({ returnsNew: true })],
+  ANALYZE: [0, () => ({ isAnalyzed: true })],
+  COUNT: [0, () => ({ isCount: true })],
+  ALL: [0, () => ({ isAll: true })],
+} satisfies Record<string, Parser>;
+
+export type OptionWord = keyof typeof parsers;
 
 /** The options from `from` on. Throws for those that the command does not have. */
 export function bucketOptions(
@@ -87,15 +74,17 @@ export function bucketOptions(
   words: readonly OptionWord[],
 ): BucketOptions {
   const seen = new Set<string>();
-  const options: Values = {};
+  const options: BucketOptions = {};
   let at = from;
   while (at < args.length) {
     const word = wordAt(args, at) as OptionWord;
-    if (!allWords.has(word)) throw unknownArgument(word);
+    if (!Object.hasOwn(parsers, word)) throw unknownArgument(word);
     if (!words.includes(word)) throw new ReplyError(`ERR '${word}' is an unsupported argument`);
     if (seen.has(word)) throw duplicateArgument(word);
     seen.add(word);
-    at += 1 + read(word, args.slice(at + 1), options);
+    const [count, parse] = parsers[word];
+    Object.assign(options, parse(args.slice(at + 1)));
+    at += 1 + count;
   }
   const { sortBy, resultSort } = options;
   if (sortBy !== undefined && sortBy.field === resultSort?.field) {
@@ -122,55 +111,6 @@ export function expected(word: string, what: string): ReplyError {
   return new ReplyError(`ERR ${word} argument must be followed by ${what}`);
 }
 
-/** Reads the values of an option into `options`; returns how many there were. */
-function read(word: OptionWord, values: readonly Buffer[], options: Values): number {
-  const [value] = values;
-  switch (word) {
-    case "SORTBY":
-      options.sortBy = sortIn(word, values);
-      return 2;
-    case "RESULTSORT":
-      options.resultSort = sortIn(word, values);
-      return 2;
-    case "SORT":
-      options.sort = specIn(word, value, "a sort specification");
-      return 1;
-    case "PROJECTION":
-      options.projection = specIn(word, value, "a projection specification");
-      return 1;
-    case "COLLATION":
-      options.collation = collationIn(value);
-      return 1;
-    case "HINT":
-      options.hint = hintIn(value);
-      return 1;
-    case "LIMIT":
-      options.limit = Math.min(countIn(word, value), BATCH_MAX);
-      return 1;
-    case "SKIP":
-      options.skip = countIn(word, value);
-      return 1;
-    case "TOTAL":
-      options.total = countIn(word, value);
-      return 1;
-    case "UPSERT":
-      options.isUpsert = true;
-      return 0;
-    case "NEW":
-      options.returnsNew = true;
-      return 0;
-    case "ANALYZE":
-      options.isAnalyzed = true;
-      return 0;
-    case "COUNT":
-      options.isCount = true;
-      return 0;
-    case "ALL":
-      options.isAll = true;
-      return 0;
-  }
-}
-
 function sortIn(word: string, [field, way]: readonly Buffer[]): SortBy {
   if (field === undefined || way === undefined) {
     throw expected(word, "a field name and direction (ASC or DESC)");
@@ -182,8 +122,8 @@ function sortIn(word: string, [field, way]: readonly Buffer[]): SortBy {
   return { field: String(field), direction: direction === "ASC" ? 1 : -1 };
 }
 
-function specIn(word: string, value: Buffer | undefined, what: string): BsonDocument {
-  if (value === undefined) throw expected(word, what);
+function specIn(word: string, value: Buffer | undefined): BsonDocument {
+  if (value === undefined) throw expected(word, `a ${word.toLowerCase()} specification`);
   return documentIn(value, word);
 }
 
@@ -210,8 +150,7 @@ const collationFields: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function collationIn(value: Buffer | undefined): BsonDocument {
-  if (value === undefined) throw expected("COLLATION", "a collation specification");
-  return collationOf(documentIn(value, "COLLATION"));
+  return collationOf(specIn("COLLATION", value));
 }
 
 /** As the engine takes it. Throws if it is not valid. */

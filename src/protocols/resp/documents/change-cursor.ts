@@ -4,14 +4,14 @@
  */
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { DocumentCursor, Soon } from "../../../engine/documents/documents-api.ts";
-import type { RespClient } from "../command.ts";
+import type { Soon } from "../../../engine/documents/documents-api.ts";
 import { AheadCursor } from "./ahead-cursor.ts";
 import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
 import { writeIds } from "./document-forms.ts";
 import { writeAdmission } from "../command-writes.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
+import type { DocumentsCursorOptions } from "./find.ts";
 
 /**
  * Changes the documents, if they still match; returns the ids of those that it did change. Runs in
@@ -19,15 +19,7 @@ import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
  */
 export type ChangeDocuments = (documents: readonly Buffer[]) => readonly BsonValue[];
 
-export interface ChangeCursorOptions {
-  readonly client: RespClient;
-  readonly bucket: string;
-  readonly query: BucketCursor["query"];
-  readonly found: DocumentCursor;
-  /** Documents that a batch changes. */
-  readonly limit: number;
-  /** TOTAL was given: the last reply has no number of a cursor. */
-  readonly tellsEnd: boolean;
+export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
   /** All batches are one answer. */
   readonly isAll: boolean;
   readonly change: ChangeDocuments;
@@ -63,7 +55,7 @@ export class ChangeCursor implements BucketCursor {
     return this.#batch(ids);
   }
 
-  /** Others have a turn behind each batch. */
+  /** Yields to other clients after each batch. */
   async #changeAll(): Promise<Batch> {
     const { client } = this.#options;
     const ids: BsonValue[] = [];

@@ -16,7 +16,7 @@ import type { BucketUpdate } from "./bucket-update.ts";
 import { ChangeCursor, idsOf } from "./change-cursor.ts";
 import type { ChangeDocuments } from "./change-cursor.ts";
 import { collationFor, DocumentsCursor, findRequest, queryIn, sortedBy } from "./find.ts";
-import type { Query, Shape } from "./find.ts";
+import type { Asked, Query, Shape } from "./find.ts";
 import { checkNewId } from "./document-forms.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
@@ -174,10 +174,7 @@ export function update(
   );
 }
 
-interface Updating {
-  readonly bucket: OpenBucket;
-  readonly asked: Query;
-  readonly options: BucketOptions;
+interface Updating extends Asked {
   readonly given: BucketUpdate;
 }
 
