@@ -1,5 +1,6 @@
 /** How each listener is started. What one needs is loaded only when it is on. */
 import { must } from "../base/assert.ts";
+import { withoutUndefined } from "../base/without-undefined.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import type { CallObservation } from "../protocols/grpc/services/open-call.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
@@ -236,15 +237,12 @@ function backend(context: ListenContext): HttpBackend {
     node: context.config.engine.nodeId,
     namespaces: () => engine.namespaceNames?.() ?? [],
     webhooks: engine.webhooks,
-    ...(cluster === undefined ? {} : { cluster }),
-    ...(brokers === undefined ? {} : { brokers }),
-    ...(transfer === undefined ? {} : { transfer }),
+    ...withoutUndefined({ cluster, brokers, transfer }),
     verify: context.verify,
     events: engine.events,
     eventsOf: (namespace) => engine.eventsOf(namespace),
     users: engine.users,
-    ...(engine.seriesKeys === undefined ? {} : { seriesKeys: engine.seriesKeys }),
-    ...(engine.seriesAccess === undefined ? {} : { seriesAccess: engine.seriesAccess }),
+    ...withoutUndefined({ seriesKeys: engine.seriesKeys, seriesAccess: engine.seriesAccess }),
     encoded: engine.encoded,
     stats: engine,
     clock,

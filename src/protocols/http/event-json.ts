@@ -187,6 +187,18 @@ export function toMs(value: number | string, field: string): number {
   throw invalid(field, value, timeExpected);
 }
 
+/** Converts the times that are given to Unix ms. `place` is for error messages. */
+export function timesInMs<Name extends string>(
+  place: string,
+  times: Record<Name, number | string | undefined>,
+): Partial<Record<Name, number>> {
+  const converted: Partial<Record<Name, number>> = {};
+  for (const name in times) {
+    if (times[name] !== undefined) converted[name] = toMs(times[name], `${place}.${name}`);
+  }
+  return converted;
+}
+
 interface DueFields {
   readonly at?: number | string | undefined;
   readonly delayMs?: number | undefined;

@@ -3,6 +3,7 @@
  * that are referred to, so that generated clients have names for them.
  */
 import { assert } from "../../base/assert.ts";
+import { withoutUndefined } from "../../base/without-undefined.ts";
 import { ErrorBody } from "./http-errors.ts";
 import { isEventStream, isInNamespace, namespaceParameter } from "./route.ts";
 import type { Route, RouteResponse } from "./route.ts";
@@ -121,27 +122,18 @@ function response({ description, content }: RouteResponse, components: Component
 
 /** The schema with every titled schema in it replaced by a reference to a component. */
 function hoist(schema: JsonSchema, components: Components): unknown {
-  const { title, properties, items, additionalProperties, anyOf, ...rest } = schema;
+  const { title, properties, items, additionalProperties: others, anyOf, ...rest } = schema;
   const inner = (each: JsonSchema): unknown => hoist(each, components);
   const hoisted = {
     ...rest,
-    ...(properties === undefined
-      ? {}
-      : {
-          properties: Object.fromEntries(
-            Object.entries(properties).map(([name, property]) => [name, inner(property)]),
-          ),
-        }),
-    ...(items === undefined ? {} : { items: inner(items) }),
-    ...(anyOf === undefined ? {} : { anyOf: anyOf.map(inner) }),
-    ...(additionalProperties === undefined
-      ? {}
-      : {
-          additionalProperties:
-            typeof additionalProperties === "boolean"
-              ? additionalProperties
-              : inner(additionalProperties),
-        }),
+    ...withoutUndefined({
+      properties: properties && Object.fromEntries(
+        Object.entries(properties).map(([name, property]) => [name, inner(property)]),
+      ),
+      items: items && inner(items),
+      anyOf: anyOf?.map(inner),
+      additionalProperties: typeof others === "object" ? inner(others) : others,
+    }),
   };
   if (title === undefined) return hoisted;
   const known = components.schemas.get(title);

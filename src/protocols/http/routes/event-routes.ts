@@ -5,7 +5,8 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-json.ts";
-import { dueFields, dueTime, storedFields, time, toMs, topicName } from "../event-json.ts";
+import { dueFields, dueTime, storedFields } from "../event-json.ts";
+import { time, timesInMs, topicName } from "../event-json.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
 import { record, string } from "../schema.ts";
@@ -176,7 +177,8 @@ const listPendingEvents = route({
   responses: { 200: json("A page", object({ items: eventList, next: optional(next) })) },
   async handle({ params: { topic }, query }, { events }) {
     const { from, to, ...page } = query;
-    const { items, ...rest } = await events.listPending({ topic, ...window(from, to), ...page });
+    const times = timesInMs("query", { from, to });
+    const { items, ...rest } = await events.listPending({ topic, ...times, ...page });
     return ok({ items: items.map(storedEventJson), ...rest });
   },
 });
@@ -190,17 +192,6 @@ export const eventRoutes = routeGroup("Events", {
   rescheduleEvents,
   listPendingEvents,
 });
-
-/** The bounds of a time window that are given, in Unix ms. */
-export function window(
-  from: number | string | undefined,
-  to: number | string | undefined,
-): { readonly from?: number; readonly to?: number } {
-  return {
-    ...(from === undefined ? {} : { from: toMs(from, "query.from") }),
-    ...(to === undefined ? {} : { to: toMs(to, "query.to") }),
-  };
-}
 
 function noEvent(topic: string, id: string): never {
   throw new CronosError("NOT_FOUND", `No event ${JSON.stringify(id)} in topic ${topic}`, {

@@ -1,11 +1,10 @@
 /** Replaying stored events, as JSON or as newline-delimited JSON. */
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { eventList, StoredEventBody, time, topicName } from "../event-json.ts";
+import { eventList, StoredEventBody, time, timesInMs, topicName } from "../event-json.ts";
 import { jsonForm, ndjsonForm, replayStream } from "../event-stream.ts";
 import { route, routeGroup } from "../route.ts";
 import { integer, number, object, oneOf, optional } from "../schema.ts";
-import { window } from "./event-routes.ts";
 
 const ndjson = "application/x-ndjson";
 
@@ -39,7 +38,7 @@ const replayEvents = route({
   },
   async handle({ params: { topic }, query, accept }, { events }) {
     const { format, from, to, ...rest } = query;
-    const options: ReplayOptions = { topic, ...rest, ...window(from, to) };
+    const options: ReplayOptions = { topic, ...rest, ...timesInMs("query", { from, to }) };
     const isNdjson = format === undefined ? accept.includes(ndjson) : format === "ndjson";
     const form = { ...(isNdjson ? ndjsonForm : jsonForm), isPaced: (query.speed ?? 0) > 0 };
     const body = await replayStream(events.replay(options), form);

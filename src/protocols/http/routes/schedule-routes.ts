@@ -1,4 +1,5 @@
 /** Recurring schedules: events published by a cron line. */
+import { withoutUndefined } from "../../../base/without-undefined.ts";
 import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
 import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
@@ -7,7 +8,7 @@ import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import { cronLine, payloadOf, ScheduleBody, scheduleJson } from "../event-json.ts";
-import { StoredScheduleBody, time, toMs, topicName } from "../event-json.ts";
+import { StoredScheduleBody, time, timesInMs, topicName } from "../event-json.ts";
 import { filterOf, timeFields } from "../monitor/filter-fields.ts";
 import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
 import type { HttpBackend, RouteAnswer } from "../route.ts";
@@ -143,16 +144,9 @@ const previewSchedule = route({
     endAt: optional(time("no run at or after")),
   }),
   responses: { 200: json("Unix ms", object({ instants: array(integer()) })) },
-  async handle({ query: { count, from, cron, timeZone, startAt, endAt } }, { events }) {
-    const input = {
-      cron,
-      ...(timeZone === undefined ? {} : { timeZone }),
-      ...bounds("query", { startAt, endAt }),
-    };
-    const options = {
-      ...(count === undefined ? {} : { count }),
-      ...(from === undefined ? {} : { from: toMs(from, "query.from") }),
-    };
+  async handle({ query: { count, from, startAt, endAt, ...line } }, { events }) {
+    const input = { ...line, ...timesInMs("query", { startAt, endAt }) };
+    const options = { ...withoutUndefined({ count }), ...timesInMs("query", { from }) };
     return ok({ instants: await events.previewSchedule(input, options) });
   },
 });
@@ -224,15 +218,5 @@ function scheduleInput(
 ): ScheduleInput {
   const { startAt, endAt, payloadBase64: _, ...rest } = body;
   const payload = payloadOf(body, "body");
-  return { ...rest, topic, name, payload, ...bounds("body", { startAt, endAt }) };
-}
-
-function bounds(
-  field: string,
-  { startAt, endAt }: Partial<Record<"startAt" | "endAt", number | string | undefined>>,
-): { readonly startAt?: number; readonly endAt?: number } {
-  return {
-    ...(startAt === undefined ? {} : { startAt: toMs(startAt, `${field}.startAt`) }),
-    ...(endAt === undefined ? {} : { endAt: toMs(endAt, `${field}.endAt`) }),
-  };
+  return { ...rest, topic, name, payload, ...timesInMs("body", { startAt, endAt }) };
 }

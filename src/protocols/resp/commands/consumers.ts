@@ -17,6 +17,7 @@
  * two or more and the first of these is DELAY. All others are the error.
  */
 import { isCronosError } from "../../../base/errors.ts";
+import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
 import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
@@ -76,20 +77,18 @@ async function subscribe(
   const topic = words.text();
   const names = ["GROUP", "PARTITION", "FROM", "CREDITS", "HANDLERS", "NAME"];
   const options = words.options(names);
-  const group = options.text("GROUP");
-  const partition = options.integer("PARTITION");
-  const credits = options.integer("CREDITS");
-  const handlers = options.integer("HANDLERS");
-  const subscriptionId = options.text("NAME");
-  const from = options.text("FROM");
+  const { from, ...given } = withoutUndefined({
+    group: options.text("GROUP"),
+    partition: options.integer("PARTITION"),
+    credits: options.integer("CREDITS"),
+    handlers: options.integer("HANDLERS"),
+    subscriptionId: options.text("NAME"),
+    from: options.text("FROM"),
+  });
   const name = await EventFeeds.of(client).open({
     topic,
     batchSize: 1,
-    ...(group === undefined ? {} : { group }),
-    ...(partition === undefined ? {} : { partition }),
-    ...(credits === undefined ? {} : { credits }),
-    ...(handlers === undefined ? {} : { handlers }),
-    ...(subscriptionId === undefined ? {} : { subscriptionId }),
+    ...given,
     ...(from === undefined ? {} : { from: startOf(from) }),
   });
   reply.text(name);

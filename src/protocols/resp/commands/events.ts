@@ -13,6 +13,7 @@
  * known, and the event will not be stored. Inside MULTI they run at EXEC. Topics are those of the
  * session's namespace.
  */
+import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
 import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
@@ -184,17 +185,13 @@ async function pending(
   const words = new Words(args);
   const topic = words.text();
   const options = words.options(["FROM", "TO", "LIMIT", "AFTER"]);
-  const from = options.integer("FROM");
-  const to = options.integer("TO");
-  const limit = options.integer("LIMIT");
-  const after = options.text("AFTER");
-  const page = await (await settledEvents(client)).listPending({
-    topic,
-    ...(from === undefined ? {} : { from }),
-    ...(to === undefined ? {} : { to }),
-    ...(limit === undefined ? {} : { limit }),
-    ...(after === undefined ? {} : { after }),
+  const given = withoutUndefined({
+    from: options.integer("FROM"),
+    to: options.integer("TO"),
+    limit: options.integer("LIMIT"),
+    after: options.text("AFTER"),
   });
+  const page = await (await settledEvents(client)).listPending({ topic, ...given });
   reply.array(2);
   reply.value(page.next);
   reply.array(page.items.length);
@@ -232,19 +229,14 @@ async function replay(
   if (count < 1 || count > REPLAY_COUNT_MAX) {
     throw new ReplyError(`ERR COUNT must be from 1 to ${REPLAY_COUNT_MAX}`);
   }
-  const from = options.integer("FROM");
-  const to = options.integer("TO");
-  const startOffset = options.integer("OFFSET");
-  const partition = options.integer("PARTITION");
-  const found: StoredEvent[] = [];
-  const events = (await settledEvents(client)).replay({
-    topic,
-    count,
-    ...(from === undefined ? {} : { from }),
-    ...(to === undefined ? {} : { to }),
-    ...(startOffset === undefined ? {} : { startOffset }),
-    ...(partition === undefined ? {} : { partition }),
+  const given = withoutUndefined({
+    from: options.integer("FROM"),
+    to: options.integer("TO"),
+    startOffset: options.integer("OFFSET"),
+    partition: options.integer("PARTITION"),
   });
+  const found: StoredEvent[] = [];
+  const events = (await settledEvents(client)).replay({ topic, count, ...given });
   for await (const event of events) found.push(event);
   reply.array(found.length);
   for (const event of found) writeEvent(reply, event);
