@@ -145,14 +145,7 @@ export function partitionInfo(message: PartitionInfoMessage): PartitionInfo {
 
 export function topicMessage(info: TopicInfo): TopicInfoMessage {
   return {
-    topic: info.topic,
-    partitions: info.partitions,
-    retention_ms: info.retentionMs,
-    retention_bytes: info.retentionBytes,
-    dedup_ttl_ms: info.dedupTtlMs,
-    max_attempts: info.maxAttempts,
-    ack_timeout_ms: info.ackTimeoutMs,
-    retry_backoff_ms: info.retryBackoffMs,
+    ...(configureTopicRequest(info.topic, info) as Required<ConfigureTopicRequest>),
     created_ts: info.createdAt,
     pending_count: info.pending,
     paused: info.paused,
@@ -162,13 +155,7 @@ export function topicMessage(info: TopicInfo): TopicInfoMessage {
 export function topicInfo(message: TopicInfoMessage): TopicInfo {
   return {
     topic: message.topic,
-    partitions: message.partitions,
-    retentionMs: message.retention_ms,
-    retentionBytes: message.retention_bytes,
-    dedupTtlMs: message.dedup_ttl_ms,
-    maxAttempts: message.max_attempts,
-    ackTimeoutMs: message.ack_timeout_ms,
-    retryBackoffMs: message.retry_backoff_ms,
+    ...(topicSettings(message) as TopicSettings),
     createdAt: message.created_ts,
     pending: message.pending_count,
     paused: message.paused,
@@ -259,9 +246,7 @@ export function scheduleMessage(schedule: Schedule): ScheduleMessage {
 
 export function scheduleOf(message: ScheduleMessage): Schedule {
   return {
-    topic: message.topic,
-    name: message.name,
-    cron: message.cron,
+    ...scheduleInput(message),
     timeZone: message.time_zone,
     payload: message.payload,
     meta: message.meta,
@@ -269,10 +254,6 @@ export function scheduleOf(message: ScheduleMessage): Schedule {
     missed: missedPolicies[message.missed] ?? "fire-once",
     paused: message.paused,
     runs: message.runs,
-    ...whenSet("startAt", message.start_ts),
-    ...whenSet("endAt", message.end_ts),
     ...whenSet("nextAt", message.next_ts),
-    ...(message.skip_overlap ? { overlap: "skip" as const } : {}),
-    ...whenSet("priority", message.priority),
   };
 }
