@@ -145,7 +145,7 @@ export class ServerMetrics implements EngineMetrics {
   constructor() {
     const registers = [this.#registry];
     this.#timings = timings();
-    this.#registerCounters();
+    this.#counters("", engineCounters, (name) => this.countOf(name));
     this.#gauges = gaugeNames.map((name) => {
       return [name, new Gauge({ name: metricName(name), help: gauges[name], registers })] as const;
     });
@@ -187,10 +187,7 @@ export class ServerMetrics implements EngineMetrics {
       buckets: requestBounds,
       registers,
     });
-    this.#registerCertificate();
-    this.#registerResp();
-    this.#registerUdp();
-    this.#registerBackups();
+    this.#registerSources();
     this.#limitMetrics = new LimitMetrics(this.#registry);
     collectDefaultMetrics({
       register: this.#registry,
@@ -211,7 +208,7 @@ export class ServerMetrics implements EngineMetrics {
     if (timing === "logSync") this.#onLogSync?.(durationMs);
   }
 
-  /** Tells the duration of each sync of the log, too. */
+  /** Also reports the duration of each sync of the log. */
   onLogSync(listener: (durationMs: number) => void): void {
     this.#onLogSync = listener;
   }
@@ -259,12 +256,7 @@ export class ServerMetrics implements EngineMetrics {
   /** Adds the metrics of a node of a cluster. */
   observeCluster(observe: () => ClusterView): void {
     for (const [name, { help, value }] of Object.entries(clusterGauges)) {
-      const gauge: Gauge = new Gauge({
-        name,
-        help,
-        registers: [this.#registry],
-        collect: () => gauge.set(value(observe())),
-      });
+      this.#gauge(name, help, () => value(observe()));
     }
   }
 
@@ -307,91 +299,54 @@ export class ServerMetrics implements EngineMetrics {
     return [registered, ...commands, ...timed].join("\n");
   }
 
-  #registerCertificate(): void {
-    const expiry: Gauge = new Gauge({
-      name: "cronosdb_tls_certificate_expiry_timestamp_seconds",
-      help: "Unix time at which the certificate of tls-cert expires; NaN without TLS",
-      registers: [this.#registry],
-      collect: () => expiry.set(this.#validTo() / 1_000),
-    });
-  }
-
-  #registerResp(): void {
-    const registers = [this.#registry];
-    const clients: Gauge = new Gauge({
-      name: "cronosdb_resp_clients",
-      help: "RESP clients connected",
-      registers,
-      collect: () => clients.set(this.#resp().clients),
-    });
-    const mongoClients: Gauge = new Gauge({
-      name: "cronosdb_mongo_clients",
-      help: "Clients of MongoDB's protocol connected",
-      registers,
-      collect: () => mongoClients.set(this.#mongoClients()),
-    });
+  /** Registers the metrics whose values are read from their sources at each scrape. */
+  #registerSources(): void {
+    this.#gauge(
+      "cronosdb_tls_certificate_expiry_timestamp_seconds",
+      "Unix time at which the certificate of tls-cert expires; NaN without TLS",
+      () => this.#validTo() / 1_000,
+    );
+    this.#gauge("cronosdb_resp_clients", "RESP clients connected", () => this.#resp().clients);
+    this.#gauge(
+      "cronosdb_mongo_clients",
+      "Clients of MongoDB's protocol connected",
+      () => this.#mongoClients(),
+    );
     const totals = { connections: "RESP connections accepted", commands: "RESP commands run" };
-    for (const name of ["connections", "commands"] as const) {
-      const counter: Counter = new Counter({
-        name: `cronosdb_resp_${name}_total`,
-        help: totals[name],
-        registers,
-        collect: () => {
-          counter.reset();
-          counter.inc(this.#resp()[name]);
-        },
-      });
-    }
+    this.#counters("resp_", totals, (name) => this.#resp()[name]);
+    this.#counters("udp_", udpTotals, (name) => this.#udp()[name]);
+    this.#gauge(
+      "cronosdb_backup_last_success_timestamp_seconds",
+      "Unix time of the newest backup in backup-dir; NaN if there is none",
+      () => (this.#backups().lastSuccess ?? Number.NaN) / 1_000,
+    );
+    this.#gauge(
+      "cronosdb_backup_last_bytes",
+      "Size of the last automatic backup since the server started",
+      () => this.#backups().lastBytes,
+    );
+    const errors = "Backups to backup-dir that failed";
+    this.#counters("backup_", { errors }, () => this.#backups().errors);
   }
 
-  #registerBackups(): void {
+  #gauge(name: string, help: string, read: () => number): void {
     const registers = [this.#registry];
-    const success: Gauge = new Gauge({
-      name: "cronosdb_backup_last_success_timestamp_seconds",
-      help: "Unix time of the newest backup in backup-dir; NaN if there is none",
-      registers,
-      collect: () => success.set((this.#backups().lastSuccess ?? Number.NaN) / 1_000),
-    });
-    const size: Gauge = new Gauge({
-      name: "cronosdb_backup_last_bytes",
-      help: "Size of the last automatic backup since the server started",
-      registers,
-      collect: () => size.set(this.#backups().lastBytes),
-    });
-    const errors: Counter = new Counter({
-      name: "cronosdb_backup_errors_total",
-      help: "Backups to backup-dir that failed",
-      registers,
-      collect: () => {
-        errors.reset();
-        errors.inc(this.#backups().errors);
-      },
-    });
+    const gauge: Gauge = new Gauge({ name, help, registers, collect: () => gauge.set(read()) });
   }
 
-  #registerUdp(): void {
-    for (const name of Object.keys(udpTotals) as (keyof UdpCounts)[]) {
+  #counters<Name extends string>(
+    prefix: string,
+    helps: Readonly<Record<Name, string>>,
+    read: (name: Name) => number,
+  ): void {
+    for (const name of Object.keys(helps) as Name[]) {
       const counter: Counter = new Counter({
-        name: `${metricName(`udp${name[0]?.toUpperCase()}${name.slice(1)}`)}_total`,
-        help: udpTotals[name],
+        name: `${metricName(prefix + name)}_total`,
+        help: helps[name],
         registers: [this.#registry],
         collect: () => {
           counter.reset();
-          counter.inc(this.#udp()[name]);
-        },
-      });
-    }
-  }
-
-  #registerCounters(): void {
-    for (const each of counterNames) {
-      const counter: Counter = new Counter({
-        name: `${metricName(each)}_total`,
-        help: engineCounters[each],
-        registers: [this.#registry],
-        collect: () => {
-          counter.reset();
-          counter.inc(this.#counts.get(each) ?? 0);
+          counter.inc(read(name));
         },
       });
     }

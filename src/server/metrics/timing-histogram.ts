@@ -5,12 +5,15 @@
  * Rendered as Prometheus text: cumulative counts per upper bound, sum and count, in seconds.
  */
 import { assert } from "../../base/assert.ts";
+import { lowerBound } from "../../models/series/points/bounds.ts";
 
 /** Upper bounds in ms: from the resolution of a timer to the length of an outage. */
 export const timingBoundsMs = [
   0.1, 0.25, 0.5, 1, 2, 3, 5, 7.5, 10, 15, 20, 30, 50, 75, 100, 200, 500, 1_000, 2_000, 5_000,
   10_000, 30_000, 60_000, 600_000, 3_600_000,
 ] as const;
+
+const bounds = Float64Array.from(timingBoundsMs);
 
 export class TimingHistogram {
   readonly #name: string;
@@ -28,7 +31,7 @@ export class TimingHistogram {
   /** Adds `durationMs`, `times` over; a negative duration counts as 0. */
   observe(durationMs: number, times = 1): void {
     const ms = Math.max(durationMs, 0);
-    const bucket = bucketOf(ms);
+    const bucket = lowerBound(bounds, ms);
     this.#counts[bucket] = (this.#counts[bucket] ?? 0) + times;
     this.#sumMs += ms * times;
   }
@@ -46,16 +49,4 @@ export class TimingHistogram {
     lines.push(`${this.#name}_sum ${this.#sumMs / 1_000}`, `${this.#name}_count ${cumulative}`);
     return `${lines.join("\n")}\n`;
   }
-}
-
-/** The first bound that is not below the value; binary search, because it is on the hot path. */
-function bucketOf(ms: number): number {
-  let low = 0;
-  let high: number = timingBoundsMs.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((timingBoundsMs[middle] ?? Infinity) < ms) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
