@@ -1,47 +1,26 @@
-/** What the shell reads of the server's answers; /openapi.json has all of it. */
-import type { JobAction, JobState } from "../../engine/monitor/job.ts";
+/** The server's responses, as the shell reads them. */
+import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
+import type { lifeFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
+import type { Group } from "../../protocols/http/routes/group-routes.ts";
+import type { JobBody } from "../../protocols/http/routes/job-routes.ts";
+import type { DeadError } from "../../protocols/http/routes/monitor-routes.ts";
+import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
+import type { ValueOf } from "../../protocols/http/schema.ts";
 
-export interface Backlog {
-  readonly waiting?: number;
-  readonly retrying?: number;
-  readonly out?: number;
-  readonly dead?: number;
-  readonly oldestDueAt?: number;
-}
+/** The response of a schema, of which the shell relies only on the fields `Needed`. */
+type Answer<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> & Pick<ValueOf<S>, Needed>;
 
-export interface TopicAnswer extends Backlog {
-  readonly topic: string;
-  readonly paused: boolean;
-  readonly pending: number;
-  readonly nextDueAt?: number;
-  readonly fired?: number;
-  readonly groups?: number;
-}
-
-export interface GroupAnswer extends Backlog {
-  readonly group: string;
-  readonly topic: string;
-  readonly paused: boolean;
-  readonly totals?: {
-    readonly acknowledged: number;
-    readonly failed: number;
-    readonly died: number;
-  };
-  readonly nextStartAt?: number;
-  readonly memberCount?: number;
+export type TopicAnswer = Answer<typeof Topic, "topic" | "paused" | "pending">;
+export type GroupAnswer = Omit<Answer<typeof Group, "group" | "topic" | "paused">, "members"> & {
   readonly members?: readonly { readonly credits: number }[];
-}
-
-export interface ScheduleAnswer {
-  readonly topic: string;
-  readonly name: string;
-  readonly cron: string;
-  readonly timeZone: string;
-  readonly paused: boolean;
-  readonly nextAt?: number;
-  readonly runs: number;
-  readonly lastRun?: { readonly outcome: string };
-}
+};
+export type ScheduleAnswer = Pick<
+  ValueOf<typeof StoredScheduleBody>,
+  "topic" | "name" | "cron" | "timeZone" | "paused" | "nextAt" | "runs"
+> & { readonly lastRun?: { readonly outcome: string } };
+export type ErrorAnswer = Omit<ValueOf<typeof DeadError>, "example">;
+export type JobAnswer = ValueOf<typeof JobBody>;
+export type Backlog = Pick<TopicAnswer, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
 
 export interface EventAnswer {
   readonly topic: string;
@@ -64,38 +43,12 @@ export interface DeadLetterAnswer extends EventAnswer {
   readonly deadAt: number;
 }
 
-export interface ErrorAnswer {
-  readonly topic: string;
-  readonly group: string;
-  readonly pattern: string;
-  readonly count: number;
-  readonly firstAt: number;
-  readonly lastAt: number;
-}
-
 /** An entry of an event's history, or of what a topic's watchers are sent. */
-export interface NoteAnswer {
-  readonly id?: string;
-  readonly time: number;
-  readonly kind: string;
-  readonly group?: string;
-  readonly attempt?: number;
-  readonly startedAt?: number;
-  readonly error?: string;
-  readonly nextAt?: number;
-  readonly to?: number;
-  readonly skipped?: number;
-}
+export type NoteAnswer = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
 
 export interface LifeAnswer extends EventAnswer {
   readonly state: string;
-  readonly groups: readonly {
-    readonly group: string;
-    readonly state: string;
-    readonly failures?: number;
-    readonly lastError?: string;
-    readonly nextAt?: number;
-  }[];
+  readonly groups: ValueOf<typeof lifeFields.groups>;
   readonly history: readonly NoteAnswer[];
 }
 
@@ -103,20 +56,6 @@ export interface SearchAnswer<Item> {
   readonly items: readonly Item[];
   readonly next?: string;
   readonly scanned: number;
-}
-
-export interface JobAnswer {
-  readonly id: number;
-  readonly action: JobAction;
-  readonly filter: { readonly topic?: string } & Readonly<Record<string, unknown>>;
-  readonly at?: number;
-  readonly state: JobState;
-  readonly user: string;
-  readonly createdAt: number;
-  readonly scanned: number;
-  readonly matched: number;
-  readonly sample: readonly string[];
-  readonly error?: string;
 }
 
 export interface SeriesAnswer {

@@ -38,7 +38,7 @@ const Limits = object(
   { title: "GroupLimits", description: "A limit that is not set does not apply" },
 );
 
-const Group = object(
+export const Group = object(
   {
     group: string(),
     topic: string(),

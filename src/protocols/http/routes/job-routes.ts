@@ -44,7 +44,7 @@ const requestFields = {
   ),
 };
 
-const JobBody = object(
+export const JobBody = object(
   {
     id: integer(),
     ...requestFields,

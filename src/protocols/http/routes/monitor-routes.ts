@@ -179,7 +179,7 @@ const searchDeadLetters = route({
   },
 });
 
-const DeadError = object(
+export const DeadError = object(
   {
     topic: string(),
     group: string(),

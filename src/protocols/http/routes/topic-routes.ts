@@ -38,7 +38,7 @@ const SettingsBody = object(
   { title: "TopicSettings", description: "Absent settings keep their value, or get the default" },
 );
 
-const Topic = object(
+export const Topic = object(
   {
     topic: string(),
     ...settingFields,
