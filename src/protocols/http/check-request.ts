@@ -8,6 +8,7 @@
 import type { FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
+import { counted } from "../../engine/operations/audit-texts.ts";
 import { coerceQuery } from "./coerce-query.ts";
 import { isInNamespace, namespaceParameter } from "./route.ts";
 import type { Route, RouteRequest } from "./route.ts";
@@ -103,10 +104,6 @@ const limits: Readonly<Record<string, (limit: number) => string>> = {
   maxItems: (limit) => `at most ${counted(limit, "item")}`,
   minProperties: (limit) => `at least ${counted(limit, "field")}`,
 };
-
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
-}
 
 function expectation(fault: Fault): string {
   const schema = schemaOf(fault);

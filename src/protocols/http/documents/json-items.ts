@@ -2,6 +2,7 @@
  * Finds the items of a JSON array without reading what they mean, so that a large one is parsed
  * item by item, with other requests served in between.
  */
+import { endOfString } from "../influx/json-parts.ts";
 
 /** From `start` to before `end`, in bytes. */
 export interface JsonItem {
@@ -12,7 +13,6 @@ export interface JsonItem {
 const marks = {
   quote: 0x22,
   comma: 0x2c,
-  backslash: 0x5c,
   openBracket: 0x5b,
   closeBracket: 0x5d,
   openBrace: 0x7b,
@@ -51,13 +51,6 @@ export function itemsOf(json: Buffer): readonly JsonItem[] | undefined {
   if (depth > 0 || skipBlanks(json, at) < json.length) return undefined;
   const isEmpty = items.length === 0 && skipBlanks(json, start) === at - 1;
   return isEmpty ? [] : [...items, { start, end: at - 1 }];
-}
-
-/** The place of its second quote. */
-function endOfString(json: Buffer, start: number): number {
-  let at = start + 1;
-  while (at < json.length && json[at] !== marks.quote) at += json[at] === marks.backslash ? 2 : 1;
-  return at;
 }
 
 function skipBlanks(json: Buffer, from: number): number {

@@ -101,7 +101,7 @@ async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswe
   try {
     // Errors of the query as a whole are thrown when its first event is read.
     const first = await events.next();
-    return await encoded(resumed(first, events), asked);
+    return await encoded(joined(first.done === true ? [] : [first.value], events), asked);
   } catch (error) {
     const isBusy = isCronosError(error, "OVERLOADED");
     if (isBusy || isCronosError(error)) return influxError(isBusy ? 503 : 500, error.message);
@@ -150,20 +150,6 @@ async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
   }
 }
 
-/** The events, the first of which was taken already. */
-async function* resumed(
-  first: IteratorResult<QueryEvent, void>,
-  rest: AsyncGenerator<QueryEvent, void, undefined>,
-): AsyncGenerator<QueryEvent, void, undefined> {
-  try {
-    if (first.done === true) return;
-    yield first.value;
-    yield* rest;
-  } finally {
-    await rest.return();
-  }
-}
-
 /** Whether the form of the answer needs all rows before its first byte. */
 function isGathered({ request, parameters }: Asked): boolean {
   const type = acceptedType(request);
@@ -206,10 +192,8 @@ async function shortOrStream(pieces: AsyncGenerator<string>): Promise<string | R
   return Readable.from(joined([first.value, second.value], pieces));
 }
 
-async function* joined(
-  taken: readonly string[],
-  rest: AsyncGenerator<string>,
-): AsyncGenerator<string> {
+/** A generator with the items that were already taken from it. */
+async function* joined<T>(taken: readonly T[], rest: AsyncGenerator<T, void>): AsyncGenerator<T> {
   try {
     yield* taken;
     yield* rest;
