@@ -11,7 +11,7 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";
-import type { ListenerName } from "./server.ts";
+import type { ListenerName } from "./config/listen-address.ts";
 
 const LOOK_MS = 50;
 

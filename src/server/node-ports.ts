@@ -13,10 +13,9 @@ import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, RelayedConnection } from "../protocols/open-port.ts";
 import type { ClientSocket } from "../protocols/open-port.ts";
-import type { ListenAddress } from "./config/listen-address.ts";
+import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenError } from "./listen-error.ts";
-import type { ListenerName } from "./server.ts";
 
 /** All but UDP, whose messages are for the node that leads. */
 const portNames = [

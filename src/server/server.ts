@@ -13,35 +13,25 @@ import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Verification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin/admin-api.ts";
-import type { Documents } from "../engine/documents/documents.ts";
 import type { KeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/operations/series-access.ts";
-import type { Users } from "../engine/auth/users.ts";
 import type { DocumentBindings } from "../engine/documents/bindings/document-bindings.ts";
-import type { EncodedEventsApi } from "../engine/events/encoded-events.ts";
 import type { Database } from "../engine/library/database-api.ts";
-import type { EventsScope } from "../engine/events/events-scope-api.ts";
 import type { DocumentSource } from "../engine/documents/library/document-source.ts";
-import type { EventTakes } from "../engine/events/event-take.ts";
-import type { AnyEventInput, EventsApi } from "../engine/events/events-api.ts";
+import type { EventsApi } from "../engine/events/events-api.ts";
 import type { Limits } from "../engine/limits/limits.ts";
 import type { EngineMetrics, StatsSource } from "../engine/common/metrics.ts";
-import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
-import type { PubSub } from "../engine/keys/pubsub.ts";
 import type { QueryService } from "../engine/series/statements/query-service.ts";
-import type { SeriesStreams } from "../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
 import type { EngineSettings } from "../engine/common/settings.ts";
-import type { Session } from "../engine/sessions/session.ts";
 import type { Clock } from "../ports/clock.ts";
 import { Clients } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import type { OpenPort } from "../protocols/open-port.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
-import type { Transaction } from "../shard/transaction.ts";
-import { formatListenAddress } from "./config/listen-address.ts";
-import type { ListenAddress } from "./config/listen-address.ts";
+import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
+import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
@@ -60,20 +50,15 @@ import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { ShardControl } from "../sharding/shard-control.ts";
 import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
-import type { OldReads, RespRouting } from "../protocols/resp/command.ts";
+import type { OldReads, RespEngine, RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
 }
 
 /** What the server needs of an open database. */
-export interface ServerEngine extends StatsSource {
+export interface ServerEngine extends StatsSource, RespEngine {
   readonly events: EventsApi;
-  readonly encoded: EncodedEventsApi;
-  /** The events of a namespace. */
-  eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventTakes;
-  /** Buckets of documents, through a session. */
-  readonly documents: Documents;
   /** Topics whose events write documents. */
   readonly documentBindings?: DocumentBindings;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
@@ -87,25 +72,9 @@ export interface ServerEngine extends StatsSource {
   readonly seriesKeys?: KeyOperations;
   readonly seriesAccess?: SeriesAccess;
   readonly queries?: Pick<QueryService, "run" | "registry">;
-  readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
-  readonly users: Users;
   readonly limits?: Limits;
-  readonly shardParts?: { readonly shard: { readonly written: number } };
-  readonly pubsub: PubSub;
-  readonly keyspaceEvents: KeyspaceEvents;
-  openSession(): Session;
-  /** The operations on events in a running operation. */
-  eventsIn(tx: Transaction, namespaceId: number): EventsScope;
-  /** Throws INVALID_ARGUMENT unless the event can be published. */
-  checkEvent(event: AnyEventInput): void;
-  /** Whether an event with this id would be a duplicate now. */
-  isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
-  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
-  isOpenDelivery(deliveryId: string): boolean;
-  /** Takes over those that can change while it is open. */
+  /** Applies the settings that can change while the database is open. */
   changeSettings(settings: EngineSettings): void;
-  /** Why nothing can be written now, or nothing but what frees space, if so. */
-  notWritable(): string | undefined;
   /** Waits for writes in flight; everything acknowledged is durable when it resolves. */
   close(): Promise<void>;
 }
@@ -147,7 +116,7 @@ export interface ListenContext {
   readonly tls?: ListenerTls | undefined;
   /** Absent: a port of its own. */
   readonly openPort?: OpenPort | undefined;
-  /** On a node that follows. */
+  /** On a follower. */
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
@@ -163,8 +132,6 @@ export interface ListenContext {
   notReady(): string | undefined;
 }
 
-export const listenerNames = ["grpc", "http", "resp", "udp", "admin", "mongo"] as const;
-export type ListenerName = (typeof listenerNames)[number];
 export type StartListener = (address: ListenAddress, context: ListenContext) => Promise<Listener>;
 
 /** Where the engine reports to. */
@@ -217,7 +184,7 @@ export interface ServedNode {
   /** While it follows: why it could not take over, if so. */
   notReady?(): string | undefined;
   openPort(name: ListenerName): OpenPort | undefined;
-  /** On a node that follows. */
+  /** On a follower. */
   leader?(name: ListenerName): LeaderRoute;
   /** The same, with several shards. */
   oldReads?(): OldReads | undefined;
@@ -231,14 +198,8 @@ export interface ServedNode {
 }
 
 /** The line that says that every listener is up; null for one that is off or not there yet. */
-export interface ReadyLine {
+export interface ReadyLine extends Readonly<Record<ListenerName, string | null>> {
   readonly ready: true;
-  readonly grpc: string | null;
-  readonly http: string | null;
-  readonly resp: string | null;
-  readonly udp: string | null;
-  readonly admin: string | null;
-  readonly mongo: string | null;
 }
 
 interface OpenedParts {
@@ -356,7 +317,7 @@ export class Server {
     for (const name of listenerNames) {
       const address = config[name];
       const { node } = this.#parts;
-      // Whoever sends points over UDP hears of nothing: they are for the node that leads.
+      // UDP cannot report errors to the sender, so only the leader listens.
       if (address === undefined || (name === "udp" && node?.leader !== undefined)) continue;
       const probes = name === "http" ? this.#parts.probes : undefined;
       const ports = {

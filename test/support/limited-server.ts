@@ -4,10 +4,11 @@ import type { TestContext } from "node:test";
 import type { LimitValues } from "../../src/engine/limits/limit-names.ts";
 import type { LimitReport } from "../../src/engine/limits/limits.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
+import { listenerNames } from "../../src/server/config/listen-address.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
 import { listeners } from "../../src/server/listeners.ts";
-import { listenerNames, Server } from "../../src/server/server.ts";
+import { Server } from "../../src/server/server.ts";
 import { limitedEngine } from "./limited-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 

@@ -40,3 +40,6 @@ export function formatListenAddress(address: ListenAddress): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
 }
+
+export const listenerNames = ["grpc", "http", "resp", "udp", "admin", "mongo"] as const;
+export type ListenerName = (typeof listenerNames)[number];

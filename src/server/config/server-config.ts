@@ -12,23 +12,17 @@ import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
 import { declaration } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
-import type { ListenAddress } from "./listen-address.ts";
-import { formatListenAddress, isLoopback } from "./listen-address.ts";
+import type { ListenAddress, ListenerName } from "./listen-address.ts";
+import { formatListenAddress, isLoopback, listenerNames } from "./listen-address.ts";
 import type { AllowedHost } from "./allowed-hosts.ts";
 import { defaultLogBytesMax } from "./nats-settings.ts";
 import type { CredentialsFile } from "./read-credentials.ts";
 import type { Processes, ShardPorts } from "./shard-settings.ts";
 
-export interface ServerConfig {
+/** A listener without an address is off. */
+export interface ServerConfig extends Readonly<Partial<Record<ListenerName, ListenAddress>>> {
   readonly dataDir: string;
   readonly engine: EngineSettings;
-  /** Absent: the listener is off. */
-  readonly grpc?: ListenAddress;
-  readonly http?: ListenAddress;
-  readonly resp?: ListenAddress;
-  readonly udp?: ListenAddress;
-  readonly admin?: ListenAddress;
-  readonly mongo?: ListenAddress;
   /** host:port at which MongoDB's clients reach this server; absent: as they have reached it. */
   readonly mongoPublicAddress?: string;
   /** Allows configureFailPoint. */
@@ -142,15 +136,13 @@ export function serverConfig(values: SettingValues): ServerConfig {
       queryMemoryBytes: values["query-max-memory"],
       queryRowsMax: values["query-max-rows"],
     }),
-    ...listener("grpc", values["grpc-addr"]),
-    ...listener("http", values["http-addr"]),
-    ...listener("resp", values["resp-addr"]),
-    ...listener("udp", values["udp-addr"]),
-    ...listener("admin", values["admin-addr"]),
-    ...listener("mongo", values["mongo-addr"]),
+    ...Object.fromEntries(enabledListeners(values)),
     ...publicAddress(values["mongo-public-address"]),
     hasMongoFailPoints: values["mongo-fail-points"],
-    ...webConfig(values),
+    httpCorsOrigins: values["http-cors-origin"],
+    httpHosts: values["http-hosts"],
+    httpPrefix: values["http-prefix"] === "off" ? "" : values["http-prefix"],
+    console: values.console,
     udpDatabase: values["udp-database"],
     udpPrecision: values["udp-precision"],
     respDocuments: values["resp-documents"],
@@ -169,33 +161,11 @@ export function serverConfig(values: SettingValues): ServerConfig {
   });
 }
 
-const listenerSettings = [
-  "grpc-addr",
-  "http-addr",
-  "resp-addr",
-  "udp-addr",
-  "admin-addr",
-  "mongo-addr",
-] as const;
-/** Listeners whose protocol has no authentication. */
-const openSettings: ReadonlySet<string> = new Set(["udp-addr"]);
-
-function listener<Name extends string>(
-  name: Name,
-  address: ListenAddress | "off",
-): { readonly [N in Name]?: ListenAddress } {
-  return address === "off" ? {} : ({ [name]: address } as { [N in Name]?: ListenAddress });
-}
-
-function webConfig(
-  values: SettingValues,
-): Pick<ServerConfig, "httpCorsOrigins" | "httpHosts" | "httpPrefix" | "console"> {
-  return {
-    httpCorsOrigins: values["http-cors-origin"],
-    httpHosts: values["http-hosts"],
-    httpPrefix: values["http-prefix"] === "off" ? "" : values["http-prefix"],
-    console: values.console,
-  };
+function enabledListeners(values: SettingValues) {
+  return listenerNames.flatMap((name) => {
+    const address = values[`${name}-addr`];
+    return address === "off" ? [] : [[name, address] as const];
+  });
 }
 
 /** The settings that need --cluster, with the values that they have without it. */
@@ -330,12 +300,12 @@ function rejectUnavailable(values: SettingValues): void {
 /** Without a password, an address that other machines can reach needs --insecure. */
 function rejectPublic(values: SettingValues): void {
   if (values.insecure) return;
-  for (const name of listenerSettings) {
-    const address = values[name];
-    if (address === "off" || isLoopback(address.host)) continue;
-    if (!openSettings.has(name) && values.requirepass !== "") continue;
+  for (const [name, address] of enabledListeners(values)) {
+    if (isLoopback(address.host)) continue;
+    // UDP has no authentication.
+    if (name !== "udp" && values.requirepass !== "") continue;
     throw refused(
-      name,
+      `${name}-addr`,
       formatListenAddress(address),
       "It can be reached from other machines without a password: " +
         "listen on 127.0.0.1, or allow it with --insecure",
