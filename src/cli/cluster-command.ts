@@ -51,28 +51,23 @@ function moveCommand(): Command {
 }
 
 function changeCommand(action: ShardAction, description: string): Command {
-  return new Command(action)
+  return remoteCommand(action)
     .description(description)
-    .argument("[url]", "HTTP URL of any node")
     .option("--no-wait", "Return once the change is stored; it continues in the background")
-    .addHelpText("after", urlHelp)
-    .exitOverride()
-    .action(async (given: string | undefined, { wait, ...wanted }: { readonly wait: boolean }) => {
-      process.exitCode = await run(async () => {
-        const remote = await import("./cluster/remote-shards.ts");
-        const url = urlOf(given);
-        const change = () => remote.changeShards(url, action, wanted);
-        const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
-        const clock = new RealClock();
-        const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
-        const moved = "topic" in wanted ? remote.whenTopicMoved : remote.whenMoved;
-        const begun = await change();
-        const status = wait ? await moved(waiting) : begun;
-        process.stdout.write(`${remote.shownShards(status)}\n`);
-        const isFailed = "topic" in wanted && !status.isMoving && status.problem !== undefined;
-        if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
-      });
-    });
+    .action(exiting(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
+      const remote = await import("./cluster/remote-shards.ts");
+      const url = urlOf(given);
+      const change = () => remote.changeShards(url, action, wanted);
+      const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
+      const clock = new RealClock();
+      const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
+      const moved = "topic" in wanted ? remote.whenTopicMoved : remote.whenMoved;
+      const begun = await change();
+      const status = wait ? await moved(waiting) : begun;
+      process.stdout.write(`${remote.shownShards(status)}\n`);
+      const isFailed = "topic" in wanted && !status.isMoving && status.problem !== undefined;
+      if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
+    }));
 }
 
 function wholeNumber(value: string): number {
@@ -89,15 +84,13 @@ function tryCommand(): Command {
     .option("--cluster-name <name>", "Name of the cluster, as in cronosdb serve")
     .addHelpText("after", "\nRequires nats-server. All data is deleted on exit.")
     .exitOverride()
-    .action(async (given: Readonly<Record<string, string>>) => {
-      process.exitCode = await run(async () => {
-        const { tryCluster } = await import("./cluster/try-cluster.ts");
-        const { grpcPort, httpPort, respPort, clusterName } = given;
-        const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
-        const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
-        await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
-      });
-    });
+    .action(exiting(async (given: Readonly<Record<string, string>>) => {
+      const { tryCluster } = await import("./cluster/try-cluster.ts");
+      const { grpcPort, httpPort, respPort, clusterName } = given;
+      const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
+      const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
+      await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
+    }));
 }
 
 function portOption(name: string, port: string): Option {
@@ -109,53 +102,38 @@ function portOption(name: string, port: string): Option {
 }
 
 function statusCommand(): Command {
-  return new Command("status")
+  return remoteCommand("status")
     .description("Show the leader, the replication lag of the followers, and the shards")
-    .argument("[url]", "HTTP URL of any node")
     .option("--json", "Print the status as JSON")
-    .addHelpText("after", urlHelp)
-    .exitOverride()
-    .action(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
-      process.exitCode = await run(async () => {
-        const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
-        const status = await readStatus(urlOf(url));
-        const all = { ...status.cluster, ...status.shards };
-        process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
-        const { cluster } = status;
-        if (cluster && cluster.leader === undefined) throw new Error("There is no leader");
-      });
-    });
+    .action(exiting(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
+      const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
+      const status = await readStatus(urlOf(url));
+      const all = { ...status.cluster, ...status.shards };
+      process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
+      const { cluster } = status;
+      if (cluster && cluster.leader === undefined) throw new Error("There is no leader");
+    }));
 }
 
 function transferCommand(): Command {
-  return new Command("transfer")
+  return remoteCommand("transfer")
     .description("Transfer leadership to another node, for example before restarting the leader")
-    .argument("[url]", "HTTP URL of any node")
     .option("--to <node>", "--node-id of the new leader; default: the most up-to-date follower")
-    .addHelpText("after", urlHelp)
-    .exitOverride()
-    .action(async (url: string | undefined, { to }: { readonly to?: string }) => {
-      process.exitCode = await run(async () => {
-        const { transferLeadership } = await import("./cluster/remote-cluster.ts");
-        process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
-      });
-    });
+    .action(exiting(async (url: string | undefined, { to }: { readonly to?: string }) => {
+      const { transferLeadership } = await import("./cluster/remote-cluster.ts");
+      process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
+    }));
 }
 
 function verifyCommand(): Command {
-  return new Command("verify")
+  return remoteCommand("verify")
     .description("Check that all nodes have the same data, while the cluster stays online")
-    .argument("[url]", "HTTP URL of any node")
-    .addHelpText("after", urlHelp)
-    .exitOverride()
-    .action(async (url: string | undefined) => {
-      process.exitCode = await run(async () => {
-        const { verifyCluster } = await import("./cluster/remote-cluster.ts");
-        const { text, isEqual } = await verifyCluster(urlOf(url));
-        process.stdout.write(`${text}\n`);
-        if (!isEqual) throw new Error("The nodes could not be verified as identical");
-      });
-    });
+    .action(exiting(async (url: string | undefined) => {
+      const { verifyCluster } = await import("./cluster/remote-cluster.ts");
+      const { text, isEqual } = await verifyCluster(urlOf(url));
+      process.stdout.write(`${text}\n`);
+      if (!isEqual) throw new Error("The nodes could not be verified as identical");
+    }));
 }
 
 function rebuildCommand(): Command {
@@ -168,26 +146,30 @@ function rebuildCommand(): Command {
   for (const option of command.options) {
     option.hideHelp(!/^(?:yes|config|data-dir|node-id|cluster)/.test(option.name()));
   }
-  return command.action(async ({ yes, ...options }: Readonly<Record<string, unknown>>) => {
-    process.exitCode = await run(async () => {
-      const { serverConfig } = await import("../server/config/server-config.ts");
-      const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
-      const config = serverConfig(readSettings(sourcesOf(options)).values);
-      process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
-    });
-  });
+  return command.action(exiting(async ({ yes, ...options }: Record<string, unknown>) => {
+    const { serverConfig } = await import("../server/config/server-config.ts");
+    const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
+    const config = serverConfig(readSettings(sourcesOf(options)).values);
+    process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
+  }));
+}
+
+/** A command that calls a running node. */
+function remoteCommand(name: string): Command {
+  return new Command(name)
+    .argument("[url]", "HTTP URL of any node")
+    .addHelpText("after", urlHelp)
+    .exitOverride();
 }
 
 function urlOf(given: string | undefined): string {
   return given ?? process.env["CRONOS_URL"] ?? anyNode;
 }
 
-async function run(action: () => Promise<void>): Promise<number> {
-  try {
-    await action();
-    return exitCodes.ok;
-  } catch (error) {
+/** Wraps an action so that its error becomes a message and the exit status. */
+function exiting<Args extends unknown[]>(action: (...args: Args) => Promise<void>) {
+  return (...args: Args) => action(...args).catch((error: unknown) => {
     process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
-    return exitCodes.fault;
-  }
+    process.exitCode = exitCodes.fault;
+  });
 }
