@@ -6,13 +6,10 @@
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { ConnectionEnds } from "../cluster/node-stream.ts";
 
 /** A connection through another node, with the ends of the client's one. */
-export interface RelayedConnection extends Duplex {
-  readonly remoteAddress?: string | undefined;
-  readonly remotePort?: number | undefined;
-  readonly localAddress?: string | undefined;
-  readonly localPort?: number | undefined;
+export interface RelayedConnection extends Duplex, ConnectionEnds {
   /** To be called when a server has taken it. */
   taken?(): void;
   setKeepAlive(isOn?: boolean, afterMs?: number): unknown;

@@ -26,7 +26,7 @@ interface Cursor {
   readonly batches: AsyncIterator<DocumentBatch, undefined>;
 }
 
-export interface DocumentsRequest {
+export interface TransactionRequest {
   readonly account: Account | undefined;
   readonly namespace: string;
   readonly operation: string;
@@ -47,7 +47,7 @@ export class TransactionCursors {
     return /^bucket\.(?:find|aggregate|next|close)$/.test(operation);
   }
 
-  async run(request: DocumentsRequest): Promise<DataValue> {
+  async run(request: TransactionRequest): Promise<DataValue> {
     const { operation, args } = request;
     if (operation === "bucket.find") return this.#read(request, "find");
     if (operation === "bucket.aggregate") return this.#read(request, "aggregate");
@@ -68,7 +68,7 @@ export class TransactionCursors {
   }
 
   async #read(
-    { account, namespace, args }: DocumentsRequest,
+    { account, namespace, args }: TransactionRequest,
     operation: "find" | "aggregate",
   ): Promise<DataValue> {
     const call = { operation, bucket: args.text(0), args: checkedArguments(args.bytes(1)) };

@@ -6,22 +6,18 @@ import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
 import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
-import type { Account } from "../../../engine/auth/users.ts";
 import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
+import type { TransactionRequest } from "./transaction-documents.ts";
 
 /** About what is written for an event beside its own bytes. */
 const EVENT_ROWS_BYTES = 512;
 
-export interface EventsChange {
-  readonly account: Account | undefined;
-  readonly namespace: string;
-  readonly operation: string;
-  readonly args: DataArguments;
+export interface EventsChange extends TransactionRequest {
   /** For deliveries of all namespaces. */
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
