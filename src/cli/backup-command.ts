@@ -2,7 +2,7 @@
 import { Command } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { FileBackup } from "./backup/make-backup.ts";
-import { dataError, dataExitCode } from "./data-error.ts";
+import { reportDataError } from "./data-error.ts";
 import { shownTarget } from "./http-target.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
@@ -46,8 +46,6 @@ async function backup({ from, to, since }: FileBackup): Promise<number> {
     }
     return exitCodes.ok;
   } catch (error) {
-    const fault = await dataError(error, from);
-    process.stderr.write(`cronosdb: Cannot back up ${source}: ${fault.message}\n`);
-    return dataExitCode(fault);
+    return reportDataError(error, from, `back up ${source}`);
   }
 }

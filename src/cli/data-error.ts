@@ -11,7 +11,10 @@ export async function dataError(thrown: unknown, dataDir: string): Promise<Crono
 
 const mistakes = ["NOT_FOUND", "ALREADY_EXISTS", "INVALID_ARGUMENT"] as const;
 
-export function dataExitCode(error: CronosError): number {
+/** Prints that the action has failed; returns the exit status. */
+export async function reportDataError(thrown: unknown, dataDir: string, action: string) {
+  const error = await dataError(thrown, dataDir);
+  process.stderr.write(`cronosdb: Cannot ${action}: ${error.message}\n`);
   if (isCronosError(error, "LOCKED")) return exitCodes.inUse;
   const isMistake = mistakes.some((code) => isCronosError(error, code));
   return isMistake ? exitCodes.settings : exitCodes.fault;

@@ -1,7 +1,7 @@
 /** `cronosdb repair`: repairs the faults that `cronosdb inspect` finds. */
 import { Command } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
-import { dataError, dataExitCode } from "./data-error.ts";
+import { reportDataError } from "./data-error.ts";
 import type { RepairReport } from "./repair/repair-data.ts";
 
 const help = `
@@ -50,9 +50,7 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
     process.stdout.write(reportText(report, acceptLoss));
     return report.lost.length > 0 && !acceptLoss ? exitCodes.fault : exitCodes.ok;
   } catch (error) {
-    const fault = await dataError(error, dataDir);
-    process.stderr.write(`cronosdb: Cannot repair ${dataDir}: ${fault.message}\n`);
-    return dataExitCode(fault);
+    return reportDataError(error, dataDir, `repair ${dataDir}`);
   }
 }
 

@@ -5,7 +5,7 @@ import { fstatSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
-import { dataError, dataExitCode } from "./data-error.ts";
+import { reportDataError } from "./data-error.ts";
 
 const help = `
 Reads the new password from standard input if that is a pipe or file; otherwise generates one and
@@ -35,9 +35,7 @@ async function resetPassword(dataDir: string, user: string): Promise<number> {
     process.stderr.write(`User ${user} is enabled and has the new password\n`);
     return exitCodes.ok;
   } catch (error) {
-    const fault = await dataError(error, dataDir);
-    warn(`Cannot reset the password: ${fault.message}`);
-    return dataExitCode(fault);
+    return reportDataError(error, dataDir, "reset the password");
   }
 }
 

@@ -2,7 +2,7 @@
 import { Command, InvalidArgumentError } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import { restoreTime } from "./backup/restore-time.ts";
-import { dataError, dataExitCode } from "./data-error.ts";
+import { reportDataError } from "./data-error.ts";
 
 interface Given {
   readonly check?: boolean;
@@ -58,9 +58,7 @@ async function restore(
     process.stdout.write(`${did}: ${what}\n`);
     return exitCodes.ok;
   } catch (error) {
-    const fault = await dataError(error, to ?? names);
     const verb = to === undefined ? "verify" : "restore";
-    process.stderr.write(`cronosdb: Cannot ${verb} ${names}: ${fault.message}\n`);
-    return dataExitCode(fault);
+    return reportDataError(error, to ?? names, `${verb} ${names}`);
   }
 }
