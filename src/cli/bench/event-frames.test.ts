@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventMessage } from "../../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../../protocols/grpc/messages/proto-file.ts";
-import { EventFrames, fitsTemplate, idBytes, readDigits } from "./event-frames.ts";
+import { EventFrames, idBytes, readDigits } from "./event-frames.ts";
 
 const options = { run: "abc123", topic: "bench-abc123", payloadBytes: 256, count: 100 };
 
@@ -38,9 +38,4 @@ test("readDigits reads the number of an id, -1 for anything else", () => {
   assert.equal(readDigits(Buffer.from("x0000000042"), 1), 42);
   assert.equal(readDigits(Buffer.from("x00000000a2"), 1), -1);
   assert.equal(readDigits(Buffer.from("x0000"), 1), -1);
-});
-
-test("fitsTemplate holds for the due times of this age", () => {
-  assert.ok(fitsTemplate(Date.UTC(2006, 0)) && fitsTemplate(Date.UTC(2100, 0)));
-  assert.ok(!fitsTemplate(Date.UTC(2110, 0)));
 });

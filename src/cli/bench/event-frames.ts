@@ -4,7 +4,7 @@
  *
  * The id of an event is "<run>-<ten digits>"; the digits are its number in the run.
  */
-import { bytesField, varintField, varintSize, writeVarint } from "../../base/protobuf.ts";
+import { bytesField, varintField, writeVarint } from "../../base/protobuf.ts";
 import { frameHeaderBytes, framed } from "./grpc-connection.ts";
 
 const numberDigits = 10;
@@ -91,9 +91,4 @@ function encodeEvent({ run, topic, payloadBytes }: EventFramesOptions): Buffer {
     bytesField(4, topic),
     ...entries,
   ]);
-}
-
-/** Whether a due time has the length that the templates reserve. */
-export function fitsTemplate(dueAt: number): boolean {
-  return varintSize(dueAt) === dueBytes;
 }
