@@ -11,24 +11,19 @@
 import { Readable } from "node:stream";
 import { isCronosError } from "../../../base/errors.ts";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
-import type { JsonStyle } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import { httpError } from "../http-errors.ts";
 import type { RouteAnswer } from "../route.ts";
 import { ndjson } from "./document-stream.ts";
+import type { DocumentForm } from "./document-stream.ts";
 
 /** Changes that are read at once. */
 const STEP_CHANGES = 100;
 const HEARTBEAT_MS = 15_000;
 
-export interface ChangeForm {
-  readonly isNdjson: boolean;
-  readonly style: JsonStyle;
-}
-
-export function streamChanges(feed: ChangeFeed, form: ChangeForm): RouteAnswer {
+export function streamChanges(feed: ChangeFeed, form: DocumentForm): RouteAnswer {
   let isOver = false;
   const end = (): void => {
     isOver = true;
@@ -42,7 +37,7 @@ export function streamChanges(feed: ChangeFeed, form: ChangeForm): RouteAnswer {
 
 async function* texts(
   feed: ChangeFeed,
-  { isNdjson, style }: ChangeForm,
+  { isNdjson, style }: DocumentForm,
   isOver: () => boolean,
 ): AsyncGenerator<string> {
   // The client learns at once that it is watching, and from where on.
@@ -63,7 +58,7 @@ async function* texts(
   else if (failure !== undefined) yield `${JSON.stringify(last)}\n`;
 }
 
-function textOf(change: DocumentChange, { isNdjson, style }: ChangeForm): string {
+function textOf(change: DocumentChange, { isNdjson, style }: DocumentForm): string {
   const { token } = change;
   const fields = fieldsOf(change);
   if (!isNdjson) return `id: ${token}\ndata: ${printExtendedJson(fields, style)}\n\n`;

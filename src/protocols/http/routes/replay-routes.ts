@@ -1,12 +1,11 @@
 /** Replaying stored events, as JSON or as newline-delimited JSON. */
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { ndjson } from "../documents/document-stream.ts";
 import { eventList, StoredEventBody, time, timesInMs, topicName } from "../event-json.ts";
 import { jsonForm, ndjsonForm, replayStream } from "../event-stream.ts";
 import { route, routeGroup } from "../route.ts";
 import { integer, number, object, oneOf, optional } from "../schema.ts";
-
-const ndjson = "application/x-ndjson";
 
 const replayEvents = route({
   method: "GET",
