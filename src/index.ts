@@ -16,9 +16,9 @@ export type { ConnectTls } from "./client/connect-tls.ts";
 export type {
   RemoteTransaction,
   RemoteTransactionEvents,
-} from "./client/remote-transaction-api.ts";
+} from "./engine/library/async-transaction-api.ts";
 export { transact } from "./client/redis-transact.ts";
-export type { RedisTransactOptions, TransactOptions } from "./client/run-transaction.ts";
+export type { RedisTransactOptions, TransactOptions } from "./engine/library/run-transaction.ts";
 export type { IoredisClient, NodeRedisClient, RedisClient } from "./client/redis-connection.ts";
 export type {
   AdvanceOptions,

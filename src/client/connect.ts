@@ -18,11 +18,11 @@ import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
-import { checkTransact } from "./client-arguments.ts";
+import { checkTransact } from "../engine/library/transact-arguments.ts";
 import { RemoteAcks } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
-import { Places } from "./places.ts";
+import { TransactionSlots } from "../engine/library/transaction-slots.ts";
 import { RemoteCalls } from "./remote-calls.ts";
 import { homeNamespace, remoteNamespace, remoteNamespaces } from "./remote-data.ts";
 import { RemoteDocuments } from "./remote-documents.ts";
@@ -32,11 +32,11 @@ import type { RemoteConsumers } from "./remote-events.ts";
 import { remoteSeries } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 import { RemoteTransactionStream } from "./remote-transaction.ts";
-import type { RemoteTransaction } from "./remote-transaction-api.ts";
-import { runTransaction } from "./run-transaction.ts";
+import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
+import { runTransaction } from "../engine/library/run-transaction.ts";
 import { tlsOption } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
-import type { TransactOptions } from "./run-transaction.ts";
+import type { TransactOptions } from "../engine/library/run-transaction.ts";
 
 const connectTimeoutMsDefault = 5_000;
 /** With several servers: another one may be about to lead. */
@@ -166,7 +166,7 @@ class Consumers {
 type Operation<T> = (tx: RemoteTransaction & TransactionScope) => T | Promise<T>;
 
 function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase["transact"] {
-  const places = new Places(TRANSACTIONS_MAX);
+  const places = new TransactionSlots(TRANSACTIONS_MAX);
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.answered(deliveryIds);
   const transact = async <T>(
     operation: Operation<T>,

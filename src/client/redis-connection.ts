@@ -8,9 +8,9 @@
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import { Operations } from "./operations.ts";
-import { isNotLeadingReply } from "./run-transaction.ts";
-import type { Loan, TransactionConnection } from "./run-transaction.ts";
+import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
+import { isNotLeadingReply } from "../engine/library/run-transaction.ts";
+import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
 
 /** How long BEGIN, COMMIT and ROLLBACK may take: they wait for other transactions, and no more. */
 const ANSWER_MS_MAX = 60_000;
@@ -175,7 +175,7 @@ export class RedisConnection<Client extends RedisClient = RedisClient>
  * outside of the transaction, or in the next one.
  */
 export function lendClient<Client extends RedisClient>(client: Client): Loan<Client> {
-  const operations = new Operations();
+  const operations = new AwaitedCalls();
   let isOver = false;
   const lent = new Proxy(client, {
     get(target, name) {

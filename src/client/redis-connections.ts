@@ -7,10 +7,10 @@
  * With several addresses they go to the server that worked last, and after a failure to the next.
  */
 import type { Clock } from "../ports/clock.ts";
-import { Places } from "./places.ts";
+import { TransactionSlots } from "../engine/library/transaction-slots.ts";
 import { isInUse, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
-import type { Lane } from "./run-transaction.ts";
+import type { Lane } from "../engine/library/run-transaction.ts";
 
 /** Most transactions of one client at a time; further ones wait. */
 export const TRANSACTIONS_MAX = 16;
@@ -19,7 +19,7 @@ export class RedisConnections<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly places = new Places(TRANSACTIONS_MAX);
+  readonly places = new TransactionSlots(TRANSACTIONS_MAX);
   /** Which of several addresses is used; it only grows. */
   #turn = 0;
   readonly #turnOf = new WeakMap<RedisConnection<Client>, number>();

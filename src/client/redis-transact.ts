@@ -4,11 +4,11 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { checkRedisTransact } from "./client-arguments.ts";
+import { checkRedisTransact } from "../engine/library/transact-arguments.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
-import { runTransaction } from "./run-transaction.ts";
-import type { RedisTransactOptions } from "./run-transaction.ts";
+import { runTransaction } from "../engine/library/run-transaction.ts";
+import type { RedisTransactOptions } from "../engine/library/run-transaction.ts";
 
 const clock = new RealClock();
 const connectionsOf = new WeakMap<RedisClient, RedisConnections<RedisClient>>();

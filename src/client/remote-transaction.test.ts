@@ -7,7 +7,7 @@ import { CronosError } from "../base/errors.ts";
 import type { Database } from "../engine/library/database-api.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { connect } from "./connect.ts";
-import type { RemoteTransaction } from "./remote-transaction-api.ts";
+import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
 
 test("remote transact() does all, in all namespaces, and returns the result", async (t) => {
   const { remote, database } = await serveDatabase(t);

@@ -18,17 +18,17 @@ import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
-import { checkBucketName, checkedRemoteKeys, checkedRemoteZMap } from "./client-arguments.ts";
-import { checkNamespace } from "./client-arguments.ts";
+import { checkBucketName, checkedRemoteKeys, checkedRemoteZMap } from "../engine/library/transact-arguments.ts";
+import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { checkedRemoteBucket } from "../engine/operations/document-operations.ts";
 import { refusalOf, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
 import { isNotLeading } from "./retries.ts";
-import { Operations } from "./operations.ts";
-import type { RemoteTransaction, RemoteTransactionEvents } from "./remote-transaction-api.ts";
-import type { Loan, TransactionConnection } from "./run-transaction.ts";
+import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
+import type { RemoteTransaction, RemoteTransactionEvents } from "../engine/library/async-transaction-api.ts";
+import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
 
 const checkedRemoteEvents = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
 
@@ -63,7 +63,7 @@ export class RemoteTransactionStream implements TransactionConnection<RemoteTran
   }
 
   lend(): Loan<RemoteTransaction> {
-    const operations = new Operations();
+    const operations = new AwaitedCalls();
     const answered: string[] = [];
     let isOver = false;
     const ask: Ask = async (request) => {
@@ -148,7 +148,7 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
 interface TransactionParts {
   readonly ask: Ask;
   /** All operations, to detect a missing `await`. */
-  readonly operations: Operations;
+  readonly operations: AwaitedCalls;
   /** Collects the deliveries that the transaction settles. */
   readonly answered: string[];
 }

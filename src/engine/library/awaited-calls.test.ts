@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Operations } from "./operations.ts";
+import { AwaitedCalls } from "./awaited-calls.ts";
 
 const refusal = new Error("Value is not an integer");
 const fails = async (): Promise<bigint> => {
   throw refusal;
 };
 
-test("Operations.allDone() throws what failed while nobody waited for it", async () => {
-  const operations = new Operations();
+test("AwaitedCalls.allDone() throws what failed while nobody waited for it", async () => {
+  const operations = new AwaitedCalls();
   const api = operations.watched({ hash: { increment: fails }, name: "x" }, "keys.");
   assert.equal(api.name, "x");
   void api.hash.increment();
   await assert.rejects(operations.allDone(), refusal);
 });
 
-test("Operations.allDone() waits for what is under way", async () => {
-  const operations = new Operations();
+test("AwaitedCalls.allDone() waits for what is under way", async () => {
+  const operations = new AwaitedCalls();
   let answer = (_value: number): void => {};
   void operations.watch("get", new Promise<number>((resolve) => (answer = resolve)));
   let isDone = false;
@@ -27,15 +27,15 @@ test("Operations.allDone() waits for what is under way", async () => {
   await done;
 });
 
-test("Operations.allDone() leaves alone what somebody has seen fail", async () => {
-  const operations = new Operations();
+test("AwaitedCalls.allDone() leaves alone what somebody has seen fail", async () => {
+  const operations = new AwaitedCalls();
   const seen = operations.watched({ fails }).fails();
   await assert.rejects(async () => seen, refusal);
   await operations.allDone();
 });
 
 test("a result that nobody waited for cannot be compared or printed", () => {
-  const left = new Operations().watch("keys.increment", Promise.resolve(5n));
+  const left = new AwaitedCalls().watch("keys.increment", Promise.resolve(5n));
   const wait = /keys\.increment\(\) was used before it was ready/;
   assert.throws(() => (left as unknown as bigint) < 0n, wait);
   assert.throws(() => `${left as unknown as string}`, wait);

@@ -4,7 +4,7 @@
  *
  * A missing `await` is detected by `then`: `await` calls it for promises of our own class, too.
  */
-import { CronosError } from "../base/errors.ts";
+import { CronosError } from "../../base/errors.ts";
 
 /** The outcome of one operation, and whether it is awaited. */
 class Operation<T> extends Promise<T> {
@@ -55,7 +55,7 @@ function namesOf(api: object): string[] {
   return names;
 }
 
-export class Operations {
+export class AwaitedCalls {
   readonly #open = new Set<Operation<unknown>>();
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;

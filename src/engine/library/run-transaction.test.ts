@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CronosError, isCronosError } from "../base/errors.ts";
-import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runTransaction } from "./run-transaction.ts";
 import type { Lane, TransactionConnection } from "./run-transaction.ts";
 

@@ -1,11 +1,11 @@
 /** The arguments of transact() and of the function of a remote transaction. */
-import { bucketName } from "../engine/operations/document-operations.ts";
-import { checkedBy } from "../engine/operations/check-calls.ts";
-import { keyOperations, mapOperations } from "../engine/operations/key-operations.ts";
-import { checkShape, fields, flag, func, namespaceName } from "../engine/common/shape.ts";
-import { listOf, number, optional, text } from "../engine/common/shape.ts";
-import type { KeysApi } from "../engine/keys/keys-api.ts";
-import type { ZMapApi } from "../engine/keys/zmap-api.ts";
+import { bucketName } from "../operations/document-operations.ts";
+import { checkedBy } from "../operations/check-calls.ts";
+import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import { checkShape, fields, flag, func, namespaceName } from "../common/shape.ts";
+import { listOf, number, optional, text } from "../common/shape.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";
 
 const transactRows = {

@@ -10,13 +10,13 @@
  * The function's own errors roll back and are thrown as they are. The protocols are in
  * redis-connection.ts and remote-transaction.ts.
  */
-import { isError } from "../base/any-realm.ts";
-import { CronosError, isCronosError } from "../base/errors.ts";
-import { backoffMs } from "../ports/backoff.ts";
-import type { Clock } from "../ports/clock.ts";
-import { RealClock } from "../ports/real-clock.ts";
-import { RealRandom } from "../ports/real-random.ts";
-import { sleep } from "../ports/sleep.ts";
+import { isError } from "../../base/any-realm.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { backoffMs } from "../../ports/backoff.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { RealRandom } from "../../ports/real-random.ts";
+import { sleep } from "../../ports/sleep.ts";
 
 const TRIES_DEFAULT = 20;
 /**

@@ -6,12 +6,12 @@
  * reported even if nobody awaits the inner one.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { CronosError } from "../base/errors.ts";
-import { Fifo } from "../base/fifo.ts";
+import { CronosError } from "../../base/errors.ts";
+import { Fifo } from "../../base/fifo.ts";
 
 /** The transaction function that code runs in. Code that it did not await may continue after it. */
 interface Running {
-  readonly places: Places;
+  readonly places: TransactionSlots;
   isOver: boolean;
   /** It has called transact(). */
   refusal: CronosError | undefined;
@@ -21,7 +21,7 @@ interface Running {
 
 const running = new AsyncLocalStorage<Running>();
 
-export class Places {
+export class TransactionSlots {
   #free: number;
   readonly #waiting = new Fifo<() => void>();
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Places } from "./places.ts";
+import { TransactionSlots } from "./transaction-slots.ts";
 
-test("Places.use() lets so many run at a time, in their order", async () => {
-  const places = new Places(2);
+test("TransactionSlots.use() lets so many run at a time, in their order", async () => {
+  const places = new TransactionSlots(2);
   const log: string[] = [];
   const ends: (() => void)[] = [];
   const run = (name: string): Promise<string> => {
@@ -28,14 +28,14 @@ test("Places.use() lets so many run at a time, in their order", async () => {
 
 const nested = /Transactions cannot be nested/;
 
-function transactWith(places: Places) {
+function transactWith(places: TransactionSlots) {
   return <Result>(operation: () => Promise<Result>): Promise<Result> => {
     return places.refuseNested() ?? places.use(() => places.call(operation));
   };
 }
 
-test("Places refuses one inside another, but not what that left running", async () => {
-  const [own, other] = [transactWith(new Places(1)), transactWith(new Places(1))];
+test("TransactionSlots refuses one inside another, but not what that left running", async () => {
+  const [own, other] = [transactWith(new TransactionSlots(1)), transactWith(new TransactionSlots(1))];
   await assert.rejects(own(() => other(() => own(async () => "never"))), nested);
   assert.equal(await own(() => other(async () => "both")), "both");
   let goOn = (): void => {};
@@ -45,7 +45,7 @@ test("Places refuses one inside another, but not what that left running", async 
   assert.equal(await later.end, "later");
 });
 
-test("Places fails the outer one if nobody awaits the inner one", async () => {
-  const own = transactWith(new Places(1));
+test("TransactionSlots fails the outer one if nobody awaits the inner one", async () => {
+  const own = transactWith(new TransactionSlots(1));
   await assert.rejects(own(async () => void own(async () => "never")), nested);
 });

@@ -1,15 +1,15 @@
 /** The interface of a remote transaction for its function: see remote-transaction.ts. */
-import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
+import type { DeliveryRef } from "../events/events-scope-api.ts";
 import type {
   AnyEventInput,
   EventSelector,
   NackOptions,
   PublishOptions,
-} from "../engine/events/events-api.ts";
-import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
-import type { AnyDocument } from "../engine/documents/library/document-types.ts";
-import type { KeysApi } from "../engine/keys/keys-api.ts";
-import type { ZMapApi } from "../engine/keys/zmap-api.ts";
+} from "../events/events-api.ts";
+import type { BucketApi } from "../documents/library/bucket-api.ts";
+import type { AnyDocument } from "../documents/library/document-types.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
 
 /**
  * Event operations in a remote transaction. They are validated immediately but applied at commit,
