@@ -2,27 +2,26 @@
  * connect(): a CronosDB server as a database object. Everything works as in one process (open()),
  * except transactions: their functions run in the client, and so must await each operation.
  */
-import { CronosError } from "../base/errors.ts";
+import type { AsyncTransact } from "../engine/library/async-transaction.ts";
+import { asyncTransact } from "../engine/library/async-transaction.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
 import { checkShape, fields, number, object, optional, text } from "../engine/common/shape.ts";
 import { checkedMembers } from "../engine/library/checked-database.ts";
-import type { CloseOptions, Database, TransactionScope } from "../engine/library/database-api.ts";
+import type { CloseOptions, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";
 import { MachineClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
-import { isThenable } from "../engine/library/transact.ts";
 import { Worker } from "../engine/events/worker.ts";
 import type { Namespace } from "../engine/library/database-api.ts";
+import { eitherTransact } from "../engine/library/either-transact.ts";
 import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
-import { checkTransact } from "../engine/library/transact-arguments.ts";
 import { RemoteAcks } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
-import { TransactionSlots } from "../engine/library/transaction-slots.ts";
 import { RemoteCalls } from "./remote-calls.ts";
 import { homeNamespace, remoteNamespace, remoteNamespaces } from "./remote-data.ts";
 import { RemoteDocuments } from "./remote-documents.ts";
@@ -33,7 +32,6 @@ import { remoteSeries } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 import { RemoteTransactionStream } from "./remote-transaction.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
-import { runTransaction } from "../engine/library/run-transaction.ts";
 import { tlsOption } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
@@ -94,9 +92,6 @@ export interface RemoteTransactions {
  * user's home, which is "global" by default.
  */
 export type RemoteDatabase = RemoteTransactions & Database;
-
-/** Most transactions of a connection at a time; further ones wait. */
-const TRANSACTIONS_MAX = 64;
 
 /** After the timeout of close(), the server has this long to take back the running events. */
 const RETURN_MS = 1_000;
@@ -163,16 +158,9 @@ class Consumers {
   }
 }
 
-type Operation<T> = (tx: RemoteTransaction & TransactionScope) => T | Promise<T>;
-
-function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase["transact"] {
-  const places = new TransactionSlots(TRANSACTIONS_MAX);
+function transactOver(calls: RemoteCalls, consumers: Consumers): AsyncTransact {
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.answered(deliveryIds);
-  const transact = async <T>(
-    operation: Operation<T>,
-    options: TransactOptions = {},
-  ): Promise<T> => {
-    checkTransact(operation, options);
+  return asyncTransact(() => {
     let stream: RemoteTransactionStream | undefined;
     const connected = async (): Promise<RemoteTransactionStream> => {
       if (stream === undefined || stream.isLost) {
@@ -180,25 +168,8 @@ function transactOver(calls: RemoteCalls, consumers: Consumers): RemoteDatabase[
       }
       return stream;
     };
-    const run = async (tx: RemoteTransaction): Promise<T> => {
-      const result = operation(tx as RemoteTransaction & TransactionScope);
-      if (isThenable(result)) return result;
-      throw new CronosError(
-        "INVALID_ARGUMENT",
-        "Over the network, a transaction function must be async and await each operation",
-      );
-    };
-    return places.use(async () => {
-      try {
-        return await runTransaction({ connected }, (tx) => places.call(() => run(tx)), options);
-      } finally {
-        stream?.close();
-      }
-    });
-  };
-  return <T>(operation: Operation<T>, options?: TransactOptions): Promise<T> => {
-    return places.refuseNested() ?? transact(operation, options);
-  };
+    return { connected, close: () => stream?.close() };
+  });
 }
 
 /**
@@ -252,5 +223,6 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  return Object.assign(members, { transact: transactOver(calls, consumers) });
+  const transact = eitherTransact({ async: transactOver(calls, consumers) });
+  return Object.assign(members, { transact });
 }

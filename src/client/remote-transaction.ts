@@ -8,29 +8,25 @@ import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
-import { checkedBy } from "../engine/operations/check-calls.ts";
-import { remoteEventScopeRows } from "../engine/operations/event-operations.ts";
-import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
-import { bucketApi } from "../engine/documents/library/bucket.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
+import type { TransactionData } from "../engine/library/async-transaction.ts";
+import { checkedTransaction, transactionEnded } from "../engine/library/async-transaction.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
-import { checkBucketName, checkedRemoteKeys, checkedRemoteZMap } from "../engine/library/transact-arguments.ts";
-import { checkNamespace } from "../engine/library/transact-arguments.ts";
-import { checkedRemoteBucket } from "../engine/operations/document-operations.ts";
 import { refusalOf, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
 import { isNotLeading } from "./retries.ts";
 import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
-import type { RemoteTransaction, RemoteTransactionEvents } from "../engine/library/async-transaction-api.ts";
+import type {
+  CoreTransaction,
+  RemoteTransactionEvents,
+} from "../engine/library/async-transaction-api.ts";
 import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
-
-const checkedRemoteEvents = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
 
 interface Waiting {
   readonly resolve: (answer: DataValueMessage) => void;
@@ -40,7 +36,7 @@ interface Waiting {
 /** Called with the deliveries that a transaction has settled. */
 export type OnAnswered = (deliveryIds: readonly string[]) => void;
 
-export class RemoteTransactionStream implements TransactionConnection<RemoteTransaction> {
+export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
   readonly #calls: RemoteCalls;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #onAnswered: OnAnswered;
@@ -62,19 +58,16 @@ export class RemoteTransactionStream implements TransactionConnection<RemoteTran
     return this.#lost !== undefined;
   }
 
-  lend(): Loan<RemoteTransaction> {
+  lend(): Loan<CoreTransaction> {
     const operations = new AwaitedCalls();
     const answered: string[] = [];
     let isOver = false;
     const ask: Ask = async (request) => {
       if (!isOver) return this.#ask(request);
-      throw new CronosError(
-        "CLOSED",
-        `Call and await ${request.operation} inside the transaction function`,
-      );
+      throw transactionEnded(request.operation);
     };
     return {
-      lent: transactionOver({ ask, operations, answered }),
+      lent: checkedTransaction(dataOver(ask, answered), operations),
       allDone: () => operations.allDone(),
       end: () => void (isOver = true),
       onCommitted: () => this.#onAnswered(answered),
@@ -145,49 +138,23 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
   return { operation, namespace, arguments: args.map(encodeData) };
 }
 
-interface TransactionParts {
-  readonly ask: Ask;
-  /** All operations, to detect a missing `await`. */
-  readonly operations: AwaitedCalls;
-  /** Collects the deliveries that the transaction settles. */
-  readonly answered: string[];
-}
-
-function transactionOver({ ask, operations, answered }: TransactionParts): RemoteTransaction {
+/** `answered` collects the deliveries that the transaction settles. */
+function dataOver(ask: Ask, answered: string[]): TransactionData {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {
       return (await ask(request as Request)) as Answer;
     },
   };
-  const eventsIn = (namespace: string): RemoteTransactionEvents => {
-    const change = async (operation: string, args: readonly DataValue[]): Promise<void> => {
-      await ask(requestOf(`events.${operation}`, args, namespace));
-    };
-    return operations.watched(checkedRemoteEvents(eventsOver(change, answered)), "events.");
-  };
   return {
-    events: eventsIn(homeNamespace),
-    eventsIn: (namespace) => {
-      checkNamespace(namespace, "eventsIn");
-      return eventsIn(namespace);
+    events: (namespace = homeNamespace) => {
+      const change = async (operation: string, args: readonly DataValue[]): Promise<void> => {
+        await ask(requestOf(`events.${operation}`, args, namespace));
+      };
+      return eventsOver(change, answered);
     },
-    keys: (namespace) => {
-      if (namespace !== undefined) checkNamespace(namespace, "keys");
-      const { keys } = remoteNamespace(calls, namespace ?? homeNamespace);
-      return operations.watched(checkedRemoteKeys(keys), "keys.");
-    },
-    zmap: (namespace) => {
-      if (namespace !== undefined) checkNamespace(namespace, "zmap");
-      const { zmap } = remoteNamespace(calls, namespace ?? homeNamespace);
-      return operations.watched(checkedRemoteZMap(zmap), "zmap.");
-    },
-    bucket: <T extends object>(name: string, namespace?: string) => {
-      checkBucketName(name);
-      if (namespace !== undefined) checkNamespace(namespace, "bucket");
-      const source = documentsInTransaction(calls, namespace ?? homeNamespace);
-      const checked = checkedRemoteBucket(bucketApi(source, name));
-      return operations.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
-    },
+    keys: (namespace = homeNamespace) => remoteNamespace(calls, namespace).keys,
+    zmap: (namespace = homeNamespace) => remoteNamespace(calls, namespace).zmap,
+    documents: (namespace = homeNamespace) => documentsInTransaction(calls, namespace),
   };
 }
 

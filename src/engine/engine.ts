@@ -13,7 +13,10 @@ import { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import { Documents } from "./documents/documents.ts";
 import type { ScopedEvents } from "./events/events-service.ts";
+import type { AsyncTransact } from "./library/async-transaction.ts";
+import type { EmbeddedDatabase } from "./library/checked-database.ts";
 import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
+import { RunningTransactions } from "./library/running-transactions.ts";
 import { transactionScope } from "./library/transaction-scope.ts";
 import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
 import { callWrites } from "./operations/document-operations.ts";
@@ -32,7 +35,7 @@ import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./library/conversation.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
 import type { CloseOptions } from "./library/database-api.ts";
-import type { Database, DatabaseClock, TransactionScope } from "./library/database-api.ts";
+import type { DatabaseClock, TransactionScope } from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
 import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
@@ -92,7 +95,7 @@ interface RunningParts {
   readonly keysShard?: Shard;
 }
 
-export class Engine implements Database, StatsSource {
+export class Engine implements EmbeddedDatabase, StatsSource {
   readonly clock: DatabaseClock;
   readonly admin: AdminService;
   /** Who may do what. */
@@ -129,6 +132,7 @@ export class Engine implements Database, StatsSource {
   readonly #events: EventsService;
   readonly #keys: KeysShared;
   readonly #transactor: Transactor;
+  readonly #transactions: RunningTransactions;
   readonly #parts: EngineParts;
   readonly #shard: Shard;
   /** The same shard, but on a node that follows, where it can be shown newer. */
@@ -144,6 +148,7 @@ export class Engine implements Database, StatsSource {
     this.#parts = parts;
     this.#warnings = new RareWarnings(parts);
     this.clock = new MachineClock(parts.clock);
+    this.#transactions = new RunningTransactions(parts.clock, () => this.converse());
     this.#shard = running.shard;
     this.#keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
@@ -521,6 +526,11 @@ export class Engine implements Database, StatsSource {
     return this.#transactor.run((scope) => consumers.strictly(() => operation(scope)));
   }
 
+  readonly transactAsync: AsyncTransact = (operation, options) => {
+    this.#transactor.checkOutside();
+    return this.#transactions.run(operation, options);
+  };
+
   /** What sharding/ needs to make this database one shard of several. */
   get shardParts() {
     const { random, warn, log, metrics } = this.#parts;
@@ -560,6 +570,9 @@ export class Engine implements Database, StatsSource {
   }
 
   async #close(timeoutMs: number): Promise<void> {
+    // Handlers and transactions in progress may use every kind of data.
+    const busy = [this.#events.stopWorkers(timeoutMs), this.#transactions.finished(timeoutMs)];
+    if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     // At once: what is left to do may take long, and a read must not depend on that.
     this.shards?.close();
     this.seriesModels.spread.close();

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
-import type { Database } from "../../src/engine/library/database-api.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import type { EventInput, EventWorker } from "../../src/engine/events/events-api.ts";
 import { openWith } from "../../src/engine/open/open.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -83,7 +83,7 @@ class Traffic {
   }
 }
 
-function startWorkers({ events }: Pick<Database, "events">, isDown: () => boolean): EventWorker[] {
+function startWorkers({ events }: Pick<CoreDatabase, "events">, isDown: () => boolean): EventWorker[] {
   return groups.map(([topic, group]) => {
     return events.work({ topic, group, concurrency: 8, onFailure() {} }, ({ offset }) => {
       if (group === "mailer" && isDown())
@@ -156,7 +156,7 @@ export async function writeShop(directory: string, pending: number): Promise<voi
   await db.close();
 }
 
-async function writeData(db: Database): Promise<void> {
+async function writeData(db: CoreDatabase): Promise<void> {
   await db.series("telemetry").createDatabase();
   await db.events.publish({
     topic: "exports",

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import type { Database } from "../../src/engine/library/database-api.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { linesOfJson } from "../../src/protocols/http/influx/json-points.ts";
 import { parseJson } from "../../src/protocols/http/read-body.ts";
@@ -56,7 +56,7 @@ const lines = [
 ].join("\n");
 
 /** Writes into a database of its own, and reads what is there but for times of writing. */
-function seriesReader(db: Database, write?: (name: string, bytes: Buffer) => Promise<void>): Read {
+function seriesReader(db: CoreDatabase, write?: (name: string, bytes: Buffer) => Promise<void>): Read {
   let count = 0;
   return async (bytes) => {
     const name = `d${count++}`;

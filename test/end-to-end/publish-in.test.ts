@@ -1,14 +1,14 @@
 /** Events that are due so many milliseconds from now, in the library and over connect(). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AnyEventInput, Database, RemoteDatabase } from "../../src/index.ts";
+import type { AnyEventInput, Database } from "../../src/index.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 
 const event = { topic: "t", payload: "p" };
 const delayMs = 60_000;
 
 /** Publishes in every way, and one by one. */
-async function publishAll(db: Database | RemoteDatabase): Promise<void> {
+async function publishAll(db: Pick<Database, "events" | "clock">): Promise<void> {
   await db.events.publish({ ...event, id: "one", in: delayMs });
   await db.events.publish({ ...event, id: "one", in: delayMs }, { replace: true });
   const batch = [{ ...event, id: "of batch", in: delayMs }, { ...event, id: "at", at: 1 }];

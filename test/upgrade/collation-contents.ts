@@ -32,7 +32,7 @@ const cases = [
 
 const MEMBERS = 40;
 
-export async function writeCollations(db: Database): Promise<void> {
+export async function writeCollations(db: Pick<Database, "bucket">): Promise<void> {
   for (const [at, { collation, asked, equal, other }] of cases.entries()) {
     const bucket = db.bucket(`texts${at}`);
     const documentOf = (text: string, _id: number) => ({ _id, text, all: [text, "x"], copy: text });
@@ -53,7 +53,7 @@ export async function writeCollations(db: Database): Promise<void> {
 }
 
 /** Begins at once, so that some of it meets indexes that are being rebuilt. */
-export async function checkCollations(db: Database): Promise<void> {
+export async function checkCollations(db: Pick<Database, "bucket">): Promise<void> {
   await checkQueries(db);
   const members = db.bucket("members");
   for (const name of ["AASE", `MEMBER ${MEMBERS - 1}`]) {
@@ -69,7 +69,7 @@ export async function checkCollations(db: Database): Promise<void> {
   assert.equal(await members.count(), MEMBERS + 3);
 }
 
-async function checkQueries(db: Database): Promise<void> {
+async function checkQueries(db: Pick<Database, "bucket">): Promise<void> {
   const idsOf = async (bucket: string, filter: Query, options: object): Promise<unknown[]> => {
     const found = await db.bucket(bucket).find(filter, { ...options, sort: { _id: 1 } }).toArray();
     return found.map(({ _id }) => _id);

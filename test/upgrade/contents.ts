@@ -6,13 +6,13 @@
  * with it are kept, and must open in all later versions.
  */
 import assert from "node:assert/strict";
-import type { Database } from "../../src/index.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 
 const far = Date.UTC(2090, 0, 1);
 const limits = { concurrency: 2, perKey: { tag: "to", concurrency: 1 } };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-export async function write(db: Database): Promise<void> {
+export async function write(db: CoreDatabase): Promise<void> {
   await db.events.configureTopic("jobs", { partitions: 2, maxAttempts: 1 });
   await db.events.publishBatch(
     range(20).map((n) => ({ topic: "jobs", id: `later-${n}`, at: far + n, payload: `p${n}` })),
@@ -38,19 +38,19 @@ export async function write(db: Database): Promise<void> {
 }
 
 /** The last thing before the process is killed: it is in the log alone. */
-export async function writeLast(db: Database): Promise<void> {
+export async function writeLast(db: CoreDatabase): Promise<void> {
   await db.keys.set("last", "value");
 }
 
 /** What the first released version did not have. */
-export async function writeMore(db: Database): Promise<void> {
+export async function writeMore(db: CoreDatabase): Promise<void> {
   await db.events.publish({ topic: "mail", id: "urgent", at: 1, payload: "p", priority: 5 });
   await db.events.createGroup("senders", "mail");
   await db.events.limitGroup("senders", "mail", limits);
   await db.events.pauseGroup("senders", "mail", true);
 }
 
-export async function check(db: Database): Promise<void> {
+export async function check(db: CoreDatabase): Promise<void> {
   const { items } = await db.events.listPending({ topic: "jobs", limit: 100 });
   const pending = items.filter(({ id }) => id.startsWith("later-"));
   assert.deepEqual(
@@ -79,7 +79,7 @@ export async function check(db: Database): Promise<void> {
   assert.equal(String(await db.zmap().get("order:1")), "ann");
 }
 
-export async function checkMore(db: Database): Promise<void> {
+export async function checkMore(db: CoreDatabase): Promise<void> {
   const [senders] = await db.events.getGroup("senders");
   assert.deepEqual(senders?.limits, limits);
   assert.equal(senders?.paused, true);

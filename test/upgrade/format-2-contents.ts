@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { RespLink } from "../../src/cli/transfer/resp-link.ts";
-import type { Database } from "../../src/index.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { checkCollations, writeCollations } from "./collation-contents.ts";
 import type { Query } from "./collation-contents.ts";
 import { check, checkMore, write, writeLast, writeMore } from "./contents.ts";
@@ -45,7 +45,7 @@ const indexes: readonly (readonly [key: Record<string, 1 | -1 | string>, options
   [{ "$**": 1 }, {}],
 ];
 
-export async function writeFormat2(db: Database): Promise<void> {
+export async function writeFormat2(db: CoreDatabase): Promise<void> {
   // By default ids and events are kept for a week, and the checks would fail after that.
   const kept = { dedupTtlMs: FAR.getTime() - Date.now(), retentionMs: 0 };
   await db.events.configureTopic("jobs", { ...kept, partitions: 2 });
@@ -81,7 +81,7 @@ export async function writeCommands(link: RespLink): Promise<void> {
   for (const command of commands) await link.ask(command);
 }
 
-export async function checkFormat2(db: Database): Promise<void> {
+export async function checkFormat2(db: CoreDatabase): Promise<void> {
   await checkCollations(db);
   await check(db);
   await checkMore(db);
@@ -96,7 +96,7 @@ export async function checkFormat2(db: Database): Promise<void> {
   await assert.rejects(streets.insert({ name: "åboulevard" }), { code: "ALREADY_EXISTS" });
 }
 
-async function checkPlaces(db: Database): Promise<void> {
+async function checkPlaces(db: CoreDatabase): Promise<void> {
   const bucket = db.namespace("shop").bucket("places");
   assert.deepEqual(await bucket.find({}).toArray(), places);
   assert.equal((await bucket.listIndexes()).filter(({ name }) => name !== "_id_").length, 12);

@@ -3,10 +3,10 @@
  * at whether they go on. What is written once never changes: see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { Database } from "../../src/index.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { until } from "../support/until.ts";
 
-export async function writeSeries(db: Database): Promise<void> {
+export async function writeSeries(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   await home.createDatabase();
   const copies = "SELECT v INTO copied FROM cpu GROUP BY *";
@@ -19,7 +19,7 @@ export async function writeSeries(db: Database): Promise<void> {
 }
 
 /** `sent`: lines that the subscription sent. */
-export async function checkSeries(db: Database, sent: readonly string[]): Promise<void> {
+export async function checkSeries(db: CoreDatabase, sent: readonly string[]): Promise<void> {
   const home = db.series("home");
   await home.write("cpu v=2 120000000000");
   await db.events.publish({ topic: "readings", id: "1", at: 1, payload: '{"v":2}' });

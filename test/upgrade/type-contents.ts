@@ -3,12 +3,12 @@
  * never changes: see contents.ts.
  */
 import assert from "node:assert/strict";
-import type { Database } from "../../src/index.ts";
+import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 
 /** Seconds of two shard groups. */
 const [first, second] = [1_767_225_600, 1_768_435_200] as const;
 
-export async function writeTypes(db: Database): Promise<void> {
+export async function writeTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   await home.createDatabase();
   const lines = [`m a=1i,b=1i ${first}`, `m a=2.5,b="7" ${second}`];
@@ -16,7 +16,7 @@ export async function writeTypes(db: Database): Promise<void> {
   await home.query("ALTER MEASUREMENT m FIELD b SET TYPE string");
 }
 
-export async function checkTypes(db: Database): Promise<void> {
+export async function checkTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   const [keys] = await home.query("SHOW FIELD KEYS");
   assert.deepEqual(keys?.rows.map((row) => Object.values(row)), [
@@ -31,7 +31,7 @@ export async function checkTypes(db: Database): Promise<void> {
 }
 
 /** The database of series-contents.ts, from before a type could differ. */
-export async function checkOldTypes(db: Database): Promise<void> {
+export async function checkOldTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   const before = await home.query("SELECT * FROM cpu");
   await assert.rejects(home.write('cpu v="x" 2', { precision: "s" }), /exists as type float/);

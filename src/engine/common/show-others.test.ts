@@ -5,7 +5,7 @@ import { withUsersClock } from "../library/database-clock.ts";
 import { open } from "../open/open.ts";
 
 test("showOthers() keeps what the clock of the first release had", async (t) => {
-  const db = withUsersClock(await open(":memory:")) as MemoryDatabase;
+  const db = withUsersClock(await open(":memory:")) as Pick<MemoryDatabase, "clock" | "close">;
   t.after(() => db.close());
   for (const name of ["now", "monotonic", "at", "soon", "keepAlive", "after", "advance", "step"]) {
     assert.equal(typeof Reflect.get(db.clock, name), "function", name);

@@ -482,6 +482,14 @@ export class EventsService implements ScopedEvents {
     };
   }
 
+  /** Starts no further handlers. Returns a promise only if some are still running. */
+  stopWorkers(timeoutMs: number): Promise<unknown> | undefined {
+    const workers = [...this.#parts.workers];
+    this.#parts.isClosing = true;
+    const closed = Promise.all(workers.map((worker) => worker.close({ timeoutMs })));
+    return workers.some(({ running }) => running > 0) ? closed : undefined;
+  }
+
   /** Waits for the handlers at work, but not for ever; ends subscriptions without an error. */
   async close(timeoutMs: number): Promise<void> {
     this.#parts.isClosing = true;

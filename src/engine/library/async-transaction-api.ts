@@ -1,4 +1,4 @@
-/** The interface of a remote transaction for its function: see remote-transaction.ts. */
+/** The argument of an async transaction function, after open() and after connect(). */
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import type {
   AnyEventInput,
@@ -12,7 +12,7 @@ import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 
 /**
- * Event operations in a remote transaction. They are validated immediately but applied at commit,
+ * Event operations in an async transaction. They are validated immediately but applied at commit,
  * so they return no result.
  */
 export interface RemoteTransactionEvents {
@@ -33,7 +33,7 @@ export interface RemoteTransactionEvents {
   postpone(delivery: DeliveryRef, delayMs: number): Promise<void>;
 }
 
-/** The operations of a remote transaction. It is atomic and reads its own writes. */
+/** The operations of an async transaction. It is atomic and reads its own writes. */
 export interface RemoteTransaction {
   /** Events in the user's home namespace, "global" by default. */
   readonly events: RemoteTransactionEvents;
@@ -49,3 +49,6 @@ export interface RemoteTransaction {
     namespace?: string,
   ): Omit<BucketApi<T>, "watch">;
 }
+
+/** What the engine and the client implement of it. */
+export type CoreTransaction = RemoteTransaction;

@@ -6,15 +6,17 @@
  */
 import { bucketName, checkedBucket } from "../operations/document-operations.ts";
 import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import type { AsyncTransact } from "./async-transaction.ts";
 import { closeTimeoutMs } from "./close-options.ts";
 import { checkedKeys, checkedNamespaces, checkedZMap } from "../operations/key-operations.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
 import { checkedEvents, libraryEventOperations } from "../operations/event-operations.ts";
 import { checkedSeries } from "../operations/series-operations.ts";
-import { func, namespaceName, optional, refusalOf, text } from "../common/shape.ts";
+import { namespaceName, optional, text } from "../common/shape.ts";
 import { checkedScope } from "./checked-scope.ts";
-import type { Database, Namespace, TransactionScope } from "./database-api.ts";
+import type { CoreDatabase, Database, Namespace } from "./database-api.ts";
 import { showOthers } from "../common/show-others.ts";
+import { eitherTransact } from "./either-transact.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);
 
@@ -27,7 +29,7 @@ const checkedNamespace = checkedBy<Namespace>("namespace()", {
 });
 
 /** All but transactions, which are others over the network. */
-type Members = Omit<Database, "transact">;
+export type Members = Omit<CoreDatabase, "transact">;
 
 type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series">;
 
@@ -38,18 +40,17 @@ const checkedFunctions = checkedBy<Functions>("db", {
   series: gives(takes({ database: text }), checkedSeries),
 });
 
+export interface EmbeddedDatabase extends CoreDatabase {
+  readonly transactAsync: AsyncTransact;
+}
+
 /** The database with checks. */
-export function checkedDatabase(db: Database): Database {
-  const checked = Object.assign(checkedMembers(db), {
-    // Not async: inside another transaction it throws, and leaves no promise that nobody awaits.
-    transact: <T>(operation: (tx: TransactionScope) => T): Promise<T> => {
-      if (!func.accepts(operation)) {
-        return Promise.reject(refusalOf(func, operation, "db.transact() operation"));
-      }
-      return db.transact((tx) => operation(checkedScope(tx)));
-    },
+export function checkedDatabase(db: EmbeddedDatabase): Database {
+  const transact = eitherTransact({
+    sync: (operation) => db.transact((tx) => operation(checkedScope(tx))),
+    async: db.transactAsync,
   });
-  return showOthers(db, checked);
+  return showOthers(db, Object.assign(checkedMembers(db), { transact }));
 }
 
 export function checkedMembers(db: Members): Members {

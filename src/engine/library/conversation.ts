@@ -1,11 +1,12 @@
 /**
- * An interactive transaction with the operations of the library, for remote callers. Every
+ * An interactive transaction with the operations of the library, for async functions. Every
  * operation has run when its call returns; the promise only carries the result.
  *
  *   idle ── begin ──> open ── commit or rollback ──> idle
  *
  * Changes of events take effect at commit: before that their results are not known.
  */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -19,6 +20,8 @@ import type { DocumentSource } from "../documents/library/document-source.ts";
 import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { callWrites } from "../operations/document-operations.ts";
+import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
+import { deferredEvents } from "./deferred-events.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -81,13 +84,13 @@ export class Conversation {
    * Ends the transaction; without one returns the outcome of the one with this token. Throws
    * CONFLICT if it was not done and never will be.
    */
-  async commit(token: Key): Promise<void> {
+  async commit(token?: Key): Promise<void> {
     const { session } = this.#parts;
     if (session.transaction !== undefined) {
       await this.#transactions.commit(session.transaction, token);
       return;
     }
-    const { stamp } = await this.#transactions.outcomeOf(token);
+    const { stamp } = await this.#transactions.outcomeOf(must(token));
     if (stamp !== undefined) return;
     const state = "was not applied, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
@@ -133,25 +136,21 @@ export class Conversation {
     return new LocalDocuments({ documents, session, use, writes: callWrites });
   }
 
-  /** Throws INVALID_ARGUMENT unless the event can be published. */
-  checkEvent(event: AnyEventInput): void {
-    this.#parts.checkEvent(event);
-  }
-
-  /**
-   * Does something to events of a namespace at commit, which must wait for what is returned.
-   * `heldBytes` is about what it will write.
-   */
-  atCommit(
-    name: string,
-    run: (events: EventsScope) => void,
-    about: { readonly heldBytes: number } & ({ topic: string } | { deliveryId: string }),
-  ): Promise<void> | undefined {
-    const session = this.#sessionIn(name);
-    const { id } = session.namespace;
-    session.blindly((tx) => run(this.#parts.eventsIn(tx, id)), about.heldBytes);
-    const what = "topic" in about ? { topic: topicRef(id, about.topic) } : about;
-    return this.#parts.spread?.claim(what);
+  /** The events of a namespace. Each call must have resolved before the commit. */
+  eventsIn(name: string): RemoteTransactionEvents {
+    const { checkEvent, eventsIn, spread } = this.#parts;
+    return deferredEvents({
+      checkEvent,
+      atCommit: (run, heldBytes) => {
+        const session = this.#sessionIn(name);
+        const { id } = session.namespace;
+        session.blindly((tx) => run(eventsIn(tx, id)), heldBytes);
+      },
+      claim: (target) => {
+        if (!("topic" in target)) return spread?.claim(target);
+        return spread?.claim({ topic: topicRef(this.#sessionIn(name).namespace.id, target.topic) });
+      },
+    });
   }
 
   #checkBegun(): void {

@@ -9,6 +9,8 @@ import type { KeysApi, KeysScope } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { SeriesApi, SeriesScope } from "../series/statements/series-api.ts";
 import type { ZMapApi, ZMapScope } from "../keys/zmap-api.ts";
+import type { RemoteTransaction } from "./async-transaction-api.ts";
+import type { TransactOptions } from "./run-transaction.ts";
 
 /**
  * The operations of a transact() function. They see the transaction's own writes, and are applied
@@ -65,17 +67,29 @@ export interface Database {
   /** Returns a time series database, which need not exist yet. */
   series(database: string): SeriesApi;
   /**
-   * Runs a synchronous function as one atomic, serializable transaction, and resolves with its
-   * result once that is durable. If the function throws, the transaction is rolled back and the
-   * promise rejects with the error.
+   * Runs a function as one atomic, serializable transaction, and resolves with its result once that
+   * is durable. If the function throws, the transaction is rolled back and the promise rejects with
+   * the error.
+   *
+   * An async function gets a RemoteTransaction, must await each call, and runs again after a
+   * conflict. A synchronous function gets a TransactionScope and never conflicts, but works only
+   * after open(). TypeScript cannot distinguish the two: annotate `tx` to get exact result types.
    */
-  transact<T>(operation: (tx: TransactionScope) => T): Promise<T>;
+  transact<T>(
+    operation: (tx: TransactionScope & RemoteTransaction) => T | PromiseLike<T>,
+    options?: TransactOptions,
+  ): Promise<T>;
   /** Calls close() at the end of a block with `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */
   close(options: CloseOptions | undefined): Promise<void>;
   /** Closes the database with the default timeout. This overload can be passed as a listener. */
   close(): Promise<void>;
+}
+
+/** What the engine implements of it: transaction functions are synchronous. */
+export interface CoreDatabase extends Omit<Database, "transact"> {
+  transact<T>(operation: (tx: TransactionScope) => T): Promise<T>;
 }
 
 /** Options of db.close(). */

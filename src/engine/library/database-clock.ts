@@ -53,7 +53,7 @@ function checkAfter(ms: number, fire: () => void): void {
 }
 
 /** The database as its users get it. */
-export function withUsersClock(database: Database): Database {
+export function withUsersClock<Db extends Pick<Database, "clock">>(database: Db): Db {
   const { clock } = database;
   if (!(clock instanceof SimulatedClock)) return database;
   return Object.assign(database, { clock: showOthers(clock, new AdvancedClock(clock)) });

@@ -1,10 +1,8 @@
 /**
- * db.transact(): a function of the user as one operation.
+ * db.transact() with a synchronous function, which runs as one operation.
  *
- * Such a function must be synchronous: calls outside of its transaction would not be part of it. If
- * it returns a promise, its transaction fails with an error that explains this. The promises of
- * such calls are not awaited, so none of them may reject: an unhandled rejection would end the
- * process.
+ * If the function returns a promise, the operation is undone; either-transact.ts then runs it
+ * interactively. Nobody awaits that promise, so it must not become an unhandled rejection.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";

@@ -59,13 +59,7 @@ test("so does a transaction of the library; a command by itself does not", async
   assert.equal(world.shardOf("t"), 1);
   const conversation = world.all.engine(0).converse();
   await world.done(conversation.begin());
-  const about = { topic: "t", heldBytes: 0 };
-  const cancelling = conversation.atCommit(
-    "global",
-    (events) => void events.cancel({ topic: "t", prefix: "t" }),
-    about,
-  );
-  await world.done(must(cancelling));
+  await world.done(conversation.eventsIn("global").cancel({ topic: "t", prefix: "t" }));
   await world.done(conversation.commit("token"));
   assert.equal(await world.done(world.events.eventState("t", "t-2")), undefined);
 });

@@ -3,19 +3,13 @@
  * at once and applied at commit.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { textOfNumber } from "../../../base/number-text.ts";
 import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Conversation } from "../../../engine/library/conversation.ts";
-import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
-import type { Operation } from "../../../engine/operations/operation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
-
-/** About what is written for an event beside its own bytes. */
-const EVENT_ROWS_BYTES = 512;
 
 export interface EventsChange extends TransactionRequest {
   /** For deliveries of all namespaces. */
@@ -28,6 +22,7 @@ const publishOptions = {
   allowDuplicate: "boolean",
   replace: "boolean",
 } as const;
+const nackOptions = { delayMs: "number", stack: "text" } as const;
 const selectorOptions = { prefix: "text", at: "number" } as const;
 
 /**
@@ -42,55 +37,36 @@ export async function changeEvents(
   conversation: Conversation,
   change: EventsChange,
 ): Promise<void> {
-  const { namespace, args } = change;
-  const atCommit = (run: (events: EventsScope) => void, bytes = 0): Promise<void> | undefined => {
-    const about = { topic: args.text(0), heldBytes: EVENT_ROWS_BYTES + bytes };
-    return conversation.atCommit(namespace, run, about);
-  };
-  switch (change.operation) {
+  const { namespace, args, operation } = change;
+  const events = conversation.eventsIn(namespace);
+  switch (operation) {
     case "events.publish": {
       const event = eventIn(args);
       const { allowDuplicate = false, replace = false } = args.options(4, publishOptions);
       const options = { allowDuplicate, replace };
       gate(change, eventOperations.publish, [event, options]);
-      conversation.checkEvent(event);
-      const held = Buffer.byteLength(textOfNumber(event.payload));
-      return atCommit((events) => void events.publish(event, options), held);
+      return events.publish(event, options);
     }
     case "events.cancel": {
       const selector = selectorIn(args);
       gate(change, eventOperations.cancel, [selector]);
-      return atCommit((events) => void events.cancel(selector));
+      return events.cancel(selector);
     }
     case "events.reschedule": {
       const selector = selectorIn(args);
       const { at = Number.NaN } = args.options(1, selectorOptions);
       gate(change, eventOperations.reschedule, [selector]);
-      return atCommit((events) => void events.reschedule(selector, at));
+      return events.reschedule(selector, at);
     }
-    default: {
-      const [operation, run] = settling(change);
-      gate(change, operation, [args.text(0)]);
-      const about = { deliveryId: args.text(0), heldBytes: EVENT_ROWS_BYTES };
-      return conversation.atCommit(namespace, run, about);
-    }
-  }
-}
-
-function settling({ operation, args }: EventsChange): [Operation, (events: EventsScope) => void] {
-  const delivery = args.text(0);
-  switch (operation) {
     case "events.ack":
-      return [answers.ack, (events) => events.ack(delivery)];
-    case "events.nack": {
-      const error = args.optionalText(1);
-      const options = args.options(2, { delayMs: "number", stack: "text" });
-      return [answers.nack, (events) => events.nack(delivery, error, options)];
-    }
-    case "events.postpone": {
-      const delayMs = args.number(1);
-      return [answers.postpone, (events) => events.postpone(delivery, delayMs)];
-    }
+      gate(change, answers.ack, [args.text(0)]);
+      return events.ack(args.text(0));
+    case "events.nack":
+      gate(change, answers.nack, [args.text(0)]);
+      return events.nack(args.text(0), args.optionalText(1), args.options(2, nackOptions));
+    case "events.postpone":
+      gate(change, answers.postpone, [args.text(0)]);
+      return events.postpone(args.text(0), args.number(1));
     default:
       throw new CronosError("INVALID_ARGUMENT", `Call ${operation}: no such operation`);
   }

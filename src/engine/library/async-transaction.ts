@@ -1,0 +1,93 @@
+/** transact() with an async function: what the embedded database and the remote client share. */
+import { CronosError } from "../../base/errors.ts";
+import type { BucketApi } from "../documents/library/bucket-api.ts";
+import { bucketApi } from "../documents/library/bucket.ts";
+import type { DocumentSource } from "../documents/library/document-source.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { checkedBy } from "../operations/check-calls.ts";
+import { checkedRemoteBucket } from "../operations/document-operations.ts";
+import { remoteEventScopeRows } from "../operations/event-operations.ts";
+import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
+import type { AwaitedCalls } from "./awaited-calls.ts";
+import type { Lane, TransactOptions } from "./run-transaction.ts";
+import { runTransaction } from "./run-transaction.ts";
+import {
+  checkBucketName,
+  checkedRemoteKeys,
+  checkedRemoteZMap,
+  checkNamespace,
+} from "./transact-arguments.ts";
+import { TransactionSlots } from "./transaction-slots.ts";
+
+/** Concurrent transactions of one database object; further ones wait. */
+const TRANSACTIONS_MAX = 64;
+
+const checkedEventChanges = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
+
+/** The data that a transaction works on. Without a namespace, the default one is meant. */
+export interface TransactionData {
+  events(namespace?: string): RemoteTransactionEvents;
+  keys(namespace?: string): KeysApi;
+  zmap(namespace?: string): Omit<ZMapApi, "watch">;
+  documents(namespace?: string): DocumentSource;
+}
+
+export type AsyncTransact = <T>(
+  operation: (tx: CoreTransaction) => Promise<T>,
+  options?: TransactOptions,
+) => Promise<T>;
+
+/** Observes a transaction from its call to its end. */
+export type Track = <T>(transact: () => Promise<T>) => Promise<T>;
+
+/** `openLane` is called once for each transaction, and serves all of its attempts. */
+export function asyncTransact(
+  openLane: () => Lane<CoreTransaction> & { close(): void },
+  track: Track = (transact) => transact(),
+): AsyncTransact {
+  const slots = new TransactionSlots(TRANSACTIONS_MAX);
+  const transact: AsyncTransact = async (operation, options = {}) => {
+    const lane = openLane();
+    try {
+      return await runTransaction(lane, (tx) => slots.call(() => operation(tx)), options);
+    } finally {
+      lane.close();
+    }
+  };
+  return (operation, options) => {
+    return slots.refuseNested() ?? track(() => slots.use(() => transact(operation, options)));
+  };
+}
+
+/** The argument of the function. It checks arguments, and registers every call in `calls`. */
+export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): CoreTransaction {
+  const eventsIn = (namespace?: string): RemoteTransactionEvents => {
+    return calls.watched(checkedEventChanges(data.events(namespace)), "events.");
+  };
+  return {
+    events: eventsIn(),
+    eventsIn: (namespace) => {
+      checkNamespace(namespace, "eventsIn");
+      return eventsIn(namespace);
+    },
+    keys: (namespace) => {
+      if (namespace !== undefined) checkNamespace(namespace, "keys");
+      return calls.watched(checkedRemoteKeys(data.keys(namespace)), "keys.");
+    },
+    zmap: (namespace) => {
+      if (namespace !== undefined) checkNamespace(namespace, "zmap");
+      return calls.watched(checkedRemoteZMap(data.zmap(namespace)), "zmap.");
+    },
+    bucket: <T extends object>(name: string, namespace?: string) => {
+      checkBucketName(name);
+      if (namespace !== undefined) checkNamespace(namespace, "bucket");
+      const checked = checkedRemoteBucket(bucketApi(data.documents(namespace), name));
+      return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
+    },
+  };
+}
+
+export function transactionEnded(operation: string): CronosError {
+  return new CronosError("CLOSED", `Call and await ${operation} inside the transaction function`);
+}

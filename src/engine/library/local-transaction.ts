@@ -1,0 +1,147 @@
+/**
+ * Async transactions in the database's process. Calls run one after the other, as they do on the
+ * stream of a remote transaction: a session is in one namespace at a time, and a call on documents
+ * may take several turns of the event loop.
+ */
+import { CronosError } from "../../base/errors.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { DocumentSource } from "../documents/library/document-source.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import { implement, invoker } from "../operations/operation.ts";
+import type { Run } from "../operations/operation.ts";
+import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
+import type { AsyncTransact, Track, TransactionData } from "./async-transaction.ts";
+import { asyncTransact, checkedTransaction, transactionEnded } from "./async-transaction.ts";
+import { AwaitedCalls } from "./awaited-calls.ts";
+import type { Conversation } from "./conversation.ts";
+import type { Loan, TransactionConnection } from "./run-transaction.ts";
+
+interface Target {
+  readonly conversation: Conversation;
+  readonly namespace: string;
+  readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
+}
+
+export function localTransact(converse: () => Conversation, track: Track): AsyncTransact {
+  const openLane = () => {
+    const conversation = converse();
+    const connection = new LocalConnection(conversation);
+    return { connected: async () => connection, close: () => conversation.close() };
+  };
+  return asyncTransact(openLane, track);
+}
+
+class LocalConnection implements TransactionConnection<CoreTransaction> {
+  readonly isLost = false;
+  readonly #conversation: Conversation;
+  #lastCall: Promise<unknown> = Promise.resolve();
+
+  constructor(conversation: Conversation) {
+    this.#conversation = conversation;
+  }
+
+  lend(): Loan<CoreTransaction> {
+    const calls = new AwaitedCalls();
+    let isOver = false;
+    const enqueue: Target["enqueue"] = (name, call) => {
+      return isOver ? Promise.reject(transactionEnded(name)) : this.#enqueue(call);
+    };
+    const target = (namespace: string = globalNamespace.name): Target => {
+      return { conversation: this.#conversation, namespace, enqueue };
+    };
+    const data: TransactionData = {
+      events: (namespace) => queuedEvents(target(namespace)),
+      keys: (namespace) => queuedKeys(target(namespace)),
+      zmap: (namespace) => queuedMap(target(namespace)),
+      documents: (namespace) => queuedDocuments(target(namespace)),
+    };
+    return {
+      lent: checkedTransaction(data, calls),
+      allDone: () => calls.allDone(),
+      end: () => void (isOver = true),
+    };
+  }
+
+  begin(isExclusive: boolean): Promise<void> {
+    return this.#conversation.begin(isExclusive);
+  }
+
+  /** The reply cannot be lost, so no token is stored. */
+  commit(): Promise<void> {
+    return this.#enqueue(() => this.#conversation.commit());
+  }
+
+  async rollback(): Promise<boolean> {
+    await this.#enqueue(() => this.#conversation.rollback());
+    return true;
+  }
+
+  #enqueue<T>(call: () => T | Promise<T>): Promise<T> {
+    const result = this.#lastCall.then(call);
+    this.#lastCall = result.catch(() => {});
+    return result;
+  }
+}
+
+function queued(model: "keys" | "zmap", name: string): Run<Target> {
+  const call = invoker(`${model}.${name}`);
+  return (target, args) => {
+    const run = (): unknown => call(target.conversation.namespace(target.namespace), args);
+    if (name !== "scan") return target.enqueue(`${model}.${name}`, run);
+    return queuedItems(target, "keys.scan", run as () => AsyncIterator<Buffer>);
+  };
+}
+
+const queuedKeys = implement<KeysApi, Target>(keyOperations, (name) => queued("keys", name));
+const queuedMap = implement<ZMapApi, Target>(mapOperations, (name) => queued("zmap", name));
+
+function queuedDocuments(target: Target): DocumentSource {
+  const source = (): DocumentSource => target.conversation.documentsIn(target.namespace);
+  return {
+    call: (call) => target.enqueue(`bucket.${call.operation}`, () => source().call(call)),
+    read: (call) => queuedItems(target, `bucket.${call.operation}`, () => source().read(call)),
+    watch: () => {
+      throw new CronosError("INVALID_ARGUMENT", "Buckets cannot be watched in a transaction");
+    },
+  };
+}
+
+async function* queuedItems<T>(
+  { conversation, namespace, enqueue }: Target,
+  name: string,
+  open: () => AsyncIterator<T>,
+): AsyncGenerator<T, undefined> {
+  let items: AsyncIterator<T> | undefined;
+  try {
+    for (;;) {
+      const next = await enqueue(name, () => {
+        // A call between two items may have entered another namespace.
+        conversation.documentsIn(namespace);
+        return (items ??= open()).next();
+      });
+      if (next.done === true) return undefined;
+      yield next.value;
+    }
+  } finally {
+    await items?.return?.();
+  }
+}
+
+function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTransactionEvents {
+  const events = conversation.eventsIn(namespace);
+  const queue = <Name extends keyof RemoteTransactionEvents>(name: Name) => {
+    return async (...args: Parameters<RemoteTransactionEvents[Name]>): Promise<void> => {
+      await enqueue(`events.${name}`, () => Reflect.apply(events[name], events, args));
+    };
+  };
+  return {
+    publish: queue("publish"),
+    cancel: queue("cancel"),
+    reschedule: queue("reschedule"),
+    ack: queue("ack"),
+    nack: queue("nack"),
+    postpone: queue("postpone"),
+  };
+}
