@@ -11,6 +11,7 @@ import type { InRealTime, OpenOptions, Simulated } from "./engine/open/open.ts";
 
 export { CronosError } from "./base/errors.ts";
 export type { ErrorCode, ErrorKind } from "./base/errors.ts";
+export { PermanentError } from "./base/permanent-error.ts";
 export type { ConnectOptions, RemoteDatabase, RemoteTransactions } from "./client/connect.ts";
 export type { ConnectTls } from "./client/connect-tls.ts";
 export type {

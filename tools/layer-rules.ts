@@ -125,6 +125,7 @@ export const rooms: readonly Rooms[] = [
       "history",
       "changes",
       "publish",
+      "results",
       "schedules",
       "deliveries",
       "replay",

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../test/support/grpc-fixture.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
+import type { ResultsApi } from "../engine/events/results-api.ts";
 import { connect } from "./connect.ts";
 import { eventCalls } from "./event-calls.ts";
 import type { EventCalls } from "./event-calls.ts";
@@ -13,8 +14,8 @@ const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
 
 type Ask = (events: EventsApi) => Promise<unknown>;
 
-/** One for each row; their answers over the network must be those of the engine itself. */
-const calls: Readonly<Record<keyof EventCalls, Ask>> = {
+/** One for each rpc; their answers over the network must be those of the engine itself. */
+const calls: Readonly<Record<Exclude<keyof EventCalls, keyof ResultsApi>, Ask>> = {
   cancel: (events) => events.cancel({ topic: "t", ids: ["a"] }),
   cancelEvents: (events) => events.cancelEvents({ topic: "t", ids: ["a"] }),
   reschedule: (events) => events.reschedule({ topic: "t", prefix: "" }, 9),

@@ -19,13 +19,14 @@ const answerSuccess = varintField(1, 1);
 
 /** The answer to a delivery. */
 export type AckMessage =
-  | { readonly isAck: true }
+  | { readonly isAck: true; readonly result?: string }
   | {
       readonly isAck: false;
       readonly error: string;
       readonly stack?: string;
       readonly delayMs?: number;
       readonly isPostponed?: boolean;
+      readonly isFinal?: boolean;
     }
   /** Extends the time to acknowledge, in ms; 0: by the topic's ack timeout. */
   | { readonly extendMs: number };
@@ -97,13 +98,17 @@ export class RemoteAcks {
 
 function fieldsOf(message: AckMessage): readonly Buffer[] {
   if ("extendMs" in message) return [varintField(8, message.extendMs)];
-  if (message.isAck) return [requestSuccess];
-  const { error, stack, delayMs, isPostponed } = message;
+  if (message.isAck) {
+    const { result } = message;
+    return result === undefined ? [requestSuccess] : [requestSuccess, bytesField(10, result)];
+  }
+  const { error, stack, delayMs, isPostponed, isFinal } = message;
   return [
     bytesField(4, error),
     ...(delayMs === undefined ? [] : [varintField(6, delayMs)]),
     ...(isPostponed === true ? [varintField(7, 1)] : []),
     ...(stack === undefined ? [] : [bytesField(9, stack)]),
+    ...(isFinal === true ? [varintField(11, 1)] : []),
   ];
 }
 

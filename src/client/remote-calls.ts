@@ -66,6 +66,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Running it twice does what running it once does. Default: whether it only reads. */
   readonly isRepeatable?: boolean;
+  /** It may never be answered, so closing the connection does not wait for it. */
+  readonly mayBlock?: boolean;
 }
 
 interface Parts {
@@ -76,6 +78,7 @@ interface Parts {
   /** Those that have not ended, also to servers that are no longer used. */
   readonly exchanges: ReadonlySet<Exchange>;
   readonly pending: PendingCalls;
+  readonly waits: Set<AbortController>;
 }
 
 export class RemoteCalls {
@@ -120,7 +123,8 @@ export class RemoteCalls {
     };
     const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
     const pending = new PendingCalls();
-    const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending };
+    const waits = new Set<AbortController>();
+    const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending, waits };
     return new RemoteCalls(parts, authorization(options));
   }
 
@@ -194,14 +198,29 @@ export class RemoteCalls {
     const rpc = { service, name };
     const { pending } = this.#parts;
     pending.release();
-    // A watch may never be answered.
-    if (name === "WatchMap") return inCallSpan(rpc, () => this.#call(rpc, request, options));
+    if (options.mayBlock === true) return inCallSpan(rpc, () => this.#call(rpc, request, options));
     pending.begin();
     try {
       return await inCallSpan(rpc, () => this.#call<Answer>(rpc, request, options));
     } finally {
       pending.end();
     }
+  }
+
+  /** Returns a signal that follows `outer`, and is also aborted by close(). */
+  beginWait(outer: AbortSignal | undefined): { readonly signal: AbortSignal; end(): void } {
+    const { waits, channel } = this.#parts;
+    outer?.throwIfAborted();
+    if (channel.isClosed) throw connectionClosed();
+    const wait = new AbortController();
+    const abort = (): void => wait.abort(outer?.reason);
+    outer?.addEventListener("abort", abort);
+    waits.add(wait);
+    const end = (): void => {
+      outer?.removeEventListener("abort", abort);
+      waits.delete(wait);
+    };
+    return { signal: wait.signal, end };
   }
 
   /** See PendingCalls.hold(). */
@@ -343,6 +362,7 @@ export class RemoteCalls {
 
   /** Calls in progress go on. */
   close(): void {
+    for (const wait of this.#parts.waits) wait.abort(connectionClosed());
     this.#parts.channel.close();
   }
 
@@ -390,6 +410,10 @@ function unknownOutcome(name: string, failure: ServiceError): CronosError {
 function closedWithoutAnswer(name: string, address: string): CronosError {
   const message = `Outcome of ${name} is not known: the connection to ${address} was closed`;
   return new CronosError("CLOSED", message, { details: { outcome: "unknown" } });
+}
+
+function connectionClosed(): CronosError {
+  return new CronosError("CLOSED", "Database is closed");
 }
 
 function asIs(bytes: Buffer): Buffer {

@@ -5,10 +5,11 @@
  * answered: the delivery id is valid over any connection and after a restart.
  */
 import { isCronosError } from "../base/errors.ts";
-import { checkNackOptions } from "../engine/events/nack-options.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
 import type { TakenEvent } from "../engine/events/event-source.ts";
 import type { NackOptions } from "../engine/events/events-api.ts";
+import { ackOutcome, nackOutcome } from "../engine/events/nack-options.ts";
+import type { AckOptions } from "../engine/events/results-api.ts";
 import { STACK_BYTES_MAX } from "../models/events/groups/retry.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -127,18 +128,18 @@ export class RemoteEvent implements TakenEvent {
     }
   }
 
-  ack(): Promise<void> {
-    return this.#answer({ isAck: true });
+  async ack(options?: AckOptions): Promise<void> {
+    const { result } = ackOutcome(options);
+    await this.#answer(result === undefined ? { isAck: true } : { isAck: true, result });
   }
 
   async nack(error = "", options: NackOptions = {}): Promise<void> {
-    checkNackOptions(options);
-    const { delayMs } = options;
-    if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
+    const { delayMs, isFinal } = nackOutcome(error, options);
     // The server stores no more than this, and a long stack must not make the request too large.
     const stack = options.stack?.slice(0, STACK_BYTES_MAX);
     const delay = delayMs === undefined ? {} : { delayMs };
-    await this.#answer({ isAck: false, error, ...(stack ? { stack } : {}), ...delay });
+    const final = isFinal === true ? { isFinal } : {};
+    await this.#answer({ isAck: false, error, ...(stack ? { stack } : {}), ...delay, ...final });
   }
 
   async postpone(delayMs: number): Promise<void> {

@@ -26,6 +26,7 @@ import { eventCalls, failureOf, throwFailure } from "./event-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
+import { remoteResult } from "./remote-result.ts";
 
 /** Makes what goes on after a call. */
 export type RemoteConsumers = Pick<EventsApi, "subscribe" | "work">;
@@ -44,6 +45,7 @@ export function remoteEvents(
     publishBatch: (events, options) => inSendSpan(events, () => publishBatch(events, options)),
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
+    result: remoteResult(calls, clock),
     replay: (options) => replayRemote(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
     // Without a name the server lists all groups.

@@ -193,7 +193,7 @@ function eventsOver(
     reschedule: ({ topic, prefix, meta, ids = [] }, at) => {
       return change("reschedule", [topic, { prefix, at }, tagsOf({ meta }), ...ids]);
     },
-    ack: (delivery) => answer("ack", delivery),
+    ack: (delivery, options) => answer("ack", delivery, options?.result),
     nack: (delivery, error, options = {}) => answer("nack", delivery, error, { ...options }),
     postpone: (delivery, delayMs) => answer("postpone", delivery, delayMs),
   };

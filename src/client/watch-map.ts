@@ -19,7 +19,8 @@ export async function watchMap(
   const known = (calls.retryMs ?? 0) > 0 ? await read().catch(unlessDenied) : undefined;
   for (;;) {
     try {
-      await calls.call("DataService", "WatchMap", { namespace, key, known }, { signal });
+      const options = { signal, mayBlock: true };
+      await calls.call("DataService", "WatchMap", { namespace, key, known }, options);
       return;
     } catch (error) {
       if (known === undefined || !isCronosError(error) || !isServerLost(error)) throw error;

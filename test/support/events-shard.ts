@@ -25,7 +25,7 @@ const silent: EventsListener = {
   scheduleRuns: nothing,
   scheduleFailed: nothing,
   scheduleRefused: nothing,
-  scheduleHindered: nothing,
+  warn: nothing,
 };
 
 const topicDefaults: TopicSettings = {

@@ -112,6 +112,10 @@ export class FakeEvents
   readonly #schedules = new Map<string, Schedule>();
   readonly #topics = new Map<string, TopicInfo>();
 
+  readonly result = async () => ({ state: "acknowledged", updates: 0 }) as const;
+  readonly reportProgress = async () => {};
+  readonly setFailurePolicy = async () => {};
+
   async stats(): Promise<EngineStats> {
     return fakeStats;
   }

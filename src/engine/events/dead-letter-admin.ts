@@ -76,8 +76,8 @@ export class DeadLetterAdmin {
     do {
       const start: Key | undefined = after;
       const { letters, next } = await this.#shard.execute((tx) => {
-        const { history } = this.#model;
-        const work = { filter, after: start, groups: this.#groups(topic), history };
+        const { history, results } = this.#model;
+        const work = { filter, after: start, groups: this.#groups(topic), history, results };
         return changeDeadLetters(tx, work, change());
       });
       count += letters.length;

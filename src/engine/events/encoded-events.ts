@@ -125,7 +125,7 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
 
 /** The outcome of a delivery. */
 export type EncodedOutcome =
-  | { readonly ok: true }
+  | { readonly ok: true; readonly result?: string | undefined }
   | {
       readonly ok: false;
       readonly error: string;
@@ -135,6 +135,8 @@ export type EncodedOutcome =
       readonly delayMs?: number;
       /** No failure: it comes again after delayMs as the same attempt. */
       readonly isPostponed?: boolean;
+      /** The event becomes a dead letter at once. */
+      readonly isFinal?: boolean | undefined;
     };
 
 /** The headers of W3C Trace Context. */

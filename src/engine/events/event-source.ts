@@ -8,8 +8,6 @@ import type { EventDelivery, Subscription } from "./events-api.ts";
 export interface TakenEvent extends EventDelivery {
   /** Its handler acknowledged, rejected or postponed it. */
   readonly isAnswered: boolean;
-  /** If it fails, it becomes a dead letter. Servers of earlier releases do not report this. */
-  readonly isLastAttempt: boolean;
   /** Keeps the event for its handler, however long that takes; the result ends it. */
   hold(): () => void;
   /** Aborts its signal. */

@@ -6,6 +6,7 @@
  * reports a change resolves only when the change is durable (as fsync-mode promises it).
  * Errors are CronosError: INVALID_ARGUMENT names the field, the value and what was expected.
  */
+import type { AckOptions, ResultsApi } from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
@@ -157,6 +158,8 @@ export interface NackOptions {
   readonly delayMs?: number;
   /** Where it failed, such as `error.stack`. A dead letter stores the first 8 KiB. */
   readonly stack?: string | undefined;
+  /** Makes the event a dead letter at once, without further attempts. */
+  readonly final?: boolean | undefined;
 }
 
 /**
@@ -167,13 +170,15 @@ export interface EventDelivery extends StoredEvent {
   readonly deliveryId: string;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
+  /** If this attempt fails, the event becomes a dead letter. */
+  readonly isLastAttempt: boolean;
   readonly ackTimeoutMs: number;
   /**
    * Aborted when the event is cancelled, the delivery times out, or seekGroup() moves the group.
    */
   readonly signal: AbortSignal;
   /** Acknowledges the event, and resolves when the acknowledgement is durable. */
-  ack(): Promise<void>;
+  ack(options?: AckOptions): Promise<void>;
   /** Rejects the event: it is tried again after the backoff, or becomes a dead letter. */
   nack(error?: string, options?: NackOptions): Promise<void>;
   /** Postpones the event: it is delivered again after `delayMs`, as the same attempt. */
@@ -202,6 +207,8 @@ export interface WorkOptions extends Pick<SubscribeOptions, "topic" | "partition
   readonly timeoutMs?: number;
   /** Called for each attempt that failed. Default: a warning on standard error. */
   readonly onFailure?: (failure: WorkFailure) => void;
+  /** If the handler returns a string, it is stored as the event's result. Default false. */
+  readonly storeResults?: boolean;
 }
 
 /** A failed attempt, as a worker reports it. */
@@ -468,7 +475,7 @@ export type SeekPosition =
   | { readonly time: number };
 
 /** Events that fire on time: publishing, delivery and administration. */
-export interface EventsApi {
+export interface EventsApi extends ResultsApi {
   /** Publishes an event, and resolves when it is durable. By default, a duplicate is not stored. */
   publish(event: AnyEventInput, options?: PublishOptions): Promise<PublishReceipt>;
   /**

@@ -1,6 +1,7 @@
 /** The events interface inside transact(). */
 import type { AnyEventInput, ChangedEvents, EventDelivery, EventSelector } from "./events-api.ts";
 import type { NackOptions, PublishOptions, PublishReceipt } from "./events-api.ts";
+import type { AckOptions } from "./results-api.ts";
 
 /** An event being processed by a consumer, or the id of its delivery. */
 export type DeliveryRef = string | Pick<EventDelivery, "deliveryId">;
@@ -22,7 +23,7 @@ export interface EventsScope {
    * exactly once. Throws NOT_FOUND if the consumer no longer holds the event; then nothing is
    * written.
    */
-  ack(delivery: DeliveryRef): void;
+  ack(delivery: DeliveryRef, options?: AckOptions): void;
   /** Like EventDelivery.nack(), but takes effect only if the transaction commits. */
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): void;
   /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */

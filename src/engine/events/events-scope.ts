@@ -12,6 +12,7 @@ import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishIn } from "./event-publishing.ts";
 import { changedEvents, rescheduleTo } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
+import { ackOutcome, nackOutcome } from "./nack-options.ts";
 
 /** Binds the model's operations to a running operation. */
 export function eventsScope(
@@ -48,11 +49,8 @@ export function eventsScope(
     cancelEvents,
     reschedule: (selector, at) => rescheduleEvents(selector, at).changed,
     rescheduleEvents,
-    ack: (delivery) => settle(delivery, { ok: true }),
-    nack: (delivery, error = "", { delayMs, stack } = {}) => {
-      if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
-      settle(delivery, { ok: false, error, stack, ...(delayMs === undefined ? {} : { delayMs }) });
-    },
+    ack: (delivery, options) => settle(delivery, ackOutcome(options)),
+    nack: (delivery, error, options) => settle(delivery, nackOutcome(error, options)),
     postpone: (delivery, delayMs) => {
       checkDelay("Postpone delayMs", delayMs);
       settle(delivery, { ok: false, error: "", delayMs, isPostponed: true });

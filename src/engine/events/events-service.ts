@@ -2,11 +2,8 @@
  * The events of one open database: EventsApi for the library, EncodedEventsApi for protocols.
  */
 import { CronosError } from "../../base/errors.ts";
-import { keyU48Max } from "../../base/key.ts";
-import { checkWellFormed } from "../../base/well-formed.ts";
-import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Topic } from "../../models/events/topics/topic.ts";
+import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type {
@@ -48,7 +45,6 @@ import type {
   RunReceipt,
   SchedulerStatus,
   SeekPosition,
-  StartPosition,
   StoredEvent,
   SubscribeOptions,
   Subscription,
@@ -57,11 +53,12 @@ import type {
   WorkHandler,
   WorkOptions,
 } from "./events-api.ts";
+import type { ResultOptions } from "./results-api.ts";
+import { ResultsService } from "./results-service.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { unanswered } from "../../models/events/groups/unanswered.ts";
-import { refuseToJoin } from "./bound-groups.ts";
 import type { KnownBindings } from "./bound-groups.ts";
 import { checkDelay } from "./check-delay.ts";
 import { DeadLetterAdmin } from "./dead-letter-admin.ts";
@@ -77,6 +74,7 @@ import type { EngineMetrics } from "../common/metrics.ts";
 import { inSendSpan } from "./event-spans.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { SentPosition, resumeTarget } from "./sent-position.ts";
+import { checkRange, CREDITS_MAX, subscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import type { IsVisible } from "./topic-admin.ts";
@@ -84,9 +82,6 @@ import { Worker } from "./worker.ts";
 
 /** Of a loop in this process, which fetches no more ahead than it needs. */
 const CREDITS_DEFAULT = 1000;
-const CREDITS_MAX = 100_000;
-const BATCH_SIZE_MAX = 1000;
-const SUBSCRIPTION_ID_CHARACTERS_MAX = 255;
 
 export interface EventsServiceOptions {
   readonly shard: Shard;
@@ -110,6 +105,7 @@ export class EventsParts {
   readonly publishing: EventPublishing;
   readonly queries: EventQueries;
   readonly replays: EventReplays;
+  readonly results: ResultsService;
   readonly subscriptions = new Set<LocalSubscription>();
   readonly workers = new Set<Worker>();
   /** Handlers at work may still call the database then, but no others begin. */
@@ -128,6 +124,7 @@ export class EventsParts {
     this.publishing = new EventPublishing(options);
     this.queries = new EventQueries(options);
     this.replays = new EventReplays(options);
+    this.results = new ResultsService(options);
   }
 }
 
@@ -237,6 +234,18 @@ export class EventsService implements ScopedEvents {
 
   async get(topic: string, id: string): Promise<StoredEvent | undefined> {
     return this.#parts.queries.get(this.#topic(topic), id);
+  }
+
+  async result(topic: string, id: string, options: ResultOptions = {}) {
+    return this.#parts.results.result(() => this.#topic(topic), id, options);
+  }
+
+  async reportProgress(deliveryId: string, progress: string): Promise<void> {
+    return this.#parts.results.reportProgress(deliveryId, progress);
+  }
+
+  async setFailurePolicy(topic: string, policy: FailurePolicy): Promise<void> {
+    return this.#parts.results.setFailurePolicy(this.#topic(topic), policy);
   }
 
   replay(options: ReplayOptions): AsyncIterable<StoredEvent> {
@@ -522,53 +531,6 @@ export class EventsService implements ScopedEvents {
   #optionalTopic(name: string | undefined): TopicRef | undefined {
     return name === undefined ? undefined : this.#topic(name);
   }
-}
-
-export function subscribeRequest(options: InNamespace<EncodedSubscribeOptions>): SubscribeRequest {
-  const { credits, batchSize, from = "earliest" } = options;
-  if (credits !== undefined) checkRange("Subscription credits", credits, CREDITS_MAX);
-  if (batchSize !== undefined) checkRange("Subscription batchSize", batchSize, BATCH_SIZE_MAX);
-  checkSubscriptionId(options.subscriptionId);
-  checkWellFormed("Group", options.group);
-  refuseToJoin(options.group, options.topic);
-  return {
-    topic: options.topic,
-    group: options.group === "" ? undefined : options.group,
-    partition: options.partition,
-    from: seekTarget(from),
-    replay: options.replay === true,
-    credits,
-    subscriptionId: options.subscriptionId === "" ? undefined : options.subscriptionId,
-    batchSize,
-    handlers: undefined,
-    heldIds: undefined,
-  };
-}
-
-function seekTarget(from: StartPosition): SubscribeRequest["from"] {
-  if (from === "earliest" || from === "latest") return from;
-  if (Number.isInteger(from) && from >= 0 && from <= keyU48Max) return { offset: from };
-  throw new CronosError(
-    "INVALID_ARGUMENT",
-    `Subscription start must be "earliest", "latest" or an offset: got ${from}`,
-  );
-}
-
-function checkSubscriptionId(id: string | undefined): void {
-  if (id === undefined) return;
-  if (typeof id === "string" && id.length <= SUBSCRIPTION_ID_CHARACTERS_MAX) return;
-  throw new CronosError(
-    "INVALID_ARGUMENT",
-    `Subscription id must be a string of at most ${SUBSCRIPTION_ID_CHARACTERS_MAX} characters`,
-  );
-}
-
-function checkRange(name: string, value: number, max: number): void {
-  if (Number.isInteger(value) && value >= 1 && value <= max) return;
-  throw new CronosError(
-    "INVALID_ARGUMENT",
-    `${name} must be an integer from 1 to ${max}: got ${value}`,
-  );
 }
 
 function isClosed(): CronosError {

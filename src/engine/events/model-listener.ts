@@ -27,7 +27,7 @@ export function modelListener(parts: ListenerParts, fireLag: FireLag): EventsLis
     },
     scheduleFailed: (error) => warn(`Schedule could not run: ${toCronosError(error).message}`),
     scheduleRefused: (message) => rare.tell("refused runs", message),
-    scheduleHindered: warn,
+    warn,
     removed: (events) => metrics.count("eventsRemoved", events),
     fireLag: (lagMs, count) => {
       fireLag.add(lagMs, count);

@@ -1,13 +1,34 @@
-/** Checks the options of nack(). */
-import { checkShape, fields, number, optional, text } from "../common/shape.ts";
+/** Checks the options of ack() and nack(), and turns them into the outcome of a delivery. */
+import type { Failed, Succeeded } from "../../models/events/deliveries/settler.ts";
+import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import { checkShape, fields, flag, number, optional, text } from "../common/shape.ts";
+import { checkDelay } from "./check-delay.ts";
 import type { NackOptions } from "./events-api.ts";
+import type { AckOptions } from "./results-api.ts";
 
 export const nackOptions = fields<NackOptions>({
   delayMs: optional(number),
   stack: optional(text),
+  final: optional(flag),
 });
 
+const acknowledged: Succeeded = { ok: true };
+
+/** Other arguments are ignored: programs pass a bound ack() as a callback. Throws TOO_LARGE. */
+export function ackOutcome(options: AckOptions | undefined): Succeeded {
+  const result = options?.result;
+  if (result === undefined) return acknowledged;
+  checkShape(text, result, "ack() options.result");
+  checkTextSize("Result", result, RESULT_BYTES_MAX);
+  return { ok: true, result };
+}
+
 /** Throws INVALID_ARGUMENT for wrong options of EventDelivery.nack(). */
-export function checkNackOptions(options: unknown): void {
-  if (options !== undefined) checkShape(nackOptions, options, "nack() options");
+export function nackOutcome(error = "", options: NackOptions = {}): Failed {
+  checkShape(nackOptions, options, "nack() options");
+  const { delayMs, stack, final } = options;
+  const failed = { ok: false, error, stack, isFinal: final === true } as const;
+  if (delayMs === undefined) return failed;
+  checkDelay("Nack delayMs", delayMs);
+  return { ...failed, delayMs };
 }

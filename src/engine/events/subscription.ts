@@ -16,15 +16,14 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
 import { eventsOf } from "./event-source.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
-import { checkNackOptions } from "./nack-options.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { HandlerTurns } from "./handler-turns.ts";
+import { ackOutcome, nackOutcome } from "./nack-options.ts";
+import type { AckOptions } from "./results-api.ts";
 
 /** Events are fetched ahead for so long: the pause between two fetches is a small part of it. */
 const AHEAD_MS = 10;
 const AHEAD_MAX = 1000;
-
-const acknowledged: Outcome = { ok: true };
 
 export class LocalSubscription implements EventSource, Subscriber {
   readonly #model: EventsModel;
@@ -180,8 +179,10 @@ export class LocalSubscription implements EventSource, Subscriber {
   readonly #onAnswered = (delivery: Delivery, outcome: Outcome): void => {
     this.#inWork.delete(delivery);
     this.#turns.end(delivery);
-    if (outcome.ok) this.#model.inWork.answered(delivery, "acknowledged");
-    else if (outcome.isPostponed === true) this.#model.inWork.answered(delivery, "postponed");
+    if (!outcome.ok && outcome.isPostponed !== true) return;
+    // The mark cannot hold a result. If a crash loses it, the same attempt must run again.
+    const isDone = outcome.ok && outcome.result === undefined;
+    this.#model.inWork.answered(delivery, isDone ? "acknowledged" : "postponed");
   };
 
   /** Requests an event for each waiting caller, and as many more as were taken lately. */
@@ -283,8 +284,8 @@ class LocalEvent implements TakenEvent {
     this.#controller?.abort(reason);
   }
 
-  ack(): Promise<void> {
-    const acked = this.#settle(acknowledged);
+  ack(options?: AckOptions): Promise<void> {
+    const acked = this.#settle(() => ackOutcome(options));
     if (!this.#delivery.group.ephemeral) return acked;
     return acked.catch((error: unknown) => {
       // The subscription may have ended meanwhile: then no caller waits for this.
@@ -292,16 +293,13 @@ class LocalEvent implements TakenEvent {
     });
   }
 
-  async nack(error = "", options: NackOptions = {}): Promise<void> {
-    checkNackOptions(options);
-    const { delayMs, stack } = options;
-    if (delayMs !== undefined) checkDelay("Nack delayMs", delayMs);
-    await this.#settle({ ok: false, error, stack, ...(delayMs === undefined ? {} : { delayMs }) });
+  nack(error?: string, options?: NackOptions): Promise<void> {
+    return this.#settle(() => nackOutcome(error, options));
   }
 
   async postpone(delayMs: number): Promise<void> {
     checkDelay("Postpone delayMs", delayMs);
-    await this.#settle({ ok: false, error: "", delayMs, isPostponed: true });
+    await this.#settle(() => ({ ok: false, error: "", delayMs, isPostponed: true }));
   }
 
   async extend(ms?: number): Promise<void> {
@@ -319,7 +317,9 @@ class LocalEvent implements TakenEvent {
     return () => {};
   }
 
-  async #settle(outcome: Outcome): Promise<void> {
+  /** An error of `outcomeOf` rejects the promise, and leaves the event unanswered. */
+  async #settle(outcomeOf: () => Outcome): Promise<void> {
+    const outcome = outcomeOf();
     const { consumers } = this.#model;
     // In the function of a transaction this call only makes the transaction fail.
     if (!consumers.isInTransaction) {

@@ -6,7 +6,10 @@
  *      └──(the subscription ended)──▶ subscribing again, unless trying again would not help
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { isPermanent } from "../../base/permanent-error.ts";
 import { thrownStack, thrownText, thrownTrace } from "../../base/thrown-text.ts";
+import { WORK_GROUP_DEFAULT } from "../../models/events/results/event-results.ts";
+import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
 import { checkShape, fields, number, optional } from "../common/shape.ts";
@@ -21,7 +24,6 @@ import type {
   WorkOptions,
 } from "./events-api.ts";
 
-export const WORK_GROUP_DEFAULT = "workers";
 const CONCURRENCY_MAX = 10_000;
 /** Wait before subscribing again after the subscription ended. */
 const RESUBSCRIBE_MS = 1000;
@@ -158,7 +160,12 @@ export class Worker implements EventWorker {
       const release = current.hold();
       this.#running.add(current);
       try {
-        await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
+        const result = await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
+        if (this.#options.storeResults === true && typeof result === "string") {
+          checkTextSize("Result", result, RESULT_BYTES_MAX);
+          // Before takeAfter(), which marks an unanswered event as done without a result.
+          this.#answer(current, () => current.ack({ result }));
+        }
         if (!this.#isClosing) event = source.takeAfter(current);
         this.#answer(current, () => current.ack());
       } catch (error) {
@@ -174,9 +181,10 @@ export class Worker implements EventWorker {
   #fail(event: TakenEvent, error: unknown): void {
     // It was cancelled, moved, or returned by close(): that is no failure of its handler.
     const isTakenAway = isCronosError(event.signal.reason, "CLOSED");
-    const nack = (): Promise<void> => event.nack(thrownText(error), { stack: thrownStack(error) });
+    const final = isPermanent(error);
+    const nack = () => event.nack(thrownText(error), { stack: thrownStack(error), final });
     const isLogged = !isTakenAway && this.#options.onFailure === undefined;
-    if (isLogged && event.isLastAttempt && !event.isAnswered) {
+    if (isLogged && (final || event.isLastAttempt) && !event.isAnswered) {
       this.#answer(event, () => this.#logDeadLetter({ event, error }, nack()));
       return;
     }
@@ -210,7 +218,7 @@ export class Worker implements EventWorker {
     return timeoutMs === undefined ? work : this.#within(timeoutMs, event, work);
   }
 
-  async #within(timeoutMs: number, event: TakenEvent, work: unknown): Promise<void> {
+  async #within(timeoutMs: number, event: TakenEvent, work: unknown): Promise<unknown> {
     let timer: Timer | undefined;
     const expired = new Promise<never>((_, reject) => {
       timer = this.#parts.clock.after(timeoutMs, () => {
@@ -221,7 +229,7 @@ export class Worker implements EventWorker {
       });
     });
     try {
-      await Promise.race([work, expired]);
+      return await Promise.race([work, expired]);
     } finally {
       timer?.cancel();
     }

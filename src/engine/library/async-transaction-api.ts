@@ -8,6 +8,7 @@ import type {
 } from "../events/events-api.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
+import type { AckOptions } from "../events/results-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 
@@ -26,7 +27,7 @@ export interface RemoteTransactionEvents {
    * Acknowledges the event only if the transaction commits, so the transaction's writes happen
    * exactly once. If the delivery was revoked, the transaction fails with NOT_FOUND.
    */
-  ack(delivery: DeliveryRef): Promise<void>;
+  ack(delivery: DeliveryRef, options?: AckOptions): Promise<void>;
   /** Like EventDelivery.nack(), but takes effect only if the transaction commits. */
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): Promise<void>;
   /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */

@@ -6,6 +6,7 @@ import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef, EventsScope } from "../events/events-scope-api.ts";
+import { ackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 
 /** About what is written for an event beside its own bytes. */
@@ -27,9 +28,9 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
     parts.atCommit(run, EVENT_ROWS_BYTES + bytes);
     await parts.claim(target);
   };
-  const settle = (delivery: DeliveryRef, run: (events: EventsScope) => void) => {
+  const settle = (delivery: DeliveryRef, run: (events: EventsScope) => void, bytes = 0) => {
     const deliveryId = typeof delivery === "string" ? delivery : delivery.deliveryId;
-    return defer({ deliveryId }, run);
+    return defer({ deliveryId }, run, bytes);
   };
   const checkedCopy = (event: AnyEventInput): AnyEventInput => {
     parts.checkEvent(event);
@@ -49,7 +50,10 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
       const selector = copyOfSelector(given);
       await defer(selector, (events) => events.reschedule(selector, at));
     },
-    ack: (delivery) => settle(delivery, (events) => events.ack(delivery)),
+    ack: async (delivery, options) => {
+      const { result } = ackOutcome(options);
+      await settle(delivery, (events) => events.ack(delivery, { result }), result?.length);
+    },
     nack: (delivery, error, { ...options } = {}) => {
       return settle(delivery, (events) => events.nack(delivery, error, options));
     },

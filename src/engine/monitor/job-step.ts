@@ -224,7 +224,8 @@ function lettersStep(parts: MonitorParts, topic: Topic, { job, taken }: Stepping
         ? ({ kind: "redriven", at: clock.now() } as const)
         : ({ kind: "purged" } as const);
     for (const letter of letters) {
-      changeDeadLetter(tx, { group: letter.group, letter, history: model.history }, how);
+      const { history, results } = model;
+      changeDeadLetter(tx, { group: letter.group, letter, history, results }, how);
     }
   };
   return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };

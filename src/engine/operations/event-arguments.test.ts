@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Row } from "./check-calls.ts";
 import { libraryEventOperations, eventScopeRows } from "./event-operations.ts";
-import { checkNackOptions } from "../events/nack-options.ts";
+import { nackOutcome } from "../events/nack-options.ts";
 
 const handler = (): void => {};
 
@@ -26,7 +26,7 @@ test("rows of events take what their functions do, and nothing else", () => {
   }
 });
 
-test("checkNackOptions() names an option that is none", () => {
-  checkNackOptions({ delayMs: 5 });
-  assert.throws(() => checkNackOptions({ delay: 5 }), { message: /delay 5: expected/ });
+test("nackOutcome() names an option that is none", () => {
+  nackOutcome("", { delayMs: 5 });
+  assert.throws(() => nackOutcome("", { delay: 5 } as never), { message: /delay 5: expected/ });
 });

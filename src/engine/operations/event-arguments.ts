@@ -2,6 +2,8 @@
  * Shapes of the arguments in event-operations.ts. Events themselves are checked where they are
  * encoded, because a batch reports each bad event separately.
  */
+import { retryError } from "../../models/events/messages/retry-policy.ts";
+import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type {
   DeadLetterQuery,
   DeadLetterSelector,
@@ -19,10 +21,19 @@ import type {
   TopicSettings,
   WorkOptions,
 } from "../events/events-api.ts";
+import type { ResultOptions } from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
 import { fields, flag, func, listOf, number } from "../common/shape.ts";
 import { int32, integer, ordinal, positive } from "../common/shape.ts";
-import { optional, recordOf, someText, text, textOrNumber, value } from "../common/shape.ts";
+import {
+  optional,
+  recordOf,
+  signal,
+  someText,
+  text,
+  textOrNumber,
+  value,
+} from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 
 /** An event being processed by a consumer, or the id of its delivery. */
@@ -79,6 +90,7 @@ export const workOptions = fields<WorkOptions>({
   concurrency: optional(number),
   timeoutMs: optional(number),
   onFailure: optional(func),
+  storeResults: optional(flag),
 });
 
 const meta = recordOf(textOrNumber);
@@ -183,4 +195,21 @@ export const retentionOptions = fields<RetentionOptions>({
   maxAgeMs: optional(number),
   maxBytes: optional(number),
   minOffset: optional(number),
+});
+
+export const resultOptions = fields<ResultOptions>({
+  waitMs: optional(number),
+  knownUpdates: optional(integer),
+  signal: optional(signal),
+});
+
+export const retryPolicy: Shape = {
+  expected: "a retry policy",
+  accepts: (given) => retryError(given, "retry") === undefined,
+  refusal: retryError,
+};
+
+export const failurePolicy = fields<FailurePolicy>({
+  retry: optional(retryPolicy),
+  deadLetterTopic: optional(someText),
 });

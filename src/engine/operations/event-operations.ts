@@ -12,7 +12,7 @@ import type { Rows } from "./check-calls.ts";
 import * as shapes from "./event-arguments.ts";
 import { answering, audited, encoded, listed, named, none } from "./event-row.ts";
 import { row, scanned, selected } from "./event-row.ts";
-import type { EventFacts, EventOperation } from "./event-row.ts";
+import type { EventFacts, EventOperation, TopicsOf } from "./event-row.ts";
 import { fieldOf, ruleOf } from "./operation.ts";
 import type { Arguments } from "./operation.ts";
 
@@ -100,6 +100,28 @@ const events = {
   listPending: row(look("event.pending"), selected, {
     ...atTopic,
     takes: takes({ query: shapes.pendingQuery }),
+  }),
+};
+
+const policyTopics: TopicsOf = ([topic, policy]) => {
+  return [topic, fieldOf(policy, "deadLetterTopic")].filter((each) => typeof each === "string");
+};
+
+const results = {
+  result: row(ruleOf("event.result read event slow observe blocking"), named(0), {
+    ...custom,
+    takes: takes({ topic: text, id: text, options: optional(shapes.resultOptions) }),
+  }),
+  reportProgress: {
+    ...answering(answer("event.progress")),
+    ...takes({ deliveryId: text, progress: text }),
+    isUnlimited: false,
+  },
+  // It has no audit entry, because each worker declares the policy when it starts.
+  setFailurePolicy: row(tend("setfailurepolicy"), policyTopics, {
+    ...custom,
+    takes: takes({ topic: text, policy: shapes.failurePolicy }),
+    includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
 };
 
@@ -246,6 +268,7 @@ const groups = {
 /** The functions of the library. */
 export const libraryEventOperations = {
   ...events,
+  ...results,
   ...deadLetters,
   ...schedules,
   ...topics,
@@ -316,7 +339,7 @@ export const remoteEventScopeRows: Rows<Omit<EventsScope, "cancelEvents" | "resc
   publish: published,
   cancel: ofSelector,
   reschedule: moved,
-  ack: takes({ delivery: shapes.delivery }),
+  ack: takes({ delivery: shapes.delivery, options: anything }),
   nack: takes({
     delivery: shapes.delivery,
     error: optional(anything),

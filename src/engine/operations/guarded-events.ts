@@ -55,7 +55,7 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
-        return shownAnswer(user.account.access, String(name), answer);
+        return shownAnswer(user.account.access, { operation: String(name), args }, answer);
       };
     },
   });

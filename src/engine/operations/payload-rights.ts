@@ -2,9 +2,11 @@
  * Who sees payloads. @observe allows to look at events and schedules without them. They are shown
  * if the operation is allowed without @observe, too, or by +@payloads; -@payloads hides them.
  */
+import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { RequestedCommand } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
 import { eventOperation } from "./event-operations.ts";
+import type { Arguments } from "./operation.ts";
 
 export const lookingCategories = ["observe", "payloads"] as const;
 
@@ -44,13 +46,29 @@ export function asShown<Item extends WithPayload>(
   return { ...item, payload: hiddenPayload };
 }
 
-/** The same for all that an operation of EventsApi returns. */
-export function shownAnswer(access: Access, operation: string, answer: unknown): unknown {
+/** Results and progress reports count as payloads. */
+export function withoutResult<Item extends { result?: string; progress?: string }>(item: Item) {
+  const result = item.result === undefined ? {} : { result: hiddenText };
+  const progress = item.progress === undefined ? {} : { progress: hiddenText };
+  return { ...item, ...result, ...progress };
+}
+
+/** As asShown(), for all that an operation of EventsApi returns. */
+export function shownAnswer(
+  access: Access,
+  { operation, args }: { readonly operation: string; readonly args: Arguments },
+  answer: unknown,
+): unknown {
   const shown = (item: WithPayload): WithPayload => asShown(access, operation, item);
   switch (operation) {
     case "get":
     case "pauseSchedule":
       return (answer as Promise<WithPayload | undefined>).then((item) => item && shown(item));
+    case "result":
+      return (answer as Promise<EventResult | undefined>).then((item) => {
+        const isShown = showsPayloads(access, operation, String(args[0]));
+        return item === undefined || isShown ? item : withoutResult(item);
+      });
     case "listSchedules":
       return (answer as Promise<readonly WithPayload[]>).then((items) => items.map(shown));
     case "listPending":

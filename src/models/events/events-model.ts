@@ -17,6 +17,7 @@ import type { DerivedState } from "../../shard/shard-options.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { EventResults } from "./results/event-results.ts";
 import { Alarm, elapsedTime } from "./timing/alarm.ts";
 import { Catalog } from "./topics/catalog.ts";
 import { Consumers } from "./deliveries/consumers.ts";
@@ -102,6 +103,7 @@ export class EventsModel implements DerivedState {
   readonly dedup: DedupKeeper;
   readonly changes: EventChanges;
   readonly history: EventHistory;
+  readonly results: EventResults;
   readonly reads: LongReads;
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
@@ -172,7 +174,8 @@ export class EventsModel implements DerivedState {
     this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
-    this.#settler = new Settler({ ...parts, listener, history, onSettled });
+    const results = (this.results = this.#openResults(listener));
+    this.#settler = new Settler({ ...options, ...parts, history, results, onSettled });
     this.leases = new Leases(parts);
     this.inWork = new InWork(options);
     this.consumers = this.#openConsumers(options, onSettled);
@@ -201,7 +204,18 @@ export class EventsModel implements DerivedState {
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
+      onChanging: (tx, place, hasFired) => this.results.changing(tx, place, hasFired),
       publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+    });
+  }
+
+  #openResults(listener: EventsListener): EventResults {
+    return new EventResults({
+      groups: this.groups,
+      open: this.dispatcher.open,
+      placesOf: (topic, id) => this.changes.placesOf(topic, id),
+      publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+      warn: (message) => listener.warn(message),
     });
   }
 
@@ -212,7 +226,7 @@ export class EventsModel implements DerivedState {
       groupsOf: (topic) => this.groups.of(topic).values(),
       placesOf: (topic, id) => this.changes.placesOf(topic, id),
       open: this.dispatcher.open,
-      warn: (message) => listener.scheduleHindered(message),
+      warn: (message) => listener.warn(message),
     });
     return new ScheduleRunner({
       alarm: this.#alarm,
@@ -237,6 +251,7 @@ export class EventsModel implements DerivedState {
       groups,
       dispatcher,
       settler: this.#settler,
+      results: this.results,
       onGroupRemoved,
     });
   }
@@ -297,6 +312,7 @@ export class EventsModel implements DerivedState {
     this.#load(view);
     this.dispatcher.rebuilt(view);
     this.dedup.rolledBack(view);
+    this.results.waiters.wakeAll();
     for (const group of this.allGroups()) {
       this.dispatcher.limit(group);
       this.dispatcher.requestPump(group);
@@ -309,6 +325,7 @@ export class EventsModel implements DerivedState {
     this.consumers.close();
     storeRefunds(this.#shard, this.allGroups());
     this.history.watchers.end();
+    this.results.waiters.wakeAll();
     this.inWork.close();
     this.schedules.close();
     this.#alarm.close();
@@ -495,6 +512,7 @@ export class EventsModel implements DerivedState {
 
   #forget(topic: Topic): void {
     this.history.watchers.end(topic);
+    this.results.waiters.wakeAll();
     for (const partition of topic.partitions) this.#alarm.cancel(partition);
     for (const group of this.groups.of(topic).values()) {
       for (const at of group.partitions.values()) this.#alarm.cancel(at);

@@ -65,6 +65,10 @@ export class DirectEvents {
     return this.#ofDelivery("extendEncoded", args);
   }
 
+  reportProgress(...args: ArgumentsOf<"reportProgress">) {
+    return this.#ofDelivery("reportProgress", args);
+  }
+
   async subscribeEncoded(
     options: EncodedSubscribeOptions,
     subscriber: EncodedSubscriber,
@@ -113,17 +117,17 @@ export class DirectEvents {
     return this.#parts.router.publish(request, sender) as Promise<Kind>;
   }
 
-  async #ofDelivery<Name extends "settleEncoded" | "extendEncoded">(
+  async #ofDelivery<Name extends "settleEncoded" | "extendEncoded" | "reportProgress">(
     name: Name,
     args: ArgumentsOf<Name>,
-  ): Promise<number> {
+  ): Promise<ResultOf<Name>> {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
     const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
     if (links.own !== META && places.byId(topicId) === undefined) return this.#unknown(topicId);
     return routes.at(
       () => places.byId(topicId),
-      (topic) => this.on(shardOf(topic, partition), name, args) as Promise<number>,
+      (topic) => this.on(shardOf(topic, partition), name, args),
     );
   }
 

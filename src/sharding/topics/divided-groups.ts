@@ -8,7 +8,7 @@ import { checkGroupName, checkReached } from "../../models/events/groups/groups.
 import { newName } from "../../models/events/groups/new-name.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
-import { subscribeRequest } from "../../engine/events/events-service.ts";
+import { subscribeRequest } from "../../engine/events/subscribe-request.ts";
 import type { GroupIdentity, PartCalls } from "./part-calls.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";

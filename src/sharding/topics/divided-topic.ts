@@ -84,6 +84,10 @@ export class DividedTopic {
     return this.#parts.on(await this.#shardOfEvent(args), "get", args);
   }
 
+  async result(...[topic, id]: ArgumentsOf<"result">) {
+    return this.#parts.on(await this.#shardOfEvent([topic, id]), "result", [topic, id]);
+  }
+
   async listPending(...args: ArgumentsOf<"listPending">) {
     const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
       return encodeToken({ due, partition, offset });

@@ -1,5 +1,6 @@
 /** The operations on events that need code to be routed from the meta shard. */
 import { META } from "../../cluster/slot-map.ts";
+import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -18,12 +19,15 @@ import { RoutedReplay } from "./routed-replay.ts";
 import { routedTake } from "./routed-take.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
-import { byShard, shardOf } from "./topic-place.ts";
+import { byShard, shardOf, shardsOf } from "./topic-place.ts";
 
 export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
   /** See TopicPlacer. */
   readonly claim: (topic: Topic) => Promise<void> | undefined;
 }
+
+/** A signal cannot reach another process, so a wait there ends by itself. */
+const REMOTE_WAIT_MS_MAX = 5_000;
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
@@ -64,6 +68,30 @@ export class RoutedEvents extends DirectEvents {
     const topic = this.#find(args[0].topic);
     if (topic !== undefined) await this.#parts.claim(topic);
     return this.local.schedule(...args);
+  }
+
+  async setFailurePolicy(...[name, policy]: ArgumentsOf<"setFailurePolicy">) {
+    for (const each of [name, policy.deadLetterTopic]) {
+      const topic = this.#find(each);
+      if (topic !== undefined) await this.#parts.claim(topic);
+    }
+    return this.local.setFailurePolicy(name, policy);
+  }
+
+  /** Only the read is a routed call: a move waits for those, but ends the wait. */
+  result(...[name, id, options = {}]: ArgumentsOf<"result">) {
+    const read = () => this.at(name, "result", [name, id]);
+    return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
+      const value = await read();
+      if (leftMs === 0 || endsWait(value, options)) return value;
+      const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
+      const waits = shardsOf(this.#find(name)).map((shard) => {
+        const signal = shard === META ? options.signal : undefined;
+        return this.on(shard, "result", [name, id, { ...wait, signal }]);
+      });
+      await Promise.all(waits);
+      return read();
+    });
   }
 
   override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {

@@ -43,7 +43,12 @@ const CHANGED_BYTES = 256 * 1024;
 const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
-type Hooks = Omit<PendingChangeHooks & FiredChangeHooks, "onCancelled">;
+interface StepHooks extends PendingChangeHooks, FiredChangeHooks {
+  /** The event is about to be cancelled or rescheduled. */
+  onChanging(tx: Transaction, place: Place, hasFired: boolean): void;
+}
+
+type Hooks = Omit<StepHooks, "onCancelled">;
 
 interface ReplacedEvents {
   readonly id: string;
@@ -62,7 +67,7 @@ export class EventChanges {
   readonly #reads: LongReads;
   readonly #catalog: Catalog;
   readonly #dedup: DedupIndex;
-  readonly #hooks: PendingChangeHooks & FiredChangeHooks;
+  readonly #hooks: StepHooks;
 
   constructor(options: EventChangesOptions) {
     this.#shard = options.shard;
@@ -284,13 +289,14 @@ class ChangeStep {
   readonly #fired: FiredChanges;
   readonly #change: PendingChange;
   readonly #counts = new ChangeCounts();
+  readonly #tx: Transaction;
+  readonly #hooks: StepHooks;
+  readonly #changed: { readonly place: Place; readonly hasFired: boolean }[] = [];
   #events = 0;
 
-  constructor(
-    tx: Transaction,
-    change: PendingChange,
-    hooks: PendingChangeHooks & FiredChangeHooks,
-  ) {
+  constructor(tx: Transaction, change: PendingChange, hooks: StepHooks) {
+    this.#tx = tx;
+    this.#hooks = hooks;
     this.#pending = new PendingChanges(tx, change, hooks);
     this.#fired = new FiredChanges(tx, hooks);
     this.#change = change;
@@ -306,14 +312,21 @@ class ChangeStep {
     this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
       const place = { partition, offset };
-      if (this.#pending.add(place) || this.#fired.has(place)) continue;
+      const isPending = this.#pending.add(place);
+      if (isPending) this.#changed.push({ place, hasFired: false });
+      if (isPending || this.#fired.has(place)) continue;
       this.#events += LOOKUP_EVENTS;
-      this.#counts.add(this.#fired.add(place));
+      const state = this.#fired.add(place);
+      this.#counts.add(state);
+      if (isUnfinished(state)) this.#changed.push({ place, hasFired: true });
     }
   }
 
   store(): ChangeCounts {
     const change = this.#change;
+    for (const { place, hasFired } of this.#changed) {
+      this.#hooks.onChanging(this.#tx, place, hasFired);
+    }
     this.#counts.pending += this.#pending.store();
     this.#fired.store(change.kind === "cancel" ? undefined : change.at);
     return this.#counts;

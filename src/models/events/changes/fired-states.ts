@@ -21,14 +21,15 @@ export interface FiredEvent extends FiredPlace {
 
 /** The state of the event; `open`: the deliveries in progress. */
 export function stateAt(view: ReadView, open: Iterable<Delivery>, place: Place): EventState {
-  const { partition, offset } = place;
-  const due = findStored(view, partition, offset)?.due;
   // First, because the search in the fired log is long for an overdue event that is not in it.
-  if (due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined) {
-    return "pending";
-  }
+  if (isPending(view, place)) return "pending";
   const states = new FiredStates(view, open);
   return states.of(states.find(place));
+}
+
+export function isPending(view: ReadView, { partition, offset }: Place): boolean {
+  const due = findStored(view, partition, offset)?.due;
+  return due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined;
 }
 
 /** Valid within one turn of the event loop; find() only until a block is written. */

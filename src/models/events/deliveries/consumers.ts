@@ -15,6 +15,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { EventResults } from "../results/event-results.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { ATTEMPT_MAX, topicIdOf } from "../groups/delivery-id.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
@@ -80,6 +81,7 @@ export interface ConsumersOptions {
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
   readonly settler: Settler;
+  readonly results: EventResults;
   /** Most credits of a subscription. */
   readonly creditsMax: number;
   readonly random: Random;
@@ -210,6 +212,16 @@ export class Consumers {
     return leaseMs;
   }
 
+  /** Stores a progress report. NOT_FOUND when the delivery is not in progress. */
+  reportProgress(tx: Transaction, id: string, progress: string): void {
+    const delivery = this.#outOrLeased(id);
+    if (delivery === undefined || !delivery.isOut || delivery.isStored) throw notFound();
+    for (const { partition, offset } of delivery.events) {
+      const place = { partition: delivery.group.topic.partition(partition), offset };
+      this.#options.results.progressed(tx, place, progress);
+    }
+  }
+
   /** After a move: so much time is left for a delivery, if that is still in work. */
   giveTime(id: string, ms: number): void {
     const delivery = this.#outOrLeased(id);
@@ -273,6 +285,7 @@ export class Consumers {
     for (const delivery of Array.from(this.#dispatcher.open)) {
       if (delivery.group === group) this.#dispatcher.revoke(delivery, reason);
     }
+    if (!group.ephemeral) this.#options.results.waiters.wakeAll();
     this.onGroupEnded();
   }
 
@@ -394,8 +407,13 @@ export class Consumers {
       return offset;
     }
     // It timed out so often that it became a dead letter, but the work is done.
-    const { shard } = this.#options;
-    const isDead = await shard.execute((tx) => acknowledgeDeadLetter(tx, group, place));
+    const { shard, results } = this.#options;
+    const isDead = await shard.execute((tx) => {
+      if (!acknowledgeDeadLetter(tx, group, place)) return false;
+      const at = { partition: group.topic.partition(partition), offset: place.offset };
+      results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
+      return true;
+    });
     // A private subscription need not answer in time: see Dispatcher.
     if (!isDead && !group.ephemeral) throw notFound({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
@@ -474,6 +492,7 @@ export class Consumers {
     const { group, at, target } = move;
     this.#options.groups.seek(tx, group, { at, target });
     this.#dispatcher.voidPartition(group, at, `Group ${group.name} was moved`);
+    this.#options.results.waiters.wakeAll();
   }
 
   #join(

@@ -14,7 +14,7 @@ import type { Delivery } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
 import type { LeftInWork } from "./in-work.ts";
 import { groupOf, takeWaiting } from "./recall.ts";
-import { decodeFailed, retryDelayMs } from "../groups/retry.ts";
+import { decodeFailed } from "../groups/retry.ts";
 import type { Settler } from "./settler.ts";
 import type { WorkMark } from "../groups/work-mark.ts";
 
@@ -42,10 +42,8 @@ export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view:
   for (const [index, delivery] of deliveries.entries()) {
     // Which of them ended the process is not known. They come again one after the other, so that
     // the others need not be with it each time.
-    const { retryBackoffMs } = delivery.group.topic.settings;
-    const backoffMs = retryDelayMs(retryBackoffMs, delivery.attempt);
-    const delayMs = Math.floor(backoffMs * (1 + index / deliveries.length));
-    stored.push(settler.settle(delivery, { ok: false, error: diedError, delayMs }));
+    const backoffFactor = 1 + index / deliveries.length;
+    stored.push(settler.settle(delivery, { ok: false, error: diedError, backoffFactor }));
   }
   settler.flush();
   void Promise.allSettled(stored).then(left.forget);

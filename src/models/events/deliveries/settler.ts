@@ -6,9 +6,12 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import type { Random } from "../../../ports/random.ts";
 import { recordingSpan } from "../../../ports/tracing.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { backoffOf, retryOfEvent } from "../messages/retry-policy.ts";
+import type { EventResults } from "../results/event-results.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
@@ -16,7 +19,7 @@ import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "../groups/retry-queue.ts";
-import { encodeFailed, retryDelayMs, STACK_BYTES_MAX } from "../groups/retry.ts";
+import { encodeFailed, STACK_BYTES_MAX } from "../groups/retry.ts";
 import { ratesPrefix } from "../topics/rows.ts";
 import type { GroupSpan } from "../groups/span-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
@@ -33,9 +36,13 @@ const LIMIT_BYTES = 1024;
  * Acknowledged, or failed with the consumer's words. `also` is done by the same operation: it must
  * not throw, since other deliveries are settled by that operation, too.
  */
-export type Outcome =
-  | { readonly ok: true; readonly also?: (tx: Transaction) => void }
-  | Failed;
+export type Outcome = Succeeded | Failed;
+
+export interface Succeeded {
+  readonly ok: true;
+  readonly result?: string | undefined;
+  readonly also?: (tx: Transaction) => void;
+}
 
 export interface Failed {
   readonly ok: false;
@@ -46,6 +53,10 @@ export interface Failed {
   readonly delayMs?: number;
   /** It was no failure: the event comes again as the same attempt. Needs delayMs. */
   readonly isPostponed?: boolean;
+  /** The event becomes a dead letter, however many attempts are left. */
+  readonly isFinal?: boolean | undefined;
+  /** Lengthens the backoff. */
+  readonly backoffFactor?: number;
 }
 
 interface Settlement {
@@ -85,6 +96,8 @@ export class Settler {
   readonly #alarm: Alarm;
   readonly #listener: SettleListener;
   readonly #history: EventHistory;
+  readonly #results: EventResults;
+  readonly #random: Random;
   readonly #onSettled: () => void;
   #pending: Pending[] = [];
   #scheduled = false;
@@ -96,6 +109,8 @@ export class Settler {
     readonly alarm: Alarm;
     readonly listener: SettleListener;
     readonly history: EventHistory;
+    readonly results: EventResults;
+    readonly random: Random;
     /** Positions of groups moved. */
     readonly onSettled: () => void;
   }) {
@@ -105,6 +120,8 @@ export class Settler {
     this.#alarm = options.alarm;
     this.#listener = options.listener;
     this.#history = options.history;
+    this.#results = options.results;
+    this.#random = options.random;
     this.#onSettled = options.onSettled;
   }
 
@@ -114,6 +131,8 @@ export class Settler {
    */
   settle(delivery: Delivery, outcome: Outcome): Promise<number> {
     if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOut());
+    const invalid = resultError(delivery, outcome);
+    if (invalid !== undefined) return Promise.reject(invalid);
     delivery.isSettling = true;
     delivery.isAcknowledged = outcome.ok;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
@@ -132,6 +151,8 @@ export class Settler {
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: Outcome): void {
     if (!delivery.isOut || delivery.isSettling) throw notOut();
+    const invalid = resultError(delivery, outcome);
+    if (invalid !== undefined) throw invalid;
     delivery.isSettling = delivery.isStored = true;
     delivery.isAcknowledged = outcome.ok;
     tx.onUndone(() => delivery.stays());
@@ -168,11 +189,10 @@ export class Settler {
     try {
       this.#shard.run((tx) => this.#store(tx, batch, touched));
     } catch (error) {
-      const done = batch.filter(({ outcome }) => outcome.ok);
+      const done = batch.filter(freesSpace);
       if (isCronosError(error, "DISK_FULL") && done.length > 0 && done.length < batch.length) {
-        // Failed events are stored again, which takes space; acknowledged ones free some.
         this.#storeBatch(done);
-        this.#storeBatch(batch.filter(({ outcome }) => !outcome.ok));
+        this.#storeBatch(batch.filter((each) => !freesSpace(each)));
         return;
       }
       for (const { delivery, reject } of batch) {
@@ -226,7 +246,12 @@ export class Settler {
       const { at, span } = taken;
       if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
       else if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
-      if (outcome.ok) noteFinished(tx, at, span);
+      if (outcome.ok) {
+        const { offset, count } = span;
+        const { result } = outcome;
+        noteFinished(tx, at, span);
+        this.#results.acknowledged(tx, group, { partition: at.partition, offset, count, result });
+      }
       at.markSettled(tx, span);
       touched.add(at);
     }
@@ -236,9 +261,13 @@ export class Settler {
       if (before === undefined) continue;
       tx.delete(retry.key);
       tx.onApplied(() => retry.owner.settled(retry));
-      if (outcome.ok) noteFinished(tx, at, { due: before.due, offset: retry.offset, count: 1 });
-      if (outcome.ok) this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
-      else this.#fail(tx, { at, delivery, failure: { ...before, offset: retry.offset }, outcome });
+      const { offset } = retry;
+      if (outcome.ok) {
+        const { result } = outcome;
+        noteFinished(tx, at, { due: before.due, offset, count: 1 });
+        this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
+        this.#results.acknowledgedLate(tx, group, { partition: at.partition, offset, result });
+      } else this.#fail(tx, { at, delivery, failure: { ...before, offset }, outcome });
     }
     const count = delivery.events.length;
     const { now } = tx;
@@ -292,15 +321,17 @@ export class Settler {
     const { at, delivery, failure, outcome } = failed;
     const { group } = delivery;
     const attempt = { delivery, event: failure.event };
-    const { maxAttempts, retryBackoffMs } = group.topic.settings;
-    const { error, delayMs, isPostponed = false } = outcome;
+    const { topic } = group;
+    const own = retryOfEvent(failure.event);
+    const { error, isPostponed = false, isFinal = false, backoffFactor = 1 } = outcome;
     const failures = failure.failures + (isPostponed ? 0 : 1);
-    if (failures >= maxAttempts && !isPostponed) {
+    if ((isFinal || failures >= topic.attemptsFor(own)) && !isPostponed) {
       const dead = { ...failure, failures, error, stack: outcome.stack, deadAt: tx.now };
       const { offset } = failure;
       putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
       noteFinished(tx, at, { due: failure.due, offset, count: 1 });
       this.#note(tx, attempt, { kind: "dead", error });
+      this.#results.died(tx, group, { partition: at.partition, offset, failed: dead });
       tx.onApplied(() => {
         group.totals.died++;
         // A private group ends with its subscription: its dead letters could not be read.
@@ -308,8 +339,11 @@ export class Settler {
       });
       return;
     }
+    const policy = { ...topic.jobs.retry, ...own };
+    const defaultMs = topic.settings.retryBackoffMs;
+    const { delayMs = backoffOf(policy, { failures, defaultMs }, this.#random) } = outcome;
     // By the wall clock: shard time may be ahead of it after a clock step.
-    const retryAt = this.#clock.now() + (delayMs ?? retryDelayMs(retryBackoffMs, failures));
+    const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
     const key = at.retries.keyAt(retryAt, failure.offset);
     tx.put(key, encodeFailed({ ...failure, failures, error, deadAt: 0 }));
     const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
@@ -332,11 +366,26 @@ function batchEnd(pending: readonly Pending[], from: number): number {
   let end = from;
   while (end < pending.length && bytes < OPERATION_BYTES) {
     const { delivery, outcome } = pending[end++] as Pending;
-    if (outcome.ok) continue;
+    if (outcome.ok) {
+      // JSON takes up to six bytes for a character, and a batch stores a copy.
+      bytes += 12 * (outcome.result?.length ?? 0);
+      continue;
+    }
     const stackBytes = outcome.stack === undefined ? 0 : STACK_BYTES_MAX;
     for (const event of delivery.events) bytes += (event.size ?? event.bytes.length) + stackBytes;
   }
   return end;
+}
+
+/** Results take space, and so do failed events, which are stored again. */
+function freesSpace({ outcome }: Settlement): boolean {
+  return outcome.ok && outcome.result === undefined;
+}
+
+function resultError({ events }: Delivery, outcome: Outcome): CronosError | undefined {
+  if (!outcome.ok || outcome.result === undefined || events.length <= 1) return undefined;
+  const text = `A result needs a delivery of one event: this one has ${events.length}`;
+  return new CronosError("INVALID_ARGUMENT", text);
 }
 
 function notOut(): CronosError {

@@ -29,6 +29,7 @@ const topic = new Topic("t", {
 });
 const all: DeadLetterFilter = { topic, groupId: undefined, ids: undefined };
 const history = { note: () => {} };
+const results = { purged: () => {} };
 const times = { due: 10, createdAt: 5, deadAt: 20 };
 
 /** So many letters of each group; the event at offset n has id "en". */
@@ -88,7 +89,7 @@ test("readDeadLetters() and countDeadLetters() keep to the group and the ids", (
 test("changeDeadLetters() makes retries of the first attempt, in the group they died in", () => {
   const { store, groups, woken, counted } = withLetters({ 1: 2, 2: 2 });
   const filter = { ...all, groupId: 2 };
-  const work = { filter, after: undefined, groups, history };
+  const work = { filter, after: undefined, groups, history, results };
   const change = { kind: "redriven", at: 77 } as const;
   assert.equal(shown(store.run((tx) => changeDeadLetters(tx, work, change))), "2:0 2:1");
   assert.deepEqual(counted(), [2, 0]);
@@ -107,7 +108,7 @@ test("changeDeadLetters() makes retries of the first attempt, in the group they 
 test("changeDeadLetters() takes a bounded part in one operation", () => {
   const { store, groups, counted } = withLetters({ 1: 1500 });
   const purge = (after: Key | undefined) => {
-    const work = { filter: all, after, groups, history };
+    const work = { filter: all, after, groups, history, results };
     return store.run((tx) => changeDeadLetters(tx, work, { kind: "purged" }));
   };
   const first = purge(undefined);

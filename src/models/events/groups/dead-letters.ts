@@ -7,6 +7,7 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { Place } from "../dedup/find-event.ts";
 import type { Group } from "./group.ts";
 import type { FailedEvent } from "./retry.ts";
 import { decodeFailed, encodeFailed } from "./retry.ts";
@@ -85,13 +86,17 @@ function isHeld(topic: Topic, key: Key): boolean {
   return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;
 }
 
+export interface LetterHooks {
+  readonly history: Notes;
+  readonly results: { purged(tx: Transaction, group: Group, place: Place): void };
+}
+
 /** One operation on dead letters. */
-export interface DeadLetterWork {
+export interface DeadLetterWork extends LetterHooks {
   readonly filter: DeadLetterFilter;
   readonly after: Key | undefined;
   /** The topic's groups. */
   readonly groups: readonly Group[];
-  readonly history: Notes;
 }
 
 /** What becomes of a dead letter: a retry that is due at `at`, from attempt 1, or nothing. */
@@ -102,7 +107,7 @@ export type LetterChange =
 /** Changes a part of the letters. */
 export function changeDeadLetters(
   tx: Transaction,
-  { filter, after, groups, history }: DeadLetterWork,
+  { filter, after, groups, ...hooks }: DeadLetterWork,
   change: LetterChange,
 ): DeadLetterPart {
   const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
@@ -110,14 +115,14 @@ export function changeDeadLetters(
   for (const letter of part.letters) {
     const group = byId.get(letter.groupId);
     if (group === undefined) tx.delete(letter.key);
-    else changeDeadLetter(tx, { group, letter, history }, change);
+    else changeDeadLetter(tx, { group, letter, ...hooks }, change);
   }
   return part;
 }
 
 export function changeDeadLetter(
   tx: Transaction,
-  { group, letter, history }: { group: Group; letter: DeadLetterAt; history: Notes },
+  { group, letter, history, results }: LetterHooks & { group: Group; letter: DeadLetterAt },
   change: LetterChange,
 ): void {
   const { partition, offset, failed } = letter;
@@ -125,7 +130,10 @@ export function changeDeadLetter(
   const note = { kind: change.kind, group: group.name };
   history.note(tx, { topic: group.topic, event: failed.event, note });
   const at = group.partitions.get(partition);
-  if (change.kind === "purged" || at === undefined) return;
+  if (at === undefined) return;
+  if (change.kind === "purged") {
+    return results.purged(tx, group, { partition: at.partition, offset });
+  }
   const key = at.retries.keyAt(change.at, offset);
   tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", stack: undefined, deadAt: 0 }));
   tx.onApplied(() => {

@@ -15,6 +15,7 @@
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
+import { retryOfEvent } from "../messages/retry-policy.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import { Doubt } from "./doubt.ts";
 import type { GroupLimits } from "./group-limits.ts";
@@ -473,7 +474,9 @@ export class Delivery implements Sleeper {
 
   /** If it fails, its events become dead letters. */
   get isLastAttempt(): boolean {
-    return this.attempt >= this.group.topic.settings.maxAttempts;
+    const [only, other] = this.events;
+    const own = only !== undefined && other === undefined ? retryOfEvent(only.bytes) : undefined;
+    return this.attempt >= this.group.topic.attemptsFor(own);
   }
 
   /** Whether its member is still there. */

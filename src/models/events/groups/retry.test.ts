@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ERROR_BYTES_MAX, STACK_BYTES_MAX } from "./retry.ts";
-import { decodeFailed, encodeFailed, retryDelayMs } from "./retry.ts";
+import { decodeFailed, encodeFailed } from "./retry.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const failed = fc.record({
@@ -57,13 +57,4 @@ test("rows without a stack keep the bytes of version 1, and version 2 keeps its 
   const first = Buffer.from(`01${fields}010000006509`, "hex");
   assert.deepEqual([decodeFailed(first), encodeFailed(row)], [row, first]);
   assert.equal(encodeFailed({ ...row, stack: "s" }).toString("hex"), `02${fields}0300000065007309`);
-});
-
-test("retryDelayMs() doubles up to an hour", () => {
-  assert.deepEqual([1, 2, 3, 4].map((failures) => retryDelayMs(1000, failures)), [
-    1000, 2000, 4000, 8000,
-  ]);
-  assert.equal(retryDelayMs(1000, 13), 3_600_000);
-  assert.equal(retryDelayMs(1, 1_000_000), 3_600_000);
-  assert.equal(retryDelayMs(0, 50), 0);
 });

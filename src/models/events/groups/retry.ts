@@ -33,9 +33,6 @@ export const ERROR_BYTES_MAX = 4096;
 export const STACK_BYTES_MAX = 8192;
 const ERROR_AT = 27;
 
-/** Longest wait before a retry. */
-const BACKOFF_MS_MAX = 3_600_000;
-
 export function encodeFailed(failed: FailedEvent): Buffer {
   const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_BYTES_MAX);
   const text = failed.stack ? withStack(error, failed.stack) : error;
@@ -69,11 +66,6 @@ export function decodeFailed(value: Uint8Array): FailedEvent {
     ...(errorEnd < eventAt ? { stack: bytes.toString("utf8", errorEnd + 1, eventAt) } : {}),
     event: bytes.subarray(eventAt),
   };
-}
-
-/** Wait before the attempt after `failures` failed ones. */
-export function retryDelayMs(backoffMs: number, failures: number): number {
-  return Math.min(backoffMs * 2 ** Math.min(failures - 1, 40), BACKOFF_MS_MAX);
 }
 
 /** At most so many bytes of UTF-8 text, cut between two characters. */

@@ -12,6 +12,7 @@ import { keyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { graceMs, lastFinish } from "../dedup/finish-times.ts";
+import { deleteResultRows } from "../results/result-row.ts";
 import { Block } from "../topics/block.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -93,6 +94,7 @@ export function removeIds(
       continue;
     }
     tx.delete(partition.blocksPrefix + keyU48(block.firstOffset));
+    deleteResultRows(tx, { partition, block });
     bytes += block.bytes.length;
   }
   if (bytes > 0) {

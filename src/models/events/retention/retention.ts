@@ -11,6 +11,7 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { deleteResultRows } from "../results/result-row.ts";
 import type { Block } from "../topics/block.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";
 import { FieldReader } from "../messages/field-reader.ts";
@@ -221,6 +222,7 @@ class BlockRemoval {
     const { bytes } = block;
     const key = partition.blocksPrefix + keyU48(block.firstOffset);
     partition.bytes -= bytes.length;
+    deleteResultRows(tx, { partition, block }, this.#isWhole(now) ? undefined : this.#positions);
     if (this.#isWhole(now)) {
       tx.delete(key);
       return;

@@ -22,7 +22,7 @@ import {
 import { globalTopics, nameOf } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
-import type { AwaitedTopic, TopicRow, TopicSettings } from "./topic.ts";
+import type { AwaitedTopic, TopicJobs, TopicRow, TopicSettings } from "./topic.ts";
 import { checkTopicSettings, movedAway, settingsOf, Topic, TOPICS_MAX } from "./topic.ts";
 
 interface Counters {
@@ -128,6 +128,12 @@ export class Catalog {
     return topic;
   }
 
+  /** The same, but throws UNAVAILABLE if another shard has a part of it. */
+  ensureWhole(tx: Transaction, ref: TopicRef): Topic {
+    this.findWhole(ref);
+    return this.ensure(tx, ref);
+  }
+
   /** The topic for a consumer, which may be the first to name it. */
   await(tx: Transaction, ref: TopicRef, awaited: AwaitedTopic): Topic {
     const topic = this.findOpen(ref);
@@ -185,6 +191,15 @@ export class Catalog {
   setKeyed(tx: Transaction, topic: Topic): void {
     topic.isKeyless = false;
     tx.onUndone(() => (topic.isKeyless = true));
+    this.#put(tx, topic);
+  }
+
+  changeJobs(tx: Transaction, topic: Topic, change: TopicJobs): void {
+    const before = topic.jobs;
+    const after = JSON.stringify({ ...before, ...change });
+    if (after === JSON.stringify(before)) return;
+    topic.jobs = JSON.parse(after) as TopicJobs;
+    tx.onUndone(() => (topic.jobs = before));
     this.#put(tx, topic);
   }
 
@@ -256,6 +271,7 @@ export class Catalog {
           before.isPaused = row.paused ?? false;
           before.awaited = row.awaited;
           before.homes = row.homes;
+          before.jobs = row.jobs ?? {};
           before.isKeyless = row.keyless ?? false;
           before.setPriorities(row.priorities ?? []);
         }

@@ -15,8 +15,8 @@ export interface EventsListener {
   scheduleFailed(error: unknown): void;
   /** A quota has rejected a run of a schedule. */
   scheduleRefused(message: string): void;
-  /** A schedule skips runs for a group that does not work, or no longer waits for that group. */
-  scheduleHindered(message: string): void;
+  /** Something that an operator should know, and that fails no request. */
+  warn(message: string): void;
   /** Removed by retention. */
   removed(events: number): void;
   /** `count` events were delivered for the first time, so many ms after they were due. */

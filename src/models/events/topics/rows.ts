@@ -33,6 +33,7 @@
  *   26 consumed        topic id, partition                                  finish-times.ts
  *   27 id check        topic id, partition, time u48, first offset u48      id-blocks.ts
  *   28 ids kept        —                                                    lost-ids.ts
+ *   29 result          topic id, partition, offset u48                      JSON (result-row.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -93,6 +94,7 @@ const finishTimesKind = kind(25);
 const consumedKind = kind(26);
 const idChecksKind = kind(27);
 export const idsKeptKey: Key = kind(28);
+const resultsKind = kind(29);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -117,6 +119,7 @@ export const perTopicPrefixes: readonly Key[] = [
   finishTimesKind,
   consumedKind,
   idChecksKind,
+  resultsKind,
 ];
 
 /** Of these, the kinds that belong to a partition: with where its number is in their keys. */
@@ -124,7 +127,7 @@ export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
   ...[partitionPrefix, blockPrefix, duePrefix, dedupReachPrefix, firedPrefix].map((each) => {
     return [each, 6] as const;
   }),
-  ...[finishTimesKind, consumedKind, idChecksKind].map((each) => [each, 6] as const),
+  ...[finishTimesKind, consumedKind, idChecksKind, resultsKind].map((each) => [each, 6] as const),
   ...[positionPrefix, retryPrefix, deadLetterPrefix, leasePrefix, leftOutKind, parkedKind].map(
     (each) => [each, 10] as const,
   ),
@@ -325,6 +328,10 @@ export function consumedKey(topicId: number, partition: number): Key {
 
 export function idChecksPrefix(topicId: number, partition: number): Key {
   return idChecksKind + keyU32(topicId) + keyU16(partition);
+}
+
+export function resultKey(topicId: number, partition: number, offset: number): Key {
+  return resultsKind + keyU32(topicId) + keyU16(partition) + keyU48(offset);
 }
 
 /** The offset of a key that ends with one. */

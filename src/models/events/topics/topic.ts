@@ -6,6 +6,7 @@
  * priority: those of its k-th priority are n·k to n·k + n - 1.
  */
 import { CronosError } from "../../../base/errors.ts";
+import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
 import { nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
@@ -56,6 +57,17 @@ export function checkTopicSettings(settings: Partial<TopicSettings>): void {
   }
 }
 
+/** What happens when an event of a topic fails. */
+export interface FailurePolicy {
+  /** Overrides the topic's maxAttempts and retryBackoffMs. An event's own policy overrides both. */
+  readonly retry?: Retry | undefined;
+  /** Gets a copy of each dead letter, in the record that stores the dead letter. */
+  readonly deadLetterTopic?: string | undefined;
+}
+
+/** What jobs have added to a topic. */
+export type TopicJobs = FailurePolicy;
+
 /** The value of a topic's row. */
 export interface TopicRow extends TopicSettings {
   readonly id: number;
@@ -72,6 +84,7 @@ export interface TopicRow extends TopicSettings {
   readonly homes?: readonly number[] | undefined;
   readonly held?: readonly number[] | undefined;
   readonly keyless?: boolean | undefined;
+  readonly jobs?: TopicJobs;
 }
 
 /**
@@ -106,6 +119,7 @@ export class Topic {
   /** The same by their numbers. */
   readonly #numbered: (Partition | undefined)[] = [];
   settings: TopicSettings;
+  jobs: TopicJobs;
   /** Its events are not delivered. */
   isPaused: boolean;
   awaited: AwaitedTopic | undefined;
@@ -131,6 +145,7 @@ export class Topic {
     this.id = row.id;
     this.createdAt = row.createdAt;
     this.settings = settingsOf(row);
+    this.jobs = row.jobs ?? {};
     this.isPaused = row.paused ?? false;
     this.awaited = row.awaited;
     this.away = row.away;
@@ -191,6 +206,11 @@ export class Topic {
     }
   }
 
+  /** The number of attempts for an event whose own policy is this one. */
+  attemptsFor(own: Retry | undefined): number {
+    return own?.attempts ?? this.jobs.retry?.attempts ?? this.settings.maxAttempts;
+  }
+
   get row(): TopicRow {
     const { id, createdAt, settings, isPaused, priorities, awaited, away } = this;
     return {
@@ -204,6 +224,7 @@ export class Topic {
       ...(this.homes === undefined ? {} : { homes: this.homes }),
       ...(this.held === undefined ? {} : { held: this.held }),
       ...(this.isKeyless ? { keyless: true } : {}),
+      ...(Object.keys(this.jobs).length > 0 ? { jobs: this.jobs } : {}),
     };
   }
 

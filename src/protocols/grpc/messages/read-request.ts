@@ -15,6 +15,8 @@ const ackDelayTag = 6 << 3;
 const ackPostponeTag = 7 << 3;
 const ackExtendTag = 8 << 3;
 const ackStackTag = (9 << 3) | 2;
+const ackResultTag = (10 << 3) | 2;
+const ackFinalTag = 11 << 3;
 
 const noBytes = new Uint8Array(0);
 
@@ -64,6 +66,8 @@ export interface AckRequestParts {
   readonly delayMs: number | undefined;
   readonly isPostponed: boolean;
   readonly extendMs: number | undefined;
+  readonly result: string | undefined;
+  readonly isFinal: boolean;
 }
 
 /** Takes an AckRequest apart. */
@@ -76,6 +80,8 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
   let delayMs: number | undefined;
   let isPostponed = false;
   let extendMs: number | undefined;
+  let result: string | undefined;
+  let isFinal = false;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ackDeliveryIdTag) deliveryId = reader.text();
     else if (tag === ackSuccessTag) success = reader.bool();
@@ -84,7 +90,9 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
     else if (tag === ackDelayTag) delayMs = reader.varint();
     else if (tag === ackPostponeTag) isPostponed = reader.bool();
     else if (tag === ackExtendTag) extendMs = reader.varint();
+    else if (tag === ackResultTag) result = reader.text();
+    else if (tag === ackFinalTag) isFinal = reader.bool();
     else reader.skip(tag);
   }
-  return { deliveryId, success, error, stack, delayMs, isPostponed, extendMs };
+  return { deliveryId, success, error, stack, delayMs, isPostponed, extendMs, result, isFinal };
 }

@@ -6,6 +6,7 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
 import type { EncodedEventsApi, EncodedOutcome } from "../../../engine/events/encoded-events.ts";
+import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import {
   encodeAckFailure,
   encodeAckResponse,
@@ -51,8 +52,9 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
 
 function outcomeOf(parts: AckRequestParts): EncodedOutcome {
   const { success, error, stack, delayMs, isPostponed } = parts;
-  if (success) return { ok: true };
+  if (success) return ackOutcome(parts);
   const failed = { ok: false, error, ...(stack === "" ? {} : { stack }) } as const;
+  if (parts.isFinal) return { ...failed, isFinal: true };
   if (delayMs !== undefined) {
     checkDelay("delay_ms", delayMs);
     return { ...failed, delayMs, isPostponed };

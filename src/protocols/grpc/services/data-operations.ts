@@ -45,6 +45,8 @@ export interface DataDatabase {
 
 export interface DataCaller extends Caller {
   readonly database: DataDatabase;
+  /** Of an operation that may block: aborted when its client is gone or the server stops. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface DataOperation {
@@ -64,7 +66,7 @@ const treeOf = (caller: DataCaller, operation: Operation, args: Arguments): Name
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
 };
 
-const eventsOf: ApiOf = ({ database, account, namespace }) => {
+const eventsOf = ({ database, account, namespace }: DataCaller): EventsApi => {
   const events = must(database.eventsOf?.(namespace));
   const changes = database.users?.changes;
   if (account === undefined || changes === undefined) return events;
@@ -77,6 +79,10 @@ const eventsOf: ApiOf = ({ database, account, namespace }) => {
 const special: Readonly<Record<string, Run<DataCaller>>> = {
   "keys.scan": scan,
   "zmap.key": selectedKey,
+  "events.result": (caller, args) => {
+    const [topic, id, options] = args as Parameters<EventsApi["result"]>;
+    return eventsOf(caller).result(topic, id, { ...options, signal: caller.signal });
+  },
   "namespaces.list": async (caller, args) => {
     const [path] = args as readonly [string?];
     const names = await treeOf(caller, namespaceOperations.list, args).list(path);

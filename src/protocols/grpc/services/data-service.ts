@@ -40,8 +40,14 @@ export function dataServiceHandlers(
         const operation = findOperation(request.operation);
         const account = callerOf(engine, call);
         const namespace = namespaceOf(request, account);
-        const result = await operation.run({ database: data, account, namespace }, values);
-        return encodeData(result as DataValue);
+        const mayBlock = operation.operation.rule.categories.includes("blocking");
+        const blocking = mayBlock ? blockingCall(call, live) : undefined;
+        const caller = { database: data, account, namespace, signal: blocking?.signal };
+        try {
+          return encodeData((await operation.run(caller, values)) as DataValue);
+        } finally {
+          blocking?.end();
+        }
       });
       serve(call, callback);
     },
@@ -70,11 +76,9 @@ function watchHandler(
       callback(statusOf(thrown));
       return;
     }
-    const end = new AbortController();
-    const forget = live.add((reason) => end.abort(new CronosError("UNAVAILABLE", reason)));
-    call.once("cancelled", () => end.abort(new CronosError("CLOSED", "Watch was cancelled")));
+    const { signal, end } = blockingCall(call, live);
     const { zmap } = engine.data.namespace(namespace);
-    const changed = zmap.watch(key, { signal: end.signal });
+    const changed = zmap.watch(key, { signal });
     // Read after the watch has begun, so no change falls between the two.
     const compared = async (): Promise<void> => {
       if (known === null || isSame(await zmap.get(key), known)) await changed;
@@ -84,12 +88,25 @@ function watchHandler(
         () => callback(null, {}),
         (thrown: unknown) => callback(statusOf(thrown)),
       )
-      .finally(() => {
-        forget();
-        end.abort(new CronosError("CLOSED", "Watch has ended"));
-      });
+      .finally(end);
   };
 }
+
+/** The signal is aborted when the client cancels the call, when the server stops, and by end(). */
+function blockingCall(call: NodeJS.EventEmitter, live: LiveCalls) {
+  const controller = new AbortController();
+  const stop = (reason: string): void => controller.abort(new CronosError("UNAVAILABLE", reason));
+  const forget = live.add(stop);
+  if (live.draining) stop("Server is shutting down");
+  const end = (): void => {
+    forget();
+    controller.abort(callEnded);
+  };
+  call.once("cancelled", end);
+  return { signal: controller.signal, end };
+}
+
+const callEnded = new CronosError("CLOSED", "Call has ended or was cancelled");
 
 function isSame(value: Uint8Array | undefined, { bytes }: DataValueMessage): boolean {
   if (value === undefined || bytes === undefined) return value === bytes;

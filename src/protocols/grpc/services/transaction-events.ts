@@ -22,15 +22,15 @@ const publishOptions = {
   allowDuplicate: "boolean",
   replace: "boolean",
 } as const;
-const nackOptions = { delayMs: "number", stack: "text" } as const;
+const nackOptions = { delayMs: "number", stack: "text", final: "boolean" } as const;
 const selectorOptions = { prefix: "text", at: "number" } as const;
 
 /**
  *   events.publish      topic, id, at, payload, { priority, in, allowDuplicate, replace }, meta
  *   events.cancel       topic, { prefix }, meta, id …
  *   events.reschedule   topic, { prefix, at }, meta, id …
- *   events.ack          delivery
- *   events.nack         delivery, error, { delayMs, stack }
+ *   events.ack          delivery, result
+ *   events.nack         delivery, error, { delayMs, stack, final }
  *   events.postpone     delivery, delay in ms
  */
 export async function changeEvents(
@@ -60,7 +60,7 @@ export async function changeEvents(
     }
     case "events.ack":
       gate(change, answers.ack, [args.text(0)]);
-      return events.ack(args.text(0));
+      return events.ack(args.text(0), { result: args.optionalText(1) });
     case "events.nack":
       gate(change, answers.nack, [args.text(0)]);
       return events.nack(args.text(0), args.optionalText(1), args.options(2, nackOptions));

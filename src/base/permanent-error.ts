@@ -1,0 +1,15 @@
+/** Thrown by a handler or a workflow step when a retry cannot help: the work fails at once. */
+import { isError } from "./any-realm.ts";
+export class PermanentError extends Error {
+  override name = "PermanentError";
+}
+
+/** The name counts, too: a bundler or a test runner may load this package twice. */
+export function isPermanent(error: unknown): boolean {
+  try {
+    return error instanceof PermanentError || (isError(error) && error.name === "PermanentError");
+  } catch {
+    // Handlers can throw anything, even a revoked proxy.
+    return false;
+  }
+}

@@ -1,0 +1,81 @@
+/** Implements ResultsApi for the topics of this shard. */
+import { invalidArgument } from "../../base/invalid-argument.ts";
+import { checkWellFormed } from "../../base/well-formed.ts";
+import type { Place } from "../../models/events/dedup/find-event.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { retryError } from "../../models/events/messages/retry-policy.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { nameOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import { checkTextSize, PROGRESS_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import type { FailurePolicy } from "../../models/events/topics/topic.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { awaitResult, endsWait } from "./await-result.ts";
+import type { ResultOptions } from "./results-api.ts";
+
+export class ResultsService {
+  readonly #shard: Shard;
+  readonly #model: EventsModel;
+  readonly #clock: Clock;
+
+  constructor(parts: { readonly shard: Shard; readonly model: EventsModel; readonly clock: Clock }) {
+    this.#shard = parts.shard;
+    this.#model = parts.model;
+    this.#clock = parts.clock;
+  }
+
+  /** `topicOf` throws once the database is closed or the namespace is removed. */
+  result(topicOf: () => TopicRef, id: string, options: ResultOptions) {
+    checkWellFormed("Event id", id);
+    const { catalog, results } = this.#model;
+    const find = () => {
+      const topic = catalog.find(topicOf());
+      return topic && results.find(this.#shard.tip, topic, id);
+    };
+    return awaitResult(this.#clock, options, async (waitMs) => {
+      let found = find();
+      if (waitMs > 0 && found !== undefined && !endsWait(found.value, options)) {
+        await this.#changeOf(found.place, waitMs, options.signal);
+        found = find();
+      }
+      await this.#shard.tipDurable();
+      return found?.value;
+    });
+  }
+
+  reportProgress(deliveryId: string, progress: string): Promise<void> {
+    checkTextSize("Progress", progress, PROGRESS_BYTES_MAX);
+    const { consumers } = this.#model;
+    return this.#shard.execute((tx) => consumers.reportProgress(tx, deliveryId, progress));
+  }
+
+  setFailurePolicy(ref: TopicRef, { retry, deadLetterTopic }: FailurePolicy): Promise<void> {
+    const { catalog } = this.#model;
+    if (deadLetterTopic === nameOf(ref)) {
+      throw invalidArgument("deadLetterTopic", deadLetterTopic, "another topic");
+    }
+    const invalid = retry && retryError(retry, "retry");
+    if (invalid !== undefined) throw invalid;
+    return this.#shard.execute((tx) => {
+      const topic = catalog.ensureWhole(tx, ref);
+      catalog.changeJobs(tx, topic, { retry, deadLetterTopic });
+      if (deadLetterTopic === undefined) return;
+      catalog.ensureWhole(tx, topicRef(topic.namespaceId, deadLetterTopic));
+    });
+  }
+
+  async #changeOf(place: Place, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+    let wake = (): void => {};
+    const woken = new Promise<void>((resolve) => (wake = () => resolve()));
+    const remove = this.#model.results.waiters.add(place, wake);
+    const alive = this.#clock.keepAlive();
+    const timer = waitMs === Infinity ? undefined : this.#clock.after(waitMs, wake);
+    signal?.addEventListener("abort", wake);
+    await woken;
+    remove();
+    alive.cancel();
+    timer?.cancel();
+    signal?.removeEventListener("abort", wake);
+    signal?.throwIfAborted();
+  }
+}

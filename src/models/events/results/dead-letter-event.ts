@@ -1,0 +1,31 @@
+/** The event that a dead-letter topic gets: the same id and payload, and the failure as tags. */
+import type { FailedEvent } from "../groups/retry.ts";
+import { eventError } from "../messages/event-error.ts";
+import { EventList } from "../messages/event-list.ts";
+import { RETRY_TAG } from "../messages/retry-policy.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
+
+const SOURCE_TAG = "cronos.topic";
+const ERROR_CHARACTERS_MAX = 1000;
+
+/**
+ * Undefined for an event that is itself such a copy: topics that name each other would pass it
+ * around forever. Throws INVALID_ARGUMENT if the tags do not fit.
+ */
+export function deadLetterEvent(
+  { event: bytes, error, failures }: FailedEvent,
+  target: { readonly topic: string; readonly at: number },
+): Uint8Array | undefined {
+  const { topic, id, payload, meta } = decodeEvent({ bytes, partition: 0, offset: 0, createdAt: 0 });
+  if (Object.hasOwn(meta, SOURCE_TAG)) return undefined;
+  const { [RETRY_TAG]: _, ...kept } = meta;
+  const failure = {
+    [SOURCE_TAG]: topic,
+    "cronos.error": error.slice(0, ERROR_CHARACTERS_MAX).toWellFormed(),
+    "cronos.attempts": String(failures),
+  };
+  const list = new EventList();
+  list.encodeAll([{ ...target, id, payload, meta: { ...kept, ...failure } }]);
+  if (list.error[0] !== eventError.none) throw list.refusal(0);
+  return list.bytes.subarray(list.start[0], list.end[0]);
+}

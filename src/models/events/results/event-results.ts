@@ -1,0 +1,185 @@
+/**
+ * The end of an event, as its producer sees it: result, progress or final error.
+ *
+ * If a topic has the group "workers", that group alone decides whether an event has ended. So a
+ * group that only observes the topic neither completes a job nor delays its result.
+ */
+import { isCronosError } from "../../../base/errors.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventState } from "../changes/event-state.ts";
+import { heaviest, isUnfinished } from "../changes/event-state.ts";
+import { FiredStates, isPending } from "../changes/fired-states.ts";
+import type { Place } from "../dedup/find-event.ts";
+import type { Delivery, Group } from "../groups/group.ts";
+import type { Groups } from "../groups/groups.ts";
+import type { FailedEvent } from "../groups/retry.ts";
+import { decodeFailed } from "../groups/retry.ts";
+import { idOf } from "../messages/stored-event.ts";
+import type { TopicRef } from "../messages/topic-ref.ts";
+import { topicRef } from "../messages/topic-ref.ts";
+import { findStored } from "../topics/lookup.ts";
+import { deadLetterKey } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import { deadLetterEvent } from "./dead-letter-event.ts";
+import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
+import { ResultWaiters } from "./result-waiters.ts";
+
+export const WORK_GROUP_DEFAULT = "workers";
+
+/** More than a row takes that has no result and no progress. */
+const EMPTY_ROW_BYTES = 64;
+
+/** The state of an event, with what its handlers have reported. */
+export interface EventResult {
+  readonly state: EventState;
+  /** The text that was stored with the acknowledgement. */
+  readonly result?: string;
+  /** The latest progress report. */
+  readonly progress?: string;
+  /** The number of progress reports so far. */
+  readonly updates: number;
+  /** The last error of a dead letter. */
+  readonly error?: string;
+  readonly stack?: string;
+}
+
+export interface ResultsParts {
+  readonly groups: Groups;
+  readonly open: Iterable<Delivery>;
+  placesOf(topic: Topic, id: string): readonly Place[];
+  /** Publishes Event messages, regardless of known ids and quotas. */
+  publish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
+  warn(message: string): void;
+}
+
+interface Acknowledged extends Place {
+  readonly count: number;
+  readonly result: string | undefined;
+}
+
+export class EventResults {
+  readonly waiters = new ResultWaiters();
+  readonly #parts: ResultsParts;
+
+  constructor(parts: ResultsParts) {
+    this.#parts = parts;
+  }
+
+  /** This is on the path of every acknowledgement, and does nothing for most. */
+  acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
+    const { partition, result } = events;
+    const isOfInterest = result !== undefined || this.waiters.has(partition);
+    if (!isOfInterest || !this.#decides(group)) return;
+    for (let { offset } = events; offset < events.offset + events.count; offset++) {
+      const place = { partition, offset };
+      if (result !== undefined) updateResultRow(tx, place, { result });
+      this.waiters.changed(tx, place);
+    }
+  }
+
+  /** The same for an event that had a row of its own, which retention does not wait for. */
+  acknowledgedLate(tx: Transaction, group: Group, event: Omit<Acknowledged, "count">): void {
+    this.acknowledged(tx, group, { ...event, count: 1 });
+    if (findStored(tx, event.partition, event.offset)?.isRemoved !== true) return;
+    if (readResultRow(tx, event) !== undefined) return;
+    updateResultRow(tx, event, {});
+    tx.useReserve(EMPTY_ROW_BYTES);
+  }
+
+  died(tx: Transaction, group: Group, letter: Place & { readonly failed: FailedEvent }): void {
+    if (!this.#decides(group)) return;
+    this.waiters.changed(tx, letter);
+    this.#forward(tx, group.topic, letter.failed);
+  }
+
+  purged(tx: Transaction, group: Group, place: Place): void {
+    if (!this.#decides(group) || !findStored(tx, place.partition, place.offset)) return;
+    updateResultRow(tx, place, { purged: true });
+    tx.useReserve();
+  }
+
+  /** The event is about to be cancelled or rescheduled. */
+  changing(tx: Transaction, place: Place, hasFired: boolean): void {
+    if (hasFired) deleteResultRow(tx, place);
+    this.waiters.changed(tx, place);
+  }
+
+  progressed(tx: Transaction, place: Place, progress: string): void {
+    const updates = (readResultRow(tx, place)?.updates ?? 0) + 1;
+    updateResultRow(tx, place, { progress, updates });
+    this.waiters.changed(tx, place);
+  }
+
+  /** Of several events with the id, the newest unfinished one counts, or else the newest. */
+  find(tip: ReadView, topic: Topic, id: string): { place: Place; value: EventResult } | undefined {
+    const found = this.#parts.placesOf(topic, id).flatMap((place) => {
+      const stored = findStored(tip, place.partition, place.offset);
+      return stored ? [{ place, stored, state: this.#stateAt(tip, topic, place) }] : [];
+    });
+    found.sort((a, b) => b.stored.createdAt - a.stored.createdAt || b.place.offset - a.place.offset);
+    const newest = found.find(({ state }) => isUnfinished(state)) ?? found[0];
+    if (newest === undefined) return undefined;
+    const { place, state, stored } = newest;
+    const row = readResultRow(tip, place);
+    if (state === "acknowledged" && stored.isRemoved && row === undefined) return undefined;
+    const { result, purged, ...progress } = row ?? {};
+    const value = { state, updates: 0, ...progress };
+    if (isUnfinished(state)) return { place, value };
+    if (state === "acknowledged" && result !== undefined) {
+      return { place, value: { ...value, result } };
+    }
+    if (state === "acknowledged" && purged !== true) return { place, value };
+    return { place, value: { ...value, state: "dead", ...this.#errorAt(tip, topic, place) } };
+  }
+
+  #decides(group: Group): boolean {
+    if (group.name === WORK_GROUP_DEFAULT) return true;
+    return !group.ephemeral && !this.#parts.groups.of(group.topic).has(WORK_GROUP_DEFAULT);
+  }
+
+  #deciding(topic: Topic): Group[] {
+    return [...this.#parts.groups.of(topic).values()].filter((group) => this.#decides(group));
+  }
+
+  #stateAt(tip: ReadView, topic: Topic, place: Place): EventState {
+    if (isPending(tip, place)) return "pending";
+    const states = new FiredStates(tip, this.#parts.open);
+    const event = states.find(place);
+    const inGroups = this.#deciding(topic).map((group): EventState => {
+      const at = group.partitions.get(place.partition.number);
+      if (at === undefined) return "ready";
+      const stored = at.whereIs(tip, event);
+      if (stored !== "out") return stored;
+      // An acknowledgement that is not stored yet has no result yet.
+      const state = states.in(at, event);
+      return state === "acknowledged" ? "running" : state;
+    });
+    return inGroups.length === 0 ? states.of(event) : heaviest(inGroups);
+  }
+
+  #errorAt(tip: ReadView, topic: Topic, { partition, offset }: Place) {
+    for (const { id } of this.#deciding(topic)) {
+      const row = tip.get(deadLetterKey(topic.id, id, { partition: partition.number, offset }));
+      if (row === undefined) continue;
+      const { error, stack } = decodeFailed(row);
+      return stack === undefined ? { error } : { error, stack };
+    }
+    return { error: "The event failed, and its dead letter was purged" };
+  }
+
+  /** Other deliveries are settled by the same operation, so a failure here must not undo it. */
+  #forward(tx: Transaction, topic: Topic, failed: FailedEvent): void {
+    const target = topic.jobs.deadLetterTopic;
+    if (target === undefined) return;
+    try {
+      const event = deadLetterEvent(failed, { topic: target, at: failed.due });
+      const ref = topicRef(topic.namespaceId, target);
+      if (event !== undefined) tx.savepoint(() => this.#parts.publish(tx, ref, [event]));
+    } catch (error) {
+      if (!isCronosError(error)) throw error;
+      const what = `Dead letter ${topic.name}/${idOf(failed.event)}`;
+      this.#parts.warn(`${what} was not published to ${target}: ${error.message}`);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** What handlers have reported about an event. Most events have no such row. */
+import { CronosError } from "../../../base/errors.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Place } from "../dedup/find-event.ts";
+import type { Block } from "../topics/block.ts";
+import type { Partition } from "../topics/partition.ts";
+import { jsonValue, readJson, readLastOffset, resultKey } from "../topics/rows.ts";
+
+export const RESULT_BYTES_MAX = 1024 * 1024;
+export const PROGRESS_BYTES_MAX = 16 * 1024;
+
+export interface ResultRow {
+  readonly result?: string | undefined;
+  readonly progress?: string;
+  /** The number of progress reports. */
+  readonly updates?: number;
+  /** The dead letter was deleted. Without this, the event would look acknowledged. */
+  readonly purged?: true;
+}
+
+/** Throws TOO_LARGE. */
+export function checkTextSize(field: string, value: string | undefined, bytesMax: number): void {
+  // A UTF-16 code unit takes at most three bytes.
+  if (value === undefined || value.length * 3 <= bytesMax) return;
+  const size = Buffer.byteLength(value);
+  if (size <= bytesMax) return;
+  throw new CronosError("TOO_LARGE", `${field} must have at most ${bytesMax} bytes: got ${size}`);
+}
+
+export function readResultRow(view: ReadView, place: Place): ResultRow | undefined {
+  const value = view.get(keyAt(place));
+  return value && readJson<ResultRow>(value);
+}
+
+export function updateResultRow(tx: Transaction, place: Place, change: ResultRow): void {
+  tx.put(keyAt(place), jsonValue({ ...readResultRow(tx, place), ...change }));
+}
+
+export function deleteResultRow(tx: Transaction, place: Place): void {
+  if (tx.get(keyAt(place)) !== undefined) tx.delete(keyAt(place));
+}
+
+/** Deletes the rows of the block's events: of those at `positions`, or of all. */
+export function deleteResultRows(
+  tx: Transaction,
+  { partition, block }: { readonly partition: Partition; readonly block: Block },
+  positions?: ReadonlySet<number>,
+): void {
+  const start = keyAt({ partition, offset: block.firstOffset });
+  const end = keyAt({ partition, offset: block.endOffset });
+  for (const key of Array.from(tx.range(start, end), (row) => row[0])) {
+    if (positions?.has(readLastOffset(key) - block.firstOffset) !== false) tx.delete(key);
+  }
+}
+
+function keyAt({ partition, offset }: Place): Key {
+  return resultKey(partition.topic.id, partition.number, offset);
+}

@@ -1,0 +1,40 @@
+/**
+ * Callers that wait for an event to change. They are indexed by offset, so that an acknowledgement
+ * need not read its event. A waiter may be woken without a reason: it reads the state again.
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Place } from "../dedup/find-event.ts";
+import type { Partition } from "../topics/partition.ts";
+
+export class ResultWaiters {
+  readonly #waiting = new Map<Partition, Map<number, Set<() => void>>>();
+
+  /** Returns the function that removes the waiter. */
+  add({ partition, offset }: Place, wake: () => void): () => void {
+    const byOffset = this.#waiting.get(partition) ?? new Map<number, Set<() => void>>();
+    const waiters = byOffset.get(offset) ?? new Set();
+    this.#waiting.set(partition, byOffset.set(offset, waiters.add(wake)));
+    return () => {
+      if (!waiters.delete(wake) || waiters.size > 0) return;
+      byOffset.delete(offset);
+      if (byOffset.size === 0) this.#waiting.delete(partition);
+    };
+  }
+
+  has(partition: Partition): boolean {
+    return this.#waiting.has(partition);
+  }
+
+  /** Wakes the event's waiters if the operation succeeds. */
+  changed(tx: Transaction, { partition, offset }: Place): void {
+    const waiters = this.#waiting.get(partition)?.get(offset);
+    if (waiters !== undefined) tx.onApplied(() => waiters.forEach((wake) => wake()));
+  }
+
+  /** For rare changes of many events: a seek, a deleted group or topic, a rollback, closing. */
+  wakeAll(): void {
+    for (const byOffset of this.#waiting.values()) {
+      for (const waiters of byOffset.values()) waiters.forEach((wake) => wake());
+    }
+  }
+}
