@@ -8,15 +8,17 @@ import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
+import { checkCount } from "../engine/events/batch-parts.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
 import type { TransactionData } from "../engine/library/async-transaction.ts";
 import { checkedTransaction, transactionEnded } from "../engine/library/async-transaction.ts";
+import { wallTime } from "../ports/machine-time.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
-import { refusalOf, tracedMeta } from "./encode-publish.ts";
+import { encodePublish, refusalOf, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
@@ -186,6 +188,16 @@ function eventsOver(
       const how = { ...options, priority, ...delay };
       const meta = tracedMeta(event);
       await change("publish", [topic, id, at, payload, how, tagsOf({ meta })]);
+    },
+    startBatch: async ({ id, children, join, onFailure = "continue" }) => {
+      checkCount(children.length);
+      const now = wallTime();
+      for (const event of [join, ...children]) {
+        const refusal = refusalOf(event, now);
+        if (refusal !== undefined) throw refusal;
+      }
+      const encoded = [children, [join]].map((events) => encodePublish(events, { now }));
+      await change("startBatch", [id, ...encoded, onFailure]);
     },
     cancel: ({ topic, prefix, meta, ids = [] }) => {
       return change("cancel", [topic, { prefix }, tagsOf({ meta }), ...ids]);

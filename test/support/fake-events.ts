@@ -115,6 +115,8 @@ export class FakeEvents
   readonly result = async () => ({ state: "acknowledged", updates: 0 }) as const;
   readonly reportProgress = async () => {};
   readonly setFailurePolicy = async () => {};
+  readonly getBatch = async () => undefined;
+  readonly listBatchChildren = async () => ({ items: [] });
 
   async stats(): Promise<EngineStats> {
     return fakeStats;

@@ -9,31 +9,11 @@
 import type { AckOptions, ResultsApi } from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import type { Page } from "./page.ts";
+import type { AnyEventInput, DelayedEventInput } from "./publish-api.ts";
+import type { EventInput, PublishOptions } from "./publish-api.ts";
 
-/** An event to publish. */
-export interface EventInput {
-  readonly topic: string;
-  /** Identity for deduplication within the topic; 1 to 128 characters. */
-  readonly id: string;
-  /** Due time in Unix ms, 1 or more. A past time is due at once; Unix seconds are rejected. */
-  readonly at: number;
-  /** 1 byte to 4 MB. A string is stored as UTF-8, a number as its decimal text. */
-  readonly payload: Uint8Array | string | number | bigint;
-  /** Small string tags; `partition_key` decides the partition instead of the id. */
-  readonly meta?: Readonly<Record<string, string | number | bigint>>;
-  /** -9 to 9, default 0: among due events, higher priorities are delivered first. */
-  readonly priority?: number;
-}
-
-/** An event that is due after a delay, or immediately. */
-export interface DelayedEventInput extends Omit<EventInput, "at"> {
-  /** Delay in ms, by the database's clock (with `connect()`, the client's). Default 0. */
-  readonly in?: number | undefined;
-  readonly at?: undefined;
-}
-
-/** An event with a due time (`at`), a delay (`in`), or neither, in which case it is due now. */
-export type AnyEventInput = EventInput | DelayedEventInput;
+export type { AnyEventInput, DelayedEventInput, EventInput, Page, PublishOptions };
 
 /** An event as it is stored and delivered. */
 export interface StoredEvent {
@@ -48,14 +28,6 @@ export interface StoredEvent {
   readonly createdAt: number;
   readonly partition: number;
   readonly offset: number;
-}
-
-/** How publish() handles an event whose id was published before. */
-export interface PublishOptions {
-  /** Store the event even if its id was published before. */
-  readonly allowDuplicate?: boolean;
-  /** Replace the unfinished event with this id, if any: it is cancelled by the same operation. */
-  readonly replace?: boolean;
 }
 
 /**
@@ -263,15 +235,6 @@ export interface PendingQuery {
   readonly limit?: number;
   /** Continue after the page that returned this token. */
   readonly after?: string;
-}
-
-/**
- * A page of a listing. `next` continues it, and is absent at the end. A page has at most 4 MiB, so
- * it may have fewer items than the limit.
- */
-export interface Page<T> {
-  readonly items: readonly T[];
-  readonly next?: string;
 }
 
 /** Which events to read again, and how fast. */

@@ -1,7 +1,7 @@
 /** The events interface inside transact(). */
 import type { AnyEventInput, ChangedEvents, EventDelivery, EventSelector } from "./events-api.ts";
 import type { NackOptions, PublishOptions, PublishReceipt } from "./events-api.ts";
-import type { AckOptions } from "./results-api.ts";
+import type { AckOptions, BatchInput } from "./results-api.ts";
 
 /** An event being processed by a consumer, or the id of its delivery. */
 export type DeliveryRef = string | Pick<EventDelivery, "deliveryId">;
@@ -10,6 +10,8 @@ export type DeliveryRef = string | Pick<EventDelivery, "deliveryId">;
 export interface EventsScope {
   /** Publishes an event. The receipt reports a duplicate; a bad event throws INVALID_ARGUMENT. */
   publish(event: AnyEventInput, options?: PublishOptions): PublishReceipt;
+  /** Publishes the events of a batch. Returns false, and does nothing, if the batch exists. */
+  startBatch(batch: BatchInput): boolean;
   /** Like EventsApi.cancel(), but atomic. Throws TOO_LARGE if too many events are selected. */
   cancel(selector: EventSelector): number;
   /** Like cancel(), but returns the counts by previous state. */

@@ -7,6 +7,8 @@ import type { Outcome } from "../../models/events/deliveries/settler.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { checkCount } from "./batch-parts.ts";
+import { checkId } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishIn } from "./event-publishing.ts";
@@ -44,6 +46,13 @@ export function eventsScope(
       checkEvent(model, event, tx.now);
       model.catalog.findWhole(topicRef(namespaceId, event.topic));
       return tx.savepoint(() => publishIn(tx, model, { options, namespaceId }));
+    },
+    startBatch: ({ id, children, join, onFailure }) => {
+      checkId("Batch id", id);
+      checkCount(children.length);
+      checkEvent(model, join, tx.now);
+      const batch = { namespaceId, id, children, join, cancelsRest: onFailure === "cancel-rest" };
+      return tx.savepoint(() => model.results.batches.start(tx, batch));
     },
     cancel: (selector) => cancelEvents(selector).changed,
     cancelEvents,

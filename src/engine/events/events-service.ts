@@ -3,9 +3,12 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { BatchView } from "./batch-queries.ts";
+import { batchChildren, batchInfo } from "./batch-queries.ts";
 import type {
   DeliveryTopic,
   EncodedBatchOptions,
@@ -53,7 +56,7 @@ import type {
   WorkHandler,
   WorkOptions,
 } from "./events-api.ts";
-import type { ResultOptions } from "./results-api.ts";
+import type { BatchChildrenQuery, BatchInfo, ResultOptions } from "./results-api.ts";
 import { ResultsService } from "./results-service.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -246,6 +249,14 @@ export class EventsService implements ScopedEvents {
 
   async setFailurePolicy(topic: string, policy: FailurePolicy): Promise<void> {
     return this.#parts.results.setFailurePolicy(this.#topic(topic), policy);
+  }
+
+  async getBatch(id: string): Promise<BatchInfo | undefined> {
+    return batchInfo(this.#batchView(), id);
+  }
+
+  async listBatchChildren(query: BatchChildrenQuery): Promise<Page<BatchChild>> {
+    return batchChildren(this.#batchView(), query);
   }
 
   replay(options: ReplayOptions): AsyncIterable<StoredEvent> {
@@ -512,6 +523,11 @@ export class EventsService implements ScopedEvents {
   #visible<Item extends { readonly topic: string }>(items: readonly Item[]): readonly Item[] {
     const isVisible = this.#isVisible;
     return isVisible === undefined ? items : items.filter(({ topic }) => isVisible(topic));
+  }
+
+  #batchView(): BatchView {
+    const namespaceId = this.#namespaceId();
+    return { rows: this.#parts.options.shard.current, namespaceId, isVisible: this.#isVisible };
   }
 
   #visibleTopics(): readonly Topic[] {

@@ -1,6 +1,9 @@
-/** The part of the events interface that jobs are built on: results, progress, failure policies. */
+/** The part of the events interface that jobs are built on. */
+import type { BatchChild, BatchState } from "../../models/events/results/batch-rows.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
+import type { Page } from "./page.ts";
+import type { AnyEventInput } from "./publish-api.ts";
 
 /** What is stored with an acknowledgement. */
 export interface AckOptions {
@@ -18,7 +21,33 @@ export interface ResultOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Results, progress and failure policies of events. */
+/** Events that run independently, and one that is delivered when all of them have ended. */
+export interface BatchInput {
+  /** Unique in the namespace; 1 to 128 characters. */
+  readonly id: string;
+  /** At most 100,000 events of any topics. Their ids must be new. */
+  readonly children: readonly AnyEventInput[];
+  /** Stays pending until every child is acknowledged, dead or cancelled. */
+  readonly join: AnyEventInput;
+  /** What happens to the other children when one becomes a dead letter. Default "continue". */
+  readonly onFailure?: "continue" | "cancel-rest" | undefined;
+}
+
+/** The counts of a batch, and the topic and id of its join. */
+export interface BatchInfo extends BatchState {
+  readonly join: { readonly topic: string; readonly id: string };
+}
+
+/** Which children of a batch to list. */
+export interface BatchChildrenQuery {
+  readonly id: string;
+  /** Maximum number of items, 1 to 10,000. Default 100. */
+  readonly limit?: number | undefined;
+  /** Continue after the page that returned this token. */
+  readonly after?: string | undefined;
+}
+
+/** Results, progress, failure policies and batches. */
 export interface ResultsApi {
   /**
    * Returns the state of an event with its result, progress or final error. Undefined: the event is
@@ -29,4 +58,8 @@ export interface ResultsApi {
   reportProgress(deliveryId: string, progress: string): Promise<void>;
   /** Replaces the topic's failure policy; {} removes it. Creates missing topics. */
   setFailurePolicy(topic: string, policy: FailurePolicy): Promise<void>;
+  /** Returns the counts of a batch; undefined if it is unknown or has expired. */
+  getBatch(id: string): Promise<BatchInfo | undefined>;
+  /** Lists the children of a batch in their original order. NOT_FOUND for an unknown batch. */
+  listBatchChildren(query: BatchChildrenQuery): Promise<Page<BatchChild>>;
 }

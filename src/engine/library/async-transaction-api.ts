@@ -8,7 +8,7 @@ import type {
 } from "../events/events-api.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
-import type { AckOptions } from "../events/results-api.ts";
+import type { AckOptions, BatchInput } from "../events/results-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 
@@ -19,6 +19,8 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 export interface RemoteTransactionEvents {
   /** Publishes an event. By default, an event with a duplicate id is not stored. */
   publish(event: AnyEventInput, options?: PublishOptions): Promise<void>;
+  /** Publishes the events of a batch, unless a batch with its id exists. */
+  startBatch(batch: BatchInput): Promise<void>;
   /** Cancels the selected unfinished events. */
   cancel(selector: EventSelector): Promise<void>;
   /** Moves the selected unfinished events to the due time `at`. */

@@ -4,6 +4,7 @@
  */
 import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
+import { checkCount } from "../events/batch-parts.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef, EventsScope } from "../events/events-scope-api.ts";
 import { ackOutcome } from "../events/nack-options.ts";
@@ -41,6 +42,15 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
     publish: async (given, { ...options } = {}) => {
       const event = checkedCopy(given);
       await defer(event, (events) => events.publish(event, options), payloadBytes(event));
+    },
+    startBatch: async (given) => {
+      checkCount(given.children.length);
+      const join = checkedCopy(given.join);
+      const children = given.children.map(checkedCopy);
+      const batch = { ...given, join, children };
+      const bytes = children.reduce((sum, child) => sum + payloadBytes(child), payloadBytes(join));
+      await defer(join, (events) => events.startBatch(batch), bytes);
+      for (const topic of new Set(children.map((each) => each.topic))) await parts.claim({ topic });
     },
     cancel: async (given) => {
       const selector = copyOfSelector(given);

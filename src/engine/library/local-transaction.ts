@@ -138,6 +138,7 @@ function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTrans
   };
   return {
     publish: queue("publish"),
+    startBatch: queue("startBatch"),
     cancel: queue("cancel"),
     reschedule: queue("reschedule"),
     ack: queue("ack"),

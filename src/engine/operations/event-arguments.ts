@@ -21,11 +21,13 @@ import type {
   TopicSettings,
   WorkOptions,
 } from "../events/events-api.ts";
-import type { ResultOptions } from "../events/results-api.ts";
+import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
 import { fields, flag, func, listOf, number } from "../common/shape.ts";
 import { int32, integer, ordinal, positive } from "../common/shape.ts";
 import {
+  object,
+  oneOf,
   optional,
   recordOf,
   signal,
@@ -212,4 +214,19 @@ export const retryPolicy: Shape = {
 export const failurePolicy = fields<FailurePolicy>({
   retry: optional(retryPolicy),
   deadLetterTopic: optional(someText),
+});
+
+export const onBatchFailure = optional(oneOf(["continue", "cancel-rest"]));
+
+export const batch = fields<BatchInput>({
+  id: text,
+  children: eventList,
+  join: object,
+  onFailure: onBatchFailure,
+});
+
+export const batchChildrenQuery = fields<BatchChildrenQuery>({
+  id: text,
+  limit: page.limit,
+  after: page.after,
 });

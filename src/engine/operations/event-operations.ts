@@ -123,6 +123,11 @@ const results = {
     takes: takes({ topic: text, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
+  getBatch: row(look("getbatch"), none, { ...meta, takes: takes({ id: text }) }),
+  listBatchChildren: row(look("listbatchchildren"), none, {
+    ...meta,
+    takes: takes({ query: shapes.batchChildrenQuery }),
+  }),
 };
 
 const deadLetters = {
@@ -337,6 +342,7 @@ export const checkedEvents = checkedBy<EventsApi>("events", libraryEventOperatio
 /** Over the network, the counts of a change are not known before the transaction has ended. */
 export const remoteEventScopeRows: Rows<Omit<EventsScope, "cancelEvents" | "rescheduleEvents">> = {
   publish: published,
+  startBatch: takes({ batch: shapes.batch }),
   cancel: ofSelector,
   reschedule: moved,
   ack: takes({ delivery: shapes.delivery, options: anything }),

@@ -2,9 +2,11 @@
  * Who sees payloads. @observe allows to look at events and schedules without them. They are shown
  * if the operation is allowed without @observe, too, or by +@payloads; -@payloads hides them.
  */
+import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { RequestedCommand } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
+import type { Page } from "../events/page.ts";
 import { eventOperation } from "./event-operations.ts";
 import type { Arguments } from "./operation.ts";
 
@@ -68,6 +70,13 @@ export function shownAnswer(
       return (answer as Promise<EventResult | undefined>).then((item) => {
         const isShown = showsPayloads(access, operation, String(args[0]));
         return item === undefined || isShown ? item : withoutResult(item);
+      });
+    case "listBatchChildren":
+      return (answer as Promise<Page<BatchChild>>).then((page) => {
+        const items = page.items.map((child) => {
+          return showsPayloads(access, operation, child.topic) ? child : withoutResult(child);
+        });
+        return { ...page, items };
       });
     case "listSchedules":
       return (answer as Promise<readonly WithPayload[]>).then((items) => items.map(shown));

@@ -138,6 +138,7 @@ export class EventsModel implements DerivedState {
     this.catalog = new Catalog(options.topicDefaults, {
       onCreated: (topic) => this.#created(topic),
       onRemoved: (topic) => this.#topicRemoved(topic),
+      onRemoving: (tx, topic) => this.results.skipping(tx, topic),
       onPartitions: (tx, topic, partitions) => {
         this.#adopt(topic);
         this.groups.addPartitions(tx, topic, partitions);
@@ -174,7 +175,7 @@ export class EventsModel implements DerivedState {
     this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
-    const results = (this.results = this.#openResults(listener));
+    const results = (this.results = this.#openResults(options));
     this.#settler = new Settler({ ...options, ...parts, history, results, onSettled });
     this.leases = new Leases(parts);
     this.inWork = new InWork(options);
@@ -204,17 +205,20 @@ export class EventsModel implements DerivedState {
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
-      onChanging: (tx, place, hasFired) => this.results.changing(tx, place, hasFired),
+      onChanging: (...args) => this.results.changing(...args),
       publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
     });
   }
 
-  #openResults(listener: EventsListener): EventResults {
+  #openResults({ shard, clock, listener }: EventsModelOptions): EventResults {
     return new EventResults({
+      ...this.#replacement,
+      shard,
+      clock,
+      alarm: this.#alarm,
       groups: this.groups,
       open: this.dispatcher.open,
-      placesOf: (topic, id) => this.changes.placesOf(topic, id),
-      publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+      republish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
       warn: (message) => listener.warn(message),
     });
   }
@@ -473,6 +477,7 @@ export class EventsModel implements DerivedState {
     for (const topic of before) this.#topicRemoved(topic);
     this.consumers.reload(this.allGroups());
     this.schedules.load(view);
+    this.results.batches.keeper.load(view);
   }
 
   #loadTopic(view: ReadView, topic: Topic): void {

@@ -168,6 +168,7 @@ export class TopicPlacer {
     if (topic.awaited !== undefined) return "it has no events or settings yet";
     if (hasQuota(topic.namespaceId)) return "a quota counts its events";
     if (model.schedules.countIn([topicId]) > 0) return "it has schedules";
+    if (topic.jobs.hasBatches === true) return "it takes part in batches";
     if (topic.jobs.deadLetterTopic !== undefined) return "it has a dead-letter topic";
     for (const { jobs } of model.catalog.topicsIn(topic.namespaceId)) {
       if (jobs.deadLetterTopic === topic.name) return "it is a dead-letter topic";

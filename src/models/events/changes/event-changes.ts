@@ -43,9 +43,16 @@ const CHANGED_BYTES = 256 * 1024;
 const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
+export interface ChangedEvent extends Place {
+  readonly hasFired: boolean;
+}
+
 interface StepHooks extends PendingChangeHooks, FiredChangeHooks {
-  /** The event is about to be cancelled or rescheduled. */
-  onChanging(tx: Transaction, place: Place, hasFired: boolean): void;
+  /**
+   * Called while the events can still be read. The function that it returns is called after the
+   * change, and may change other events.
+   */
+  onChanging(tx: Transaction, events: readonly ChangedEvent[], change: PendingChange): () => void;
 }
 
 type Hooks = Omit<StepHooks, "onCancelled">;
@@ -291,7 +298,7 @@ class ChangeStep {
   readonly #counts = new ChangeCounts();
   readonly #tx: Transaction;
   readonly #hooks: StepHooks;
-  readonly #changed: { readonly place: Place; readonly hasFired: boolean }[] = [];
+  readonly #changed: ChangedEvent[] = [];
   #events = 0;
 
   constructor(tx: Transaction, change: PendingChange, hooks: StepHooks) {
@@ -313,22 +320,21 @@ class ChangeStep {
     for (const offset of offsets) {
       const place = { partition, offset };
       const isPending = this.#pending.add(place);
-      if (isPending) this.#changed.push({ place, hasFired: false });
+      if (isPending) this.#changed.push({ partition, offset, hasFired: false });
       if (isPending || this.#fired.has(place)) continue;
       this.#events += LOOKUP_EVENTS;
       const state = this.#fired.add(place);
       this.#counts.add(state);
-      if (isUnfinished(state)) this.#changed.push({ place, hasFired: true });
+      if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
     }
   }
 
   store(): ChangeCounts {
     const change = this.#change;
-    for (const { place, hasFired } of this.#changed) {
-      this.#hooks.onChanging(this.#tx, place, hasFired);
-    }
+    const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
     this.#counts.pending += this.#pending.store();
     this.#fired.store(change.kind === "cancel" ? undefined : change.at);
+    onChanged();
     return this.#counts;
   }
 }

@@ -272,6 +272,7 @@ export class Consumers {
     await this.#options.shard.execute((tx) => {
       this.#checkThere(group);
       this.#options.groups.remove(tx, group);
+      this.#options.results.skipping(tx, group.topic);
       tx.onApplied(() => {
         this.#options.onGroupRemoved();
         this.end(group, `Group ${group.name} was deleted`);
@@ -285,7 +286,6 @@ export class Consumers {
     for (const delivery of Array.from(this.#dispatcher.open)) {
       if (delivery.group === group) this.#dispatcher.revoke(delivery, reason);
     }
-    if (!group.ephemeral) this.#options.results.waiters.wakeAll();
     this.onGroupEnded();
   }
 
@@ -492,7 +492,7 @@ export class Consumers {
     const { group, at, target } = move;
     this.#options.groups.seek(tx, group, { at, target });
     this.#dispatcher.voidPartition(group, at, `Group ${group.name} was moved`);
-    this.#options.results.waiters.wakeAll();
+    this.#options.results.skipping(tx, group.topic);
   }
 
   #join(

@@ -36,3 +36,10 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
   const kept = lastField === SCHEDULE_TS && times > 1 ? lastStart : end;
   return Buffer.concat([event.subarray(0, kept), varintField(SCHEDULE_TS, at)]);
 }
+
+/**
+ * The due time of an event that waits for something other than the clock, such as the children of
+ * its batch: the last day of the year 9999. As a pending event it takes no memory, and can be
+ * found, cancelled and moved like any other.
+ */
+export const HELD_AT = Date.UTC(9999, 11, 31);

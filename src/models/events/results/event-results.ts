@@ -7,20 +7,24 @@
 import { isCronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { ChangedEvent } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { heaviest, isUnfinished } from "../changes/event-state.ts";
 import { FiredStates, isPending } from "../changes/fired-states.ts";
+import type { PendingChange } from "../changes/pending-changes.ts";
 import type { Place } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
 import type { FailedEvent } from "../groups/retry.ts";
-import { decodeFailed } from "../groups/retry.ts";
+import { decodeFailed, ERROR_BYTES_MAX } from "../groups/retry.ts";
 import { idOf } from "../messages/stored-event.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import { findStored } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
+import { Batches } from "./batches.ts";
+import type { BatchesParts } from "./batches.ts";
 import { deadLetterEvent } from "./dead-letter-event.ts";
 import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
 import { ResultWaiters } from "./result-waiters.ts";
@@ -44,12 +48,11 @@ export interface EventResult {
   readonly stack?: string;
 }
 
-export interface ResultsParts {
+export interface ResultsParts extends Omit<BatchesParts, "stateOf"> {
   readonly groups: Groups;
   readonly open: Iterable<Delivery>;
-  placesOf(topic: Topic, id: string): readonly Place[];
   /** Publishes Event messages, regardless of known ids and quotas. */
-  publish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
+  republish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
   warn(message: string): void;
 }
 
@@ -60,21 +63,27 @@ interface Acknowledged extends Place {
 
 export class EventResults {
   readonly waiters = new ResultWaiters();
+  readonly batches: Batches;
   readonly #parts: ResultsParts;
 
   constructor(parts: ResultsParts) {
     this.#parts = parts;
+    this.batches = new Batches({ ...parts, stateOf: (...args) => this.find(...args)?.value.state });
   }
 
   /** This is on the path of every acknowledgement, and does nothing for most. */
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
-    const isOfInterest = result !== undefined || this.waiters.has(partition);
+    const { hasBatches = false } = group.topic.jobs;
+    const isOfInterest = hasBatches || result !== undefined || this.waiters.has(partition);
     if (!isOfInterest || !this.#decides(group)) return;
     for (let { offset } = events; offset < events.offset + events.count; offset++) {
       const place = { partition, offset };
       if (result !== undefined) updateResultRow(tx, place, { result });
       this.waiters.changed(tx, place);
+      const child = this.#childAt(tx, place);
+      const end = result === undefined ? {} : { result };
+      if (child !== undefined) this.batches.count(tx, child, { state: "done", ...end });
     }
   }
 
@@ -91,6 +100,9 @@ export class EventResults {
     if (!this.#decides(group)) return;
     this.waiters.changed(tx, letter);
     this.#forward(tx, group.topic, letter.failed);
+    const child = this.#childAt(tx, letter);
+    const error = letter.failed.error.slice(0, ERROR_BYTES_MAX).toWellFormed();
+    if (child !== undefined) this.batches.count(tx, child, { state: "dead", error });
   }
 
   purged(tx: Transaction, group: Group, place: Place): void {
@@ -99,10 +111,23 @@ export class EventResults {
     tx.useReserve();
   }
 
-  /** The event is about to be cancelled or rescheduled. */
-  changing(tx: Transaction, place: Place, hasFired: boolean): void {
-    if (hasFired) deleteResultRow(tx, place);
-    this.waiters.changed(tx, place);
+  /** See StepHooks.onChanging(). */
+  changing(tx: Transaction, events: readonly ChangedEvent[], change: PendingChange): () => void {
+    for (const event of events) {
+      if (event.hasFired) deleteResultRow(tx, event);
+      this.waiters.changed(tx, event);
+    }
+    const cancelled = change.kind === "cancel" ? events : [];
+    const children = cancelled.flatMap((event) => this.#childAt(tx, event) ?? []);
+    return () => {
+      for (const child of children) this.batches.count(tx, child, { state: "cancelled" });
+    };
+  }
+
+  /** Events of the topic may have ended without a delivery: see Batches.recheck(). */
+  skipping(tx: Transaction, topic: Topic): void {
+    this.batches.recheck(tx, topic);
+    tx.onApplied(() => this.waiters.wakeAll());
   }
 
   progressed(tx: Transaction, place: Place, progress: string): void {
@@ -113,11 +138,13 @@ export class EventResults {
 
   /** Of several events with the id, the newest unfinished one counts, or else the newest. */
   find(tip: ReadView, topic: Topic, id: string): { place: Place; value: EventResult } | undefined {
-    const found = this.#parts.placesOf(topic, id).flatMap((place) => {
+    const found = this.#parts.changes.placesOf(topic, id).flatMap((place) => {
       const stored = findStored(tip, place.partition, place.offset);
       return stored ? [{ place, stored, state: this.#stateAt(tip, topic, place) }] : [];
     });
-    found.sort((a, b) => b.stored.createdAt - a.stored.createdAt || b.place.offset - a.place.offset);
+    found.sort((a, b) => {
+      return b.stored.createdAt - a.stored.createdAt || b.place.offset - a.place.offset;
+    });
     const newest = found.find(({ state }) => isUnfinished(state)) ?? found[0];
     if (newest === undefined) return undefined;
     const { place, state, stored } = newest;
@@ -131,6 +158,14 @@ export class EventResults {
     }
     if (state === "acknowledged" && purged !== true) return { place, value };
     return { place, value: { ...value, state: "dead", ...this.#errorAt(tip, topic, place) } };
+  }
+
+  /** Undefined: the event cannot be the child of a batch. */
+  #childAt(view: ReadView, { partition, offset }: Place) {
+    const topicId = partition.topic.id;
+    if (this.#parts.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
+    const stored = findStored(view, partition, offset);
+    return stored && { topicId, id: stored.bytes.toString("utf8", stored.idStart, stored.idEnd) };
   }
 
   #decides(group: Group): boolean {
@@ -175,7 +210,7 @@ export class EventResults {
     try {
       const event = deadLetterEvent(failed, { topic: target, at: failed.due });
       const ref = topicRef(topic.namespaceId, target);
-      if (event !== undefined) tx.savepoint(() => this.#parts.publish(tx, ref, [event]));
+      if (event !== undefined) tx.savepoint(() => this.#parts.republish(tx, ref, [event]));
     } catch (error) {
       if (!isCronosError(error)) throw error;
       const what = `Dead letter ${topic.name}/${idOf(failed.event)}`;

@@ -33,6 +33,8 @@ interface Counters {
 export interface CatalogHooks {
   onCreated(topic: Topic): void;
   onRemoved(topic: Topic): void;
+  /** The operation is about to delete the topic's rows. */
+  onRemoving?(tx: Transaction, topic: Topic): void;
   /** The operation gives the topic partitions for a new priority. */
   onPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void;
 }
@@ -53,6 +55,7 @@ export class Catalog {
   readonly #namespaces = new Map<number, number>();
   readonly #onCreated: (topic: Topic) => void;
   readonly #onRemoved: (topic: Topic) => void;
+  readonly #onRemoving: CatalogHooks["onRemoving"];
   readonly #onPartitions: CatalogHooks["onPartitions"];
 
   constructor(
@@ -63,6 +66,7 @@ export class Catalog {
     this.defaults = defaults;
     this.#onCreated = hooks.onCreated;
     this.#onRemoved = hooks.onRemoved;
+    this.#onRemoving = hooks.onRemoving;
     this.#onPartitions = hooks.onPartitions;
   }
 
@@ -217,6 +221,7 @@ export class Catalog {
   remove(tx: Transaction, ref: TopicRef): boolean {
     const topic = this.find(ref);
     if (topic === undefined) return false;
+    this.#onRemoving?.(tx, topic);
     tx.delete(topicKey(ref));
     deleteTopicRows(tx, topic.id);
     this.#forget(topic);

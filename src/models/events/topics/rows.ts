@@ -34,6 +34,8 @@
  *   27 id check        topic id, partition, time u48, first offset u48      id-blocks.ts
  *   28 ids kept        —                                                    lost-ids.ts
  *   29 result          topic id, partition, offset u48                      JSON (result-row.ts)
+ *   30 batch           part u8, …                                           JSON (batch-rows.ts)
+ *   31 batch child     topic id, id text                                    JSON (batch-rows.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -95,6 +97,8 @@ const consumedKind = kind(26);
 const idChecksKind = kind(27);
 export const idsKeptKey: Key = kind(28);
 const resultsKind = kind(29);
+export const batchPrefix: Key = kind(30);
+export const batchChildPrefix: Key = kind(31);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -120,6 +124,7 @@ export const perTopicPrefixes: readonly Key[] = [
   consumedKind,
   idChecksKind,
   resultsKind,
+  batchChildPrefix,
 ];
 
 /** Of these, the kinds that belong to a partition: with where its number is in their keys. */

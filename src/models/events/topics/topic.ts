@@ -66,7 +66,10 @@ export interface FailurePolicy {
 }
 
 /** What jobs have added to a topic. */
-export type TopicJobs = FailurePolicy;
+export interface TopicJobs extends FailurePolicy {
+  /** It has had children or joins of batches. Other topics skip the search for them. */
+  readonly hasBatches?: true;
+}
 
 /** The value of a topic's row. */
 export interface TopicRow extends TopicSettings {

@@ -106,7 +106,7 @@ export function admitIn(metadata: Metadata, request: object, facts: RequestFacts
   byMetadata.get(metadata)?.admit(request, facts);
 }
 
-function eventsIn(method: string, request: object): number {
+export function eventsIn(method: string, request: object): number {
   if (method === "Publish" || method === "RunSchedule") return 1;
   if (!method.startsWith("Publish") || !isBytes(request)) return 0;
   const reader = new FieldReader().over(request, 0, request.length);

@@ -17,7 +17,7 @@ import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts"
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
-import { admitIn } from "./call-limits.ts";
+import { admitIn, eventsIn } from "./call-limits.ts";
 import { findOperation, namespaceOf } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -105,13 +105,20 @@ async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessag
 /** A transaction is one batch to the limits. If it is refused, nothing of it is kept. */
 function admit({ call, conversation: { transaction }, request }: Step): void {
   if (unlimited.has(request.operation)) return;
-  const events = request.operation === "events.publish" ? 1 : 0;
+  const events = publishedBy(request);
   try {
     admitIn(call.metadata, request, { events, batch: transaction });
   } catch (error) {
     if (isCronosError(error)) transaction?.end(error);
     throw error;
   }
+}
+
+function publishedBy({ operation, arguments: args }: DataRequest): number {
+  if (operation === "events.publish") return 1;
+  if (operation !== "events.startBatch") return 0;
+  const { bytes, text = "" } = args[1] ?? {};
+  return 1 + eventsIn("PublishBatch", bytes ?? Buffer.from(text));
 }
 
 async function run(

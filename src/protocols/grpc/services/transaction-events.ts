@@ -3,11 +3,16 @@
  * at once and applied at commit.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { invalidArgument } from "../../../base/invalid-argument.ts";
+import type { Bytes } from "../../../engine/keys/zmap-api.ts";
 import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Conversation } from "../../../engine/library/conversation.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
+import { eventError } from "../../../models/events/messages/event-error.ts";
+import { EventList } from "../../../models/events/messages/event-list.ts";
+import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
 
@@ -27,6 +32,7 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
 
 /**
  *   events.publish      topic, id, at, payload, { priority, in, allowDuplicate, replace }, meta
+ *   events.startBatch   id, children, join (each an encoded PublishBatchRequest), onFailure
  *   events.cancel       topic, { prefix }, meta, id …
  *   events.reschedule   topic, { prefix, at }, meta, id …
  *   events.ack          delivery, result
@@ -46,6 +52,15 @@ export async function changeEvents(
       const options = { allowDuplicate, replace };
       gate(change, eventOperations.publish, [event, options]);
       return events.publish(event, options);
+    }
+    case "events.startBatch": {
+      const children = decodedEvents(args.bytes(1));
+      const [join] = decodedEvents(args.bytes(2));
+      if (join === undefined) throw invalidArgument("events.startBatch join", join, "an event");
+      const topics = new Set([join, ...children].map(({ topic }) => topic));
+      for (const topic of topics) gate(change, eventOperations.publish, [{ topic }]);
+      const onFailure = args.word(3, ["continue", "cancel-rest"]);
+      return events.startBatch({ id: args.text(0), children, join, onFailure });
     }
     case "events.cancel": {
       const selector = selectorIn(args);
@@ -70,6 +85,16 @@ export async function changeEvents(
     default:
       throw new CronosError("INVALID_ARGUMENT", `Call ${operation}: no such operation`);
   }
+}
+
+function decodedEvents(request: Bytes): AnyEventInput[] {
+  const list = new EventList();
+  list.scanBatch(typeof request === "string" ? Buffer.from(request) : request);
+  return Array.from({ length: list.count }, (_, at) => {
+    if (list.error[at] !== eventError.none) throw list.refusal(at);
+    const bytes = list.bytes.subarray(list.start[at], list.end[at]);
+    return decodeEvent({ bytes, partition: 0, offset: 0, createdAt: 0 });
+  });
 }
 
 function eventIn(args: DataArguments): AnyEventInput {

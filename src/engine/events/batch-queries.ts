@@ -1,0 +1,70 @@
+/** Reads batches. A user sees a batch who may read the topic of its join. */
+import { CronosError } from "../../base/errors.ts";
+import { invalidArgument } from "../../base/invalid-argument.ts";
+import { checkWellFormed } from "../../base/well-formed.ts";
+import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
+import type { BatchChild } from "../../models/events/results/batch-rows.ts";
+import { findBatch, readChildren } from "../../models/events/results/batch-rows.ts";
+import { PageRoom } from "../../models/events/topics/page-size.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { pageLimit, refuseToken } from "../common/page.ts";
+import type { Page } from "./page.ts";
+import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
+import type { IsVisible } from "./topic-admin.ts";
+
+/** About what a child takes in a response, beside its texts. */
+const CHILD_BYTES = 100;
+
+export interface BatchView {
+  readonly rows: ReadView;
+  readonly namespaceId: number;
+  readonly isVisible: IsVisible | undefined;
+}
+
+export function batchInfo(view: BatchView, id: string): BatchInfo | undefined {
+  const batch = visibleBatch(view, id);
+  if (batch === undefined) return undefined;
+  const { total, done, dead, cancelled, join } = batch;
+  return { total, done, dead, cancelled, join: { topic: join.topic, id: join.id } };
+}
+
+export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<BatchChild> {
+  const { id, after = "0" } = query;
+  const batch = visibleBatch(view, id);
+  if (batch === undefined) throw unknownBatch(id);
+  if (!/^\d{1,9}$/.test(after)) refuseToken(after);
+  const limit = pageLimit(query.limit);
+  const room = new PageRoom();
+  const items: BatchChild[] = [];
+  for (const child of readChildren(view.rows, batch, Number(after))) {
+    // Leaving it out would make the join compute a wrong total.
+    if (view.isVisible?.(child.topic) === false) {
+      const text = `Batch ${id} has children in a topic that the user may not read`;
+      throw new CronosError("PERMISSION_DENIED", text);
+    }
+    const bytes = CHILD_BYTES + Buffer.byteLength(Object.values(child).join(""));
+    if (items.length === limit || !room.take(bytes)) {
+      return { items, next: String(Number(after) + items.length) };
+    }
+    items.push(child);
+  }
+  return { items };
+}
+
+export function unknownBatch(id: string): CronosError {
+  return new CronosError("NOT_FOUND", `Batch ${id} does not exist, or has expired`);
+}
+
+function visibleBatch({ rows, namespaceId, isVisible }: BatchView, id: string) {
+  checkId("Batch id", id);
+  const batch = findBatch(rows, namespaceId, id);
+  return batch && isVisible?.(batch.join.topic) !== false ? batch : undefined;
+}
+
+/** Throws INVALID_ARGUMENT unless the text could be the id of an event. */
+export function checkId(field: string, id: string): void {
+  if (typeof id !== "string" || id === "" || id.length > ID_CHARACTERS_MAX) {
+    throw invalidArgument(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);
+  }
+  checkWellFormed(field, id);
+}

@@ -1,0 +1,167 @@
+/**
+ * Background work on batches. Each task is a row, so it continues after a crash.
+ *
+ *   sweep    goes through the unfinished children, a chunk per operation. It cancels them after a
+ *            failure with "cancel-rest", and counts children that were skipped or deleted.
+ *   expiry   deletes a finished batch once its join is forgotten, which may read the children until
+ *            then.
+ */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import { readKeyU48 } from "../../../base/key.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventChanges } from "../changes/event-changes.ts";
+import type { EventState } from "../changes/event-state.ts";
+import { isUnfinished } from "../changes/event-state.ts";
+import type { Place } from "../dedup/find-event.ts";
+import { topicRef } from "../messages/topic-ref.ts";
+import type { Alarm, Sleeper } from "../timing/alarm.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import { jsonValue, prefixEnd, readJson, readLastOffset } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import type { BatchRow, ChildLink, ChildName } from "./batch-rows.ts";
+import {
+  batchKeys,
+  batchTasksPrefix,
+  CHUNK_CHILDREN,
+  isJoined,
+  readJsonRow,
+} from "./batch-rows.ts";
+
+/** The time in the key of a sweep. */
+const SWEEP_AT = 0;
+const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
+const WRITE_AGAIN_MS = 1000;
+
+export interface BatchKeeperParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly alarm: Alarm;
+  readonly catalog: Catalog;
+  readonly changes: EventChanges;
+  /** Undefined: the event is unknown. */
+  stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
+}
+
+type CountLost = (tx: Transaction, link: ChildLink) => void;
+
+export class BatchKeeper implements Sleeper {
+  readonly #parts: BatchKeeperParts;
+  readonly #countLost: CountLost;
+  #nextAt = Number.POSITIVE_INFINITY;
+  #isRunning = false;
+
+  constructor(parts: BatchKeeperParts, countLost: CountLost) {
+    this.#parts = parts;
+    this.#countLost = countLost;
+  }
+
+  /** Sets the alarm from the rows. */
+  load(view: ReadView): void {
+    this.#nextAt = Number.POSITIVE_INFINITY;
+    this.#wakeAt(firstTask(view)?.at ?? this.#nextAt);
+  }
+
+  planSweep(tx: Transaction, number: number): void {
+    this.#plan(tx, SWEEP_AT, number);
+  }
+
+  planExpiry(tx: Transaction, batch: BatchRow): void {
+    const { min, max } = EXPIRY_CHECK_MS;
+    const retentionMs = this.#topicOf(batch, batch.join.topic)?.settings.retentionMs || max;
+    const at = this.#parts.clock.now() + Math.min(Math.max(retentionMs, min), max);
+    this.#plan(tx, at, batch.number);
+  }
+
+  wake(): void {
+    if (!this.#isRunning) void this.#runDue();
+  }
+
+  async #runDue(): Promise<void> {
+    const { shard, clock } = this.#parts;
+    this.#isRunning = true;
+    try {
+      while (await shard.execute((tx) => this.#runNext(tx)));
+      this.load(shard.tip);
+    } catch {
+      // The shard accepts no writes now, and reports that itself.
+      this.#nextAt = Number.POSITIVE_INFINITY;
+      this.#wakeAt(clock.now() + WRITE_AGAIN_MS);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  #runNext(tx: Transaction): boolean {
+    const task = firstTask(tx);
+    if (task === undefined || task.at > this.#parts.clock.now()) return false;
+    tx.useReserve();
+    tx.delete(task.key);
+    const batch = must(readJsonRow<BatchRow>(tx, batchKeys.batch(readLastOffset(task.key))));
+    if (task.at !== SWEEP_AT) this.#expire(tx, batch);
+    else if (!isJoined(batch) && this.#sweep(tx, batch, task.chunk)) {
+      tx.put(task.key, jsonValue(task.chunk + 1));
+    }
+    return true;
+  }
+
+  /** Returns false after the last chunk. */
+  #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
+    const { changes, stateOf } = this.#parts;
+    const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(batch.number, chunk)) ?? [];
+    const cancelled: Place[] = [];
+    for (const [at, [name, id]] of names.entries()) {
+      const index = chunk * CHUNK_CHILDREN + at;
+      if (tx.get(batchKeys.end(batch.number, index)) !== undefined) continue;
+      const topic = this.#topicOf(batch, name);
+      const key = batchKeys.link(topic?.id ?? 0, id);
+      const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === batch.number;
+      const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
+      if (topic === undefined || state === undefined || !isUnfinished(state)) {
+        if (isLinked) tx.delete(key);
+        this.#countLost(tx, [batch.number, index]);
+      } else if (batch.cancelsRest && batch.dead > 0) {
+        cancelled.push(...changes.placesOf(topic, id));
+      }
+    }
+    changes.cancel(tx, cancelled);
+    return (chunk + 1) * CHUNK_CHILDREN < batch.total;
+  }
+
+  #expire(tx: Transaction, batch: BatchRow): void {
+    const { changes, stateOf } = this.#parts;
+    const { id } = batch.join;
+    const topic = this.#topicOf(batch, batch.join.topic);
+    if (topic && (stateOf(tx, topic, id) || changes.isKnown(topic.ref, Buffer.from(id)))) {
+      return this.planExpiry(tx, batch);
+    }
+    const start = batchKeys.batch(batch.number);
+    tx.deleteRange(start, prefixEnd(start));
+    tx.delete(batchKeys.name(batch.namespaceId, batch.id));
+  }
+
+  #plan(tx: Transaction, at: number, number: number): void {
+    tx.put(batchKeys.task(at, number), jsonValue(0));
+    tx.onApplied(() => this.#wakeAt(at));
+  }
+
+  #wakeAt(at: number): void {
+    if (at >= this.#nextAt) return;
+    this.#nextAt = at;
+    this.#parts.alarm.set(this, at);
+  }
+
+  #topicOf({ namespaceId }: BatchRow, name: string): Topic | undefined {
+    return this.#parts.catalog.find(topicRef(namespaceId, name));
+  }
+}
+
+function firstTask(view: ReadView): { key: Key; at: number; chunk: number } | undefined {
+  const [row] = view.range(batchTasksPrefix, prefixEnd(batchTasksPrefix), { limit: 1 });
+  if (row === undefined) return undefined;
+  const [key, value] = row;
+  return { key, at: readKeyU48(key, batchTasksPrefix.length), chunk: readJson(value) };
+}

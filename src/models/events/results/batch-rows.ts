@@ -1,0 +1,97 @@
+/**
+ * The rows of batches. After the kind, a key has one of:
+ *
+ *   —                                  the last batch number
+ *   0  namespace u32, id text          the batch's number
+ *   1  number u48                      BatchRow
+ *   1  number u48, 0, chunk u32        [topic, id] of CHUNK_CHILDREN children
+ *   1  number u48, 1, index u32        ChildEnd
+ *   2  time u48, number u48            a task of batch-keeper.ts: the next chunk
+ *
+ * An unfinished child also has a link, [number, index], under its topic and id. The record that
+ * counts the child deletes the link, so a child counts once however often it is delivered.
+ */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import { keyText, keyU32, keyU48, keyU8 } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { batchChildPrefix, batchPrefix, readJson } from "../topics/rows.ts";
+
+export const CHUNK_CHILDREN = 500;
+
+/** How many children of a batch have ended, and how. */
+export interface BatchState {
+  readonly total: number;
+  readonly done: number;
+  readonly dead: number;
+  readonly cancelled: number;
+}
+
+/** How a child of a batch has ended. */
+export interface ChildEnd {
+  readonly state: "done" | "dead" | "cancelled";
+  readonly result?: string;
+  readonly error?: string;
+}
+
+export interface BatchRow extends BatchState {
+  readonly number: number;
+  readonly namespaceId: number;
+  readonly id: string;
+  readonly cancelsRest: boolean;
+  /** `at` is the earliest time at which the join may be delivered. */
+  readonly join: { readonly topic: string; readonly id: string; readonly at: number };
+}
+
+export type ChildName = readonly [topic: string, id: string];
+export type ChildLink = readonly [number: number, index: number];
+
+export const batchTasksPrefix: Key = batchPrefix + keyU8(2);
+
+export const batchKeys = {
+  counter: batchPrefix,
+  name: (namespaceId: number, id: string): Key => {
+    return batchPrefix + keyU8(0) + keyU32(namespaceId) + keyText(id);
+  },
+  batch: (number: number): Key => batchPrefix + keyU8(1) + keyU48(number),
+  chunk: (number: number, chunk: number): Key => batchKeys.batch(number) + keyU8(0) + keyU32(chunk),
+  end: (number: number, index: number): Key => batchKeys.batch(number) + keyU8(1) + keyU32(index),
+  task: (at: number, number: number): Key => batchTasksPrefix + keyU48(at) + keyU48(number),
+  links: (topicId: number): Key => batchChildPrefix + keyU32(topicId),
+  link: (topicId: number, id: string): Key => batchKeys.links(topicId) + keyText(id),
+};
+
+export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
+  const value = view.get(key);
+  return value && readJson<T>(value);
+}
+
+export function findBatch(view: ReadView, namespaceId: number, id: string): BatchRow | undefined {
+  const number = readJsonRow<number>(view, batchKeys.name(namespaceId, id));
+  return number === undefined ? undefined : readJsonRow(view, batchKeys.batch(number));
+}
+
+export function isJoined({ total, done, dead, cancelled }: BatchState): boolean {
+  return done + dead + cancelled === total;
+}
+
+/** A child of a batch. */
+export interface BatchChild extends Omit<ChildEnd, "state"> {
+  readonly topic: string;
+  readonly id: string;
+  readonly state: ChildEnd["state"] | "unfinished";
+}
+
+/** The children from the index `from` on, in the order in which they were given. */
+export function* readChildren(view: ReadView, batch: BatchRow, from: number): Iterable<BatchChild> {
+  let names: readonly ChildName[] | undefined;
+  for (let index = from; index < batch.total; index++) {
+    if (names === undefined || index % CHUNK_CHILDREN === 0) {
+      const key = batchKeys.chunk(batch.number, Math.floor(index / CHUNK_CHILDREN));
+      names = must(readJsonRow<ChildName[]>(view, key));
+    }
+    const [topic, id] = must(names[index % CHUNK_CHILDREN]);
+    const end = readJsonRow<ChildEnd>(view, batchKeys.end(batch.number, index));
+    yield { topic, id, state: "unfinished", ...end };
+  }
+}
