@@ -1,7 +1,7 @@
 /**
  * PublishRequest and PublishBatchRequest by hand, with the encoder of the engine.
  *
- *   1 event (of a batch: once per event) · 2 allow_duplicate · 4 replace
+ *   1 event (of a batch: once per event), then the fields of publish-options.ts
  *
  * The server's errors name the fields of gRPC; refusalOf() finds the engine's error, as in one
  * process. An event that cannot be encoded, or whose time is in seconds (which gRPC accepts), is
@@ -10,8 +10,9 @@
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
 import { keyU48Max } from "../base/key.ts";
-import { varintField, varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
+import { varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
+import { encodePublishOptions } from "../engine/events/publish-options.ts";
 import { EventEncoder, timedEvent } from "../models/events/messages/event-encoder.ts";
 import { eventError } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
@@ -20,9 +21,6 @@ import { takesTrace, traceEntries } from "../models/events/messages/trace-meta.t
 import { activeTrace } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | wireBytes;
-const allowDuplicateField = varintField(2, 1);
-const replaceField = varintField(4, 1);
-const noField = Buffer.alloc(0);
 
 /** Used by one call at a time: encoding waits for nothing. */
 const encoder = new EventEncoder();
@@ -36,15 +34,15 @@ export interface EncodeOptions extends PublishOptions {
 /** A request with these events; of one event it is a PublishRequest, too. */
 export function encodePublish(
   events: readonly AnyEventInput[],
-  { allowDuplicate, replace, now }: EncodeOptions,
+  options: EncodeOptions,
 ): Buffer {
+  const { now } = options;
   encoder.reset();
   // Added here, it reaches the consumers whether the server traces or not.
   const trace = activeTrace();
   const entries = trace && traceEntries(trace);
   const ends = new Float64Array(events.length);
-  const optionField =
-    replace === true ? replaceField : allowDuplicate === true ? allowDuplicateField : noField;
+  const optionField = encodePublishOptions(options);
   let size = optionField.length;
   let start = 0;
   events.forEach((event, index) => {

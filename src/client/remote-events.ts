@@ -10,7 +10,7 @@ import type {
   GroupInfo,
   PublishOptions,
 } from "../engine/events/events-api.ts";
-import { checkPublishOptions } from "../engine/events/event-publishing.ts";
+import { checkPublishOptions, isReplacing } from "../engine/events/publish-options.ts";
 import { inSendSpan } from "../engine/events/event-spans.ts";
 import type { Clock } from "../ports/clock.ts";
 import { groupInfo } from "../protocols/grpc/messages/convert-groups.ts";
@@ -88,7 +88,7 @@ function publishing(
         errors: answer.errors.map((error) => batchError(error, events[error.index], now)),
         firstOffset: answer.first_offset,
         lastOffset: answer.last_offset,
-        ...(options.replace === true ? { replaced: answer.replaced_count } : {}),
+        ...(isReplacing(options.replace) ? { replaced: answer.replaced_count } : {}),
       };
     },
   };
@@ -96,7 +96,7 @@ function publishing(
 
 /** The ids make a publish repeatable, unless they may be there already. */
 function isRepeatable({ allowDuplicate, replace }: PublishOptions): boolean {
-  return allowDuplicate !== true && replace !== true;
+  return allowDuplicate !== true && !isReplacing(replace);
 }
 
 async function createGroup(calls: RemoteCalls, group: string, topic: string): Promise<GroupInfo> {

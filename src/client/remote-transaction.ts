@@ -185,7 +185,8 @@ function eventsOver(
       const { topic, id, at, priority } = event;
       const payload = textOfNumber(event.payload);
       const delay = at === undefined ? { in: event.in ?? 0 } : {};
-      const how = { ...options, priority, ...delay };
+      const safely = options.replace === "unless-running" && { replace: true, unlessRunning: true };
+      const how = { ...options, ...safely, priority, ...delay };
       const meta = tracedMeta(event);
       await change("publish", [topic, id, at, payload, how, tagsOf({ meta })]);
     },

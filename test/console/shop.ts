@@ -83,7 +83,10 @@ class Traffic {
   }
 }
 
-function startWorkers({ events }: Pick<CoreDatabase, "events">, isDown: () => boolean): EventWorker[] {
+function startWorkers(
+  { events }: Pick<CoreDatabase, "events">,
+  isDown: () => boolean,
+): EventWorker[] {
   return groups.map(([topic, group]) => {
     return events.work({ topic, group, concurrency: 8, onFailure() {} }, ({ offset }) => {
       if (group === "mailer" && isDown())

@@ -56,7 +56,10 @@ const lines = [
 ].join("\n");
 
 /** Writes into a database of its own, and reads what is there but for times of writing. */
-function seriesReader(db: CoreDatabase, write?: (name: string, bytes: Buffer) => Promise<void>): Read {
+function seriesReader(
+  db: CoreDatabase,
+  write?: (name: string, bytes: Buffer) => Promise<void>,
+): Read {
   let count = 0;
   return async (bytes) => {
     const name = `d${count++}`;

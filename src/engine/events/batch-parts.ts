@@ -8,6 +8,7 @@ import { BATCH_EVENTS_MAX } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
+import { decodePublishOptions, OPTION_FIELD_MAX } from "./publish-options.ts";
 
 /** A part ends with the event that reaches one of these: some 20 ms. */
 const PART_EVENTS = 5000;
@@ -51,13 +52,13 @@ export interface EncodedParts {
 export function encodedParts(batch: Uint8Array): EncodedParts {
   const parts: Uint8Array[] = [];
   const reader = new FieldReader().over(batch, 0, batch.length);
-  let [allowDuplicate, replace] = [false, false];
+  let options: Map<number, number> | undefined;
   let start = 0;
   let [all, events] = [0, 0];
   while (reader.next()) {
     const { field, wireType, at } = reader;
-    if (field === 2 && wireType === 0) allowDuplicate = reader.varint !== 0;
-    if (field === 4 && wireType === 0) replace = reader.varint !== 0;
+    const isOption = wireType === 0 && field <= OPTION_FIELD_MAX;
+    if (isOption) (options ??= new Map()).set(field, reader.varint);
     if (field !== 1 || wireType !== 2) continue;
     checkCount(++all);
     if (++events < PART_EVENTS && at - start < PART_BYTES) continue;
@@ -66,7 +67,7 @@ export function encodedParts(batch: Uint8Array): EncodedParts {
     events = 0;
   }
   if (start < batch.length || start === 0) parts.push(batch.subarray(start));
-  return { parts, options: { allowDuplicate, replace } };
+  return { parts, options: decodePublishOptions(options) };
 }
 
 /** The outcome of a batch; `positionOf`: where an event of a part is in the batch. */

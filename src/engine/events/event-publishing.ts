@@ -27,6 +27,7 @@ import type {
   PublishReceipt,
 } from "./events-api.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
+import { checkPublishOptions, isReplacing } from "./publish-options.ts";
 import { receiptOf, receiptsOf } from "./publish-receipt.ts";
 
 const noErrors: BatchReceipt["errors"] = [];
@@ -168,7 +169,7 @@ export class EventPublishing {
       throw list.refusal(0, event);
     }
     let target: Target = { namespaceId, unindexed: [] };
-    if (options.replace === true) target = await this.#replacing(source, namespaceId);
+    if (isReplacing(options.replace)) target = await this.#replacing(source, namespaceId);
     const published = this.#run((tx) => publishList(tx, this.#model, { options, ...target }));
     const receipt = receiptOf(list, published.outcome, published.replaced);
     await this.#shard.tipDurable();
@@ -186,7 +187,7 @@ export class EventPublishing {
     const wanted = options ?? { allowDuplicate: list.allowDuplicate, replace: list.replace };
     checkPublishOptions(wanted);
     let target: Target = { namespaceId, unindexed: [] };
-    if (wanted.replace === true) target = await this.#replacing(source, namespaceId);
+    if (isReplacing(wanted.replace)) target = await this.#replacing(source, namespaceId);
     const { outcome, replaced } = this.#run((tx) => {
       return publishList(tx, this.#model, { options: wanted, ...target });
     });
@@ -233,6 +234,8 @@ export function publishIn(
   model: EventsModel,
   how: { readonly options: PublishOptions; readonly namespaceId: number },
 ): PublishReceipt {
+  // Transactions have always accepted allowDuplicate together with replace.
+  checkPublishOptions({ ...how.options, allowDuplicate: false });
   const { outcome, replaced } = publishList(tx, model, { ...how, unindexed: [] });
   return receiptOf(model.list, outcome, replaced);
 }
@@ -245,21 +248,14 @@ function publishList(
   const { list } = model;
   const trace = options.trace ?? activeTrace();
   if (trace !== undefined) addTrace(list, trace);
-  if (options.replace === true) return model.publishInPlace(tx, { list, namespaceId, unindexed });
+  if (isReplacing(options.replace)) {
+    return model.publishInPlace(tx, { list, namespaceId, unindexed, debounce: options });
+  }
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }
 
 function knownIdsOf({ allowDuplicate = false }: PublishOptions): KnownIds {
   return allowDuplicate ? "allow" : "refuse";
-}
-
-/** INVALID_ARGUMENT when the options contradict each other. */
-export function checkPublishOptions({ allowDuplicate, replace }: PublishOptions): void {
-  if (allowDuplicate !== true || replace !== true) return;
-  throw new CronosError(
-    "INVALID_ARGUMENT",
-    "Publish options allowDuplicate and replace exclude each other: got both",
-  );
 }
 
 function listErrors(list: EventList, events: readonly AnyEventInput[]): BatchReceipt["errors"] {

@@ -29,6 +29,13 @@ export type AnyEventInput = EventInput | DelayedEventInput;
 export interface PublishOptions {
   /** Store the event even if its id was published before. */
   readonly allowDuplicate?: boolean;
-  /** Replace the unfinished event with this id, if any: it is cancelled by the same operation. */
-  readonly replace?: boolean;
+  /**
+   * Replace the unfinished event with this id, if any: it is cancelled by the same operation. With
+   * "unless-running", an attempt in progress continues, and the new event waits for its end.
+   */
+  readonly replace?: boolean | "unless-running";
+  /** With `replace`: due at most this long after the first of the replaced events was published. */
+  readonly maxWaitMs?: number;
+  /** With `replace`: keep the due time of the waiting event that is replaced. */
+  readonly keepTime?: boolean;
 }

@@ -18,7 +18,7 @@ export class ResultsService {
   readonly #model: EventsModel;
   readonly #clock: Clock;
 
-  constructor(parts: { readonly shard: Shard; readonly model: EventsModel; readonly clock: Clock }) {
+  constructor(parts: { shard: Shard; model: EventsModel; clock: Clock }) {
     this.#shard = parts.shard;
     this.#model = parts.model;
     this.#clock = parts.clock;

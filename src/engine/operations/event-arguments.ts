@@ -68,9 +68,18 @@ const position: Shape = {
   },
 };
 
+export const replaceOptions = {
+  replace: optional({
+    expected: 'true or false, or "unless-running"',
+    accepts: (given) => flag.accepts(given) || given === "unless-running",
+  }),
+  maxWaitMs: optional(number),
+  keepTime: optional(flag),
+};
+
 export const publishOptions = fields<PublishOptions>({
   allowDuplicate: optional(flag),
-  replace: optional(flag),
+  ...replaceOptions,
 });
 
 const subscribed = {

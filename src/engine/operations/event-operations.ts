@@ -6,6 +6,7 @@ import type { EventTakes } from "../events/event-take.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import { nackOptions } from "../events/nack-options.ts";
+import { isReplacing } from "../events/publish-options.ts";
 import { counted, eventsEntry, fieldsText } from "./audit-texts.ts";
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
 import type { Rows } from "./check-calls.ts";
@@ -52,7 +53,7 @@ const atTopic = { at: "topic", merge: "custom" } as const;
 const publishing: EventFacts = {
   ...custom,
   takes: published,
-  includes: ([, options]) => (fieldOf(options, "replace") === true ? [cancel] : []),
+  includes: ([, options]) => (isReplacing(fieldOf(options, "replace")) ? [cancel] : []),
 };
 
 function seeking([options]: Arguments): readonly RequestedCommand[] {

@@ -17,6 +17,7 @@ import type { DerivedState } from "../../shard/shard-options.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { Successors } from "./publish/successors.ts";
 import { EventResults } from "./results/event-results.ts";
 import { Alarm, elapsedTime } from "./timing/alarm.ts";
 import { Catalog } from "./topics/catalog.ts";
@@ -125,6 +126,7 @@ export class EventsModel implements DerivedState {
   readonly #publisher: Publisher;
   readonly #firing: Firing;
   readonly #settler: Settler;
+  readonly #successors: Successors;
   readonly #unreachedBytesMax: number | undefined;
 
   constructor(options: EventsModelOptions) {
@@ -175,6 +177,7 @@ export class EventsModel implements DerivedState {
     this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
+    this.#successors = new Successors({ ...this, ...parts, open: this.dispatcher.open });
     const results = (this.results = this.#openResults(options));
     this.#settler = new Settler({ ...options, ...parts, history, results, onSettled });
     this.leases = new Leases(parts);
@@ -217,7 +220,6 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       groups: this.groups,
-      open: this.dispatcher.open,
       republish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
       warn: (message) => listener.warn(message),
     });
@@ -278,7 +280,10 @@ export class EventsModel implements DerivedState {
           () => undefined,
         );
       },
-      dropped: (delivery) => this.inWork.dropped(delivery),
+      dropped: (delivery) => {
+        this.inWork.dropped(delivery);
+        this.#successors.deliveryEnded(delivery);
+      },
     };
   }
 
@@ -367,7 +372,8 @@ export class EventsModel implements DerivedState {
 
   get #replacement(): ReplacementParts {
     const { catalog, changes } = this;
-    return { catalog, changes, publish: (...publication) => this.publish(...publication) };
+    const publish = this.publish.bind(this);
+    return { catalog, changes, publish, successors: this.#successors, open: this.dispatcher.open };
   }
 
   /** Called when events were put into the partition's due index (again), the earliest at `due`. */
@@ -483,6 +489,7 @@ export class EventsModel implements DerivedState {
   #loadTopic(view: ReadView, topic: Topic): void {
     this.#adopt(topic);
     for (const partition of topic.partitions) loadPartition(view, partition);
+    this.#successors.load(view, topic);
     for (const gone of this.groups.load(view, topic)) {
       this.consumers.end(gone, `Group ${gone.name} could not be stored`);
     }

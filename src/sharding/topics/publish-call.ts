@@ -1,10 +1,11 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
 import { allEnded } from "../../engine/common/all-ended.ts";
+import { encodePublishOptions, isReplacing } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { asBuffer } from "../../models/keys/header.ts";
-import { joinReceipts } from "../../engine/events/batch-parts.ts";
+import { encodedParts, joinReceipts } from "../../engine/events/batch-parts.ts";
 import type {
   BatchReceipt,
   PublishOptions,
@@ -15,10 +16,6 @@ import type { ArgumentsOf } from "./topic-calls.ts";
 const EVENTS = 1;
 const TOPIC = 4;
 const EVENT_TAG = 0x0a;
-const [allowDuplicateField, replaceField] = [
-  [0x10, 1],
-  [0x20, 1],
-] as const;
 
 type PublishName = "publish" | "publishEncoded" | "publishBatch" | "publishBatchEncoded";
 
@@ -82,7 +79,7 @@ export function eventsOf({ call, args }: PublishCall, now: number): EventList {
   if (call !== "publishBatchEncoded") {
     const options: PublishOptions = args[1] ?? {};
     list.allowDuplicate = options.allowDuplicate === true;
-    list.replace = options.replace === true;
+    list.replace = isReplacing(options.replace);
   }
   return list;
 }
@@ -107,18 +104,17 @@ export function sharesOf<Target>(
 
 function cut(request: PublishCall, events: EventList, positions: readonly number[]): PublishCall {
   const { call, args } = request;
-  if (call === "publishBatchEncoded") return { call, args: [batchOf(events, positions), args[1]] };
+  if (call === "publishBatchEncoded") {
+    const options = encodePublishOptions(encodedParts(args[0]).options);
+    return { call, args: [batchOf(events, positions, options), args[1]] };
+  }
   if (call !== "publishBatch") return request;
   const some = positions.map((at) => args[0][at] as (typeof args)[0][number]);
   return { call, args: [some, args[1]] };
 }
 
-function batchOf(events: EventList, positions: readonly number[]): Buffer {
-  const { bytes, start, end, allowDuplicate, replace } = events;
-  const options = [
-    ...(allowDuplicate ? allowDuplicateField : []),
-    ...(replace ? replaceField : []),
-  ];
+function batchOf(events: EventList, positions: readonly number[], options: Buffer): Buffer {
+  const { bytes, start, end } = events;
   const sizeOf = (at: number): number => (end[at] as number) - (start[at] as number);
   // A tag, and a length of up to five bytes.
   const sizeMax = positions.reduce((sum, at) => sum + 6 + sizeOf(at), options.length);

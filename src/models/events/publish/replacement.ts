@@ -2,20 +2,30 @@
  * Publishes events that replace others: unfinished events with the same id are cancelled by the
  * same operation. Of events with the same id in one list the last one stays.
  */
+import type { Key } from "../../../base/key.ts";
+import { keyU48 } from "../../../base/key.ts";
+import { bytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { FiredStates } from "../changes/fired-states.ts";
+import type { Delivery } from "../groups/group.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import type { EventChanges } from "../changes/event-changes.ts";
 import { eventError } from "../messages/event-error.ts";
-import type { EventList } from "../messages/event-list.ts";
+import { EventList } from "../messages/event-list.ts";
 import type { ChangeCounts } from "../changes/event-state.ts";
 import type { Place } from "../dedup/find-event.ts";
+import type { Debounce } from "./debounce.ts";
+import { debounced, isDebounced, predecessorsAt } from "./debounce.ts";
 import type { PublishHow, PublishOutcome } from "./publish.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
+import type { Successors } from "./successors.ts";
 
 export interface ReplacementParts {
   readonly catalog: Catalog;
   readonly changes: EventChanges;
+  readonly successors: Successors;
+  readonly open: Iterable<Delivery>;
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome;
 }
 
@@ -31,6 +41,7 @@ export interface ReplacingEvents {
   readonly namespaceId: number;
   /** What findUnindexed() returned. */
   readonly unindexed: readonly Place[];
+  readonly debounce?: Debounce;
 }
 
 /** An event of a list, and where it is in it. */
@@ -64,9 +75,10 @@ export async function findUnindexed(
 /** Publishes the list and cancels the events whose ids it repeats. */
 export function publishInPlace(
   tx: Transaction,
-  { catalog, changes, publish }: ReplacementParts,
+  parts: ReplacementParts,
   events: ReplacingEvents,
 ): Replacement {
+  const { catalog, changes, publish } = parts;
   const { list, namespaceId, unindexed } = events;
   const places = [...unindexed];
   const last = new Map<string, Listed>();
@@ -82,8 +94,9 @@ export function publishInPlace(
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     places.push(...own);
   }
-  const replaced = changes.cancel(tx, places);
-  const outcome = publish(tx, list, { namespaceId, knownIds: "replace" });
+  const { stored, spared } = withDebounce(tx, parts, events);
+  const replaced = changes.cancel(tx, places.filter((place) => !spared.has(placeKey(place))));
+  const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
   changes.cancel(
     tx,
     superseded.map(({ topic, item }) => ({
@@ -92,6 +105,39 @@ export function publishInPlace(
     })),
   );
   return { outcome, replaced };
+}
+
+/**
+ * Returns the events as they are to be stored, and the running events that must not be cancelled.
+ * The given list gets the real due times, for the receipts.
+ */
+function withDebounce(tx: Transaction, parts: ReplacementParts, events: ReplacingEvents) {
+  const { list, namespaceId, debounce = {} } = events;
+  const spared = new Set<Key>();
+  if (!isDebounced(debounce)) return { stored: list, spared };
+  const states = new FiredStates(tx, parts.open);
+  const messages = Array.from({ length: list.count }, () => bytesField(1, ""));
+  for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
+    const topic = parts.catalog.ensure(tx, ref);
+    const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id));
+    const given = list.bytes.subarray(list.start[item], list.end[item]);
+    const { bytes, at, isSuccessor } = debounced(given, predecessors, { ...debounce, now: tx.now });
+    messages[item] = bytesField(1, bytes);
+    list.at[item] = at;
+    if (!isSuccessor) continue;
+    for (const each of predecessors) if (each.holder !== undefined) spared.add(placeKey(each));
+    tx.onApplied(() => parts.successors.check(topic, id));
+  }
+  const stored = new EventList();
+  stored.scanBatch(Buffer.concat(messages));
+  for (const { item } of eventsOf(list, namespaceId)) {
+    if (stored.error[item] !== eventError.none) throw stored.refusal(item);
+  }
+  return { stored, spared };
+}
+
+function placeKey({ partition, offset }: Place): Key {
+  return partition.blocksPrefix + keyU48(offset);
 }
 
 /** The events of the list that can be published. */

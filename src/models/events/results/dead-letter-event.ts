@@ -16,7 +16,8 @@ export function deadLetterEvent(
   { event: bytes, error, failures }: FailedEvent,
   target: { readonly topic: string; readonly at: number },
 ): Uint8Array | undefined {
-  const { topic, id, payload, meta } = decodeEvent({ bytes, partition: 0, offset: 0, createdAt: 0 });
+  const source = { bytes, partition: 0, offset: 0, createdAt: 0 };
+  const { topic, id, payload, meta } = decodeEvent(source);
   if (Object.hasOwn(meta, SOURCE_TAG)) return undefined;
   const { [RETRY_TAG]: _, ...kept } = meta;
   const failure = {

@@ -2,11 +2,11 @@
  * What the hot rpcs need of their requests, read without decoding the events in them.
  */
 import { ProtobufReader } from "../../../base/protobuf.ts";
+import type { PublishOptions } from "../../../engine/events/publish-api.ts";
+import { decodePublishOptions, OPTION_FIELD_MAX } from "../../../engine/events/publish-options.ts";
 
 const publishEventTag = (1 << 3) | 2;
-const publishAllowDuplicateTag = 2 << 3;
 const publishRequestIdTag = 3 << 3;
-const publishReplaceTag = 4 << 3;
 const publishDelayTag = 5 << 3;
 const ackDeliveryIdTag = (2 << 3) | 2;
 const ackSuccessTag = 3 << 3;
@@ -20,11 +20,9 @@ const ackFinalTag = 11 << 3;
 
 const noBytes = new Uint8Array(0);
 
-export interface PublishRequestParts {
+export interface PublishRequestParts extends PublishOptions {
   /** The Event message; empty when there is none. */
   readonly event: Uint8Array;
-  readonly allowDuplicate: boolean;
-  readonly replace: boolean;
   readonly delayMs: number | undefined;
 }
 
@@ -32,19 +30,17 @@ export interface PublishRequestParts {
 export function readPublishRequest(bytes: Uint8Array): PublishRequestParts {
   const reader = new ProtobufReader(bytes);
   let event: Uint8Array = noBytes;
-  let allowDuplicate = false;
-  let replace = false;
+  let options: Map<number, number> | undefined;
   let delayMs: number | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === publishEventTag) {
       const view = reader.view();
       event = event.length === 0 ? view : Buffer.concat([event, view]);
-    } else if (tag === publishAllowDuplicateTag) allowDuplicate = reader.bool();
-    else if (tag === publishReplaceTag) replace = reader.bool();
-    else if (tag === publishDelayTag) delayMs = reader.varint();
-    else reader.skip(tag);
+    } else if (tag === publishDelayTag) delayMs = reader.varint();
+    else if ((tag & 7) !== 0 || tag >>> 3 > OPTION_FIELD_MAX) reader.skip(tag);
+    else (options ??= new Map()).set(tag >>> 3, reader.varint());
   }
-  return { event, allowDuplicate, replace, delayMs };
+  return { event, delayMs, ...decodePublishOptions(options) };
 }
 
 /** The request_id of a PublishStreamRequest, 0 if it has none. */

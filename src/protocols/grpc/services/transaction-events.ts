@@ -26,12 +26,15 @@ const publishOptions = {
   in: "number",
   allowDuplicate: "boolean",
   replace: "boolean",
+  unlessRunning: "boolean",
+  maxWaitMs: "number",
+  keepTime: "boolean",
 } as const;
 const nackOptions = { delayMs: "number", stack: "text", final: "boolean" } as const;
 const selectorOptions = { prefix: "text", at: "number" } as const;
 
 /**
- *   events.publish      topic, id, at, payload, { priority, in, allowDuplicate, replace }, meta
+ *   events.publish      topic, id, at, payload, publishOptions, meta
  *   events.startBatch   id, children, join (each an encoded PublishBatchRequest), onFailure
  *   events.cancel       topic, { prefix }, meta, id …
  *   events.reschedule   topic, { prefix, at }, meta, id …
@@ -48,8 +51,8 @@ export async function changeEvents(
   switch (operation) {
     case "events.publish": {
       const event = eventIn(args);
-      const { allowDuplicate = false, replace = false } = args.options(4, publishOptions);
-      const options = { allowDuplicate, replace };
+      const { unlessRunning = false, ...given } = args.options(4, publishOptions);
+      const options = unlessRunning ? { ...given, replace: "unless-running" as const } : given;
       gate(change, eventOperations.publish, [event, options]);
       return events.publish(event, options);
     }

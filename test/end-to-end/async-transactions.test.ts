@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { open } from "../../index.ts";
-import type { RemoteTransaction } from "../../index.ts";
+import { open } from "../../src/index.ts";
+import type { RemoteTransaction } from "../../src/index.ts";
 
 async function start(t: TestContext) {
   const db = await open(":memory:");

@@ -1,0 +1,63 @@
+/**
+ * The options of a publish: their check, and their fields in all publish requests of gRPC.
+ *
+ *   2 allow_duplicate · 4 replace · 6 unless_running · 7 max_wait_ms · 8 keep_time
+ */
+import { CronosError } from "../../base/errors.ts";
+import { varintField } from "../../base/protobuf.ts";
+import { checkDelay } from "./check-delay.ts";
+import type { PublishOptions } from "./publish-api.ts";
+
+export function isReplacing(replace: unknown): boolean {
+  return replace === true || replace === "unless-running";
+}
+
+/** INVALID_ARGUMENT when the options contradict each other. */
+export function checkPublishOptions(options: PublishOptions): void {
+  const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
+  if (maxWaitMs !== undefined) checkDelay("Publish maxWaitMs", maxWaitMs);
+  if (isReplacing(replace) && allowDuplicate === true) {
+    const text = "Publish options allowDuplicate and replace exclude each other: got both";
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  if (!isReplacing(replace) && (maxWaitMs !== undefined || keepTime === true)) {
+    const name = keepTime === true ? "keepTime" : "maxWaitMs";
+    const text = `Publish option ${name} needs replace: true or "unless-running"`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+}
+
+const noFields = Buffer.alloc(0);
+
+export function encodePublishOptions(options: PublishOptions): Buffer {
+  const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
+  const fields: Buffer[] = [];
+  if (allowDuplicate === true) fields.push(varintField(2, 1));
+  if (isReplacing(replace)) fields.push(varintField(4, 1));
+  if (replace === "unless-running") fields.push(varintField(6, 1));
+  if (maxWaitMs !== undefined) fields.push(varintField(7, maxWaitMs));
+  if (keepTime === true) fields.push(varintField(8, 1));
+  return fields.length === 0 ? noFields : Buffer.concat(fields);
+}
+
+const noOptions: PublishOptions = { allowDuplicate: false, replace: false };
+
+/** From the varint fields of a request, by number. Undefined: it has none. */
+export function decodePublishOptions(fields: ReadonlyMap<number, number> | undefined) {
+  if (fields === undefined) return noOptions;
+  const isSet = (field: number): boolean => (fields.get(field) ?? 0) !== 0;
+  if (isSet(6) && !isSet(4)) {
+    throw new CronosError("INVALID_ARGUMENT", "unless_running needs replace");
+  }
+  const maxWaitMs = fields.get(7);
+  const options: PublishOptions = {
+    allowDuplicate: isSet(2),
+    replace: isSet(6) ? "unless-running" : isSet(4),
+    ...(maxWaitMs === undefined ? {} : { maxWaitMs }),
+    ...(isSet(8) ? { keepTime: true } : {}),
+  };
+  return options;
+}
+
+/** Later fields are not collected: a request may have any number of unknown ones. */
+export const OPTION_FIELD_MAX = 8;

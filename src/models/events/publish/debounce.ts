@@ -1,0 +1,89 @@
+/**
+ * Debounce and throttle: the due time of an event that replaces others.
+ *
+ * What the next replacement must know is appended to the stored Event message, in fields that the
+ * proto file does not have. So it moves and ends with the event, and needs no rows.
+ *
+ *   100  when the first event of this series of replacements was published
+ *   101  the real due time of a successor, which is stored as due at SUCCESSOR_AT
+ */
+import { varintField } from "../../../base/protobuf.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { isUnfinished } from "../changes/event-state.ts";
+import type { FiredStates } from "../changes/fired-states.ts";
+import { isPending } from "../changes/fired-states.ts";
+import type { Place } from "../dedup/find-event.ts";
+import type { Delivery } from "../groups/group.ts";
+import { FieldReader } from "../messages/field-reader.ts";
+import { HELD_AT, scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
+import type { StoredPlace } from "../topics/lookup.ts";
+import { findStored } from "../topics/lookup.ts";
+
+const SINCE = 100;
+const INTENDED_AT = 101;
+
+/** A time of its own, so that the due index lists the successors. */
+export const SUCCESSOR_AT = HELD_AT + 1;
+
+/** See PublishOptions. */
+export interface Debounce {
+  readonly replace?: boolean | "unless-running";
+  readonly maxWaitMs?: number;
+  readonly keepTime?: boolean;
+}
+
+/** An unfinished event with the id that is being published. */
+export interface Predecessor extends Place {
+  /** A consumer has it. Its handler may start at any moment, if it has not yet. */
+  readonly holder: Delivery | undefined;
+  readonly isSuccessor: boolean;
+  readonly at: number;
+  readonly since: number;
+}
+
+export function isDebounced({ replace, maxWaitMs, keepTime }: Debounce): boolean {
+  return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
+}
+
+export function predecessorsAt(view: ReadView, states: FiredStates, places: readonly Place[]) {
+  return places.flatMap((place): Predecessor[] => {
+    const stored = findStored(view, place.partition, place.offset);
+    if (stored === undefined) return [];
+    const times = timesOf(stored);
+    if (isPending(view, place)) return [{ ...place, ...times, holder: undefined }];
+    if (!isUnfinished(states.of(states.find(place)))) return [];
+    const groups = [...place.partition.positions].filter(({ ephemeral }) => !ephemeral);
+    const [holder] = groups.flatMap((group) => states.holderOf(group, place.offset) ?? []);
+    return [{ ...place, ...times, holder }];
+  });
+}
+
+/** The Event message as it is stored, and its real due time. */
+export function debounced(
+  event: Uint8Array,
+  predecessors: readonly Predecessor[],
+  { replace, maxWaitMs = Infinity, keepTime, now }: Debounce & { readonly now: number },
+): { readonly bytes: Buffer; readonly at: number; readonly isSuccessor: boolean } {
+  const waiting = predecessors.filter(({ holder }) => holder === undefined);
+  const since = Math.min(now, ...waiting.map((each) => each.since));
+  const kept = keepTime === true ? waiting[0]?.at : undefined;
+  const at = Math.min(kept ?? scheduleTime(event, 0, event.length), since + maxWaitMs);
+  const isSuccessor = replace === "unless-running" && waiting.length < predecessors.length;
+  const marked = Buffer.concat([event, varintField(SINCE, since), varintField(INTENDED_AT, at)]);
+  return { bytes: withScheduleTime(marked, isSuccessor ? SUCCESSOR_AT : at), at, isSuccessor };
+}
+
+function timesOf({ bytes, start, end, createdAt, due }: StoredPlace) {
+  const times = { since: createdAt, at: due, isSuccessor: false };
+  const reader = new FieldReader().over(bytes, start, end);
+  while (reader.next()) {
+    // A gRPC client can send these fields with any value.
+    const { field, wireType, varint } = reader;
+    if (wireType !== 0 || !(varint >= 1 && varint <= HELD_AT)) continue;
+    if (field === SINCE) times.since = varint;
+    if (field !== INTENDED_AT || due !== SUCCESSOR_AT) continue;
+    times.at = varint;
+    times.isSuccessor = true;
+  }
+  return times;
+}

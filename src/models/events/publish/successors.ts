@@ -1,0 +1,92 @@
+/**
+ * Events published with `replace: "unless-running"` while a consumer had their predecessor. When
+ * that delivery ends, the successor gets its real due time. If the predecessor is still unfinished
+ * then, because its attempt failed, the successor replaces it.
+ *
+ * All of this follows from rows, so load() continues after a restart, a rollback or a move.
+ */
+import { must } from "../../../base/assert.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventChanges } from "../changes/event-changes.ts";
+import { FiredStates } from "../changes/fired-states.ts";
+import type { Delivery } from "../groups/group.ts";
+import type { Alarm, Sleeper } from "../timing/alarm.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
+import { findStored } from "../topics/lookup.ts";
+import type { Topic } from "../topics/topic.ts";
+import { predecessorsAt, SUCCESSOR_AT } from "./debounce.ts";
+
+const WRITE_AGAIN_MS = 1000;
+
+export interface SuccessorsParts {
+  readonly shard: Shard;
+  readonly alarm: Alarm;
+  readonly catalog: Catalog;
+  readonly changes: EventChanges;
+  readonly open: Iterable<Delivery>;
+}
+
+export class Successors implements Sleeper {
+  readonly #parts: SuccessorsParts;
+  readonly #waitingFor = new Map<Delivery, Set<string>>();
+  #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
+
+  constructor(parts: SuccessorsParts) {
+    this.#parts = parts;
+  }
+
+  load(view: ReadView, topic: Topic): void {
+    for (const partition of topic.partitions) {
+      const start = dueSpanKey(partition, SUCCESSOR_AT, 0);
+      for (const row of view.range(start, dueSpanKey(partition, SUCCESSOR_AT + 1, 0))) {
+        const { offset, count } = dueSpanOf(row);
+        for (let at = offset; at < offset + count; at++) {
+          const { bytes, idStart, idEnd } = must(findStored(view, partition, at));
+          this.check(topic, bytes.toString("utf8", idStart, idEnd));
+        }
+      }
+    }
+  }
+
+  /** In a later turn, when the state of deliveries agrees with the rows. */
+  check(topic: Topic, id: string): void {
+    if (this.#unchecked.push({ topic, id }) === 1) this.#parts.alarm.setAfter(this, 0);
+  }
+
+  deliveryEnded(delivery: Delivery): void {
+    if (this.#waitingFor.size === 0) return;
+    for (const id of this.#waitingFor.get(delivery) ?? []) this.check(delivery.group.topic, id);
+    this.#waitingFor.delete(delivery);
+  }
+
+  wake(): void {
+    const { shard, catalog, alarm } = this.#parts;
+    for (const { topic, id } of this.#unchecked.splice(0)) {
+      try {
+        if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, id));
+      } catch {
+        // The shard accepts no writes now, and reports that itself.
+        this.#unchecked.push({ topic, id });
+        alarm.setAfter(this, WRITE_AGAIN_MS);
+      }
+    }
+  }
+
+  #release(tx: Transaction, topic: Topic, id: string): void {
+    const { changes, open } = this.#parts;
+    const events = predecessorsAt(tx, new FiredStates(tx, open), changes.placesOf(topic, id));
+    const successor = events.find(({ isSuccessor }) => isSuccessor);
+    if (successor === undefined) return;
+    const [holder] = events.flatMap((event) => event.holder ?? []);
+    if (holder !== undefined) {
+      this.#waitingFor.set(holder, (this.#waitingFor.get(holder) ?? new Set<string>()).add(id));
+      return;
+    }
+    tx.useReserve();
+    changes.cancel(tx, events.filter((event) => event !== successor));
+    changes.changeAt(tx, [successor], { kind: "reschedule", at: successor.at });
+  }
+}
