@@ -29,6 +29,8 @@ export interface BucketsParts {
   readonly use: DocumentUse;
   /** Called when definitions have changed. */
   readonly onChanged: () => void;
+  /** Written documents have become durable. */
+  readonly onWritten?: () => void;
   /** Only what frees space can be written. */
   readonly isDiskFull: () => boolean;
 }
@@ -199,7 +201,10 @@ export class Buckets {
     const result = work(writer);
     writer.finish();
     changes.add(tx, noted);
-    tx.onDurable(() => this.#count(writer.counts));
+    tx.onDurable(() => {
+      this.#count(writer.counts);
+      this.#parts.onWritten?.();
+    });
     if (vectors.length > 0) tx.onDurable(() => this.#parts.images.changed(vectors));
     return result;
   }

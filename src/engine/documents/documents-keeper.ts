@@ -17,6 +17,12 @@ import type { WriteReceipts } from "./write-receipts.ts";
 
 /** How late a document may go. */
 const CHECK_MS = 1_000;
+/**
+ * While nothing expires and nothing is written, checks are skipped for up to this long. Otherwise
+ * advancing a simulated clock by two weeks would run a million of them.
+ */
+const IDLE_MS_MAX = CHECK_MS * 4 ** 8;
+
 /** Documents that go in one operation, and their bytes. */
 const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
@@ -43,6 +49,7 @@ export class DocumentsKeeper {
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
   #checks = 0;
+  #isIdle = false;
   #isStarted = false;
   #isClosed = false;
   #warned: string | undefined;
@@ -60,7 +67,12 @@ export class DocumentsKeeper {
   /** Definitions have changed, or what is watched. */
   changed(): void {
     this.#expiring = undefined;
-    if (this.#timer === undefined) this.#arm();
+    if (this.#timer === undefined || this.#isIdle) this.#arm();
+  }
+
+  /** A document was written, which may expire before the next check. */
+  written(): void {
+    if (this.#isIdle) this.#arm();
   }
 
   async close(): Promise<void> {
@@ -69,16 +81,37 @@ export class DocumentsKeeper {
     await this.#running;
   }
 
-  #arm(): void {
+  #arm(delayMs = CHECK_MS): void {
     if (this.#isClosed || !this.#isStarted) return;
-    this.#timer = this.#parts.clock.after(CHECK_MS, () => {
+    const { clock } = this.#parts;
+    const check = (): void => {
       this.#timer = undefined;
+      this.#isIdle = false;
       this.#running = this.#check();
-    });
+    };
+    this.#timer?.cancel();
+    this.#isIdle = delayMs > CHECK_MS;
+    // Documents expire by the wall clock, which may be stepped during a long wait.
+    if (this.#isIdle) this.#timer = clock.at(clock.now() + delayMs, check);
+    else this.#timer = clock.after(delayMs, check);
+  }
+
+  /** A time within which no stored document expires; at least CHECK_MS. */
+  #idleMs(): number {
+    const now = this.#parts.clock.now();
+    const expiresWithin = (ms: number): boolean => {
+      return this.#findExpiring().some(({ index }) => {
+        return index.state !== "ready" || this.#expiredAt(index, now + ms) !== undefined;
+      });
+    };
+    let ms = CHECK_MS;
+    while (ms < IDLE_MS_MAX && !expiresWithin(4 * ms)) ms *= 4;
+    return ms;
   }
 
   async #check(): Promise<void> {
     const { changes, receipts, warn, isDiskFull } = this.#parts;
+    let idleMs = CHECK_MS;
     try {
       for (const each of this.#findExpiring()) while (await this.#expire(each));
       const checks = this.#checks++;
@@ -88,6 +121,7 @@ export class DocumentsKeeper {
         await receipts.prune(() => this.#isClosed);
       }
       this.#warned = undefined;
+      if (!this.#isClosed) idleMs = this.#idleMs();
     } catch (error) {
       const { code, message } = toCronosError(error);
       if (!this.#isClosed && message !== this.#warned && code !== "CLOSED") {
@@ -97,7 +131,8 @@ export class DocumentsKeeper {
     }
     // Nothing to wait for: changed() begins again.
     const isKeeping = changes.isKeeping || receipts.isKeeping;
-    if (isKeeping || this.#findExpiring().length > 0) this.#arm();
+    if (isKeeping) this.#arm();
+    else if (this.#findExpiring().length > 0) this.#arm(idleMs);
   }
 
   #findExpiring(): readonly Expiring[] {
@@ -116,19 +151,26 @@ export class DocumentsKeeper {
     return found;
   }
 
+  /** The range of the entries that have expired at this time; undefined if it is empty. */
+  #expiredAt(index: Index, time: number): { start: string; end: string } | undefined {
+    const due = new BsonDate(time - (index.expireAfterSeconds as number) * 1000);
+    const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
+    const dates = keyRangesOf(node)?.ranges ?? [];
+    const [range] = index.fields[0]?.isDescending === true ? inverted(dates) : dates;
+    if (range === undefined) return undefined;
+    const head = entriesHead(index.id);
+    const [start, end] = [head + range.start, head + range.end];
+    const [some] = this.#parts.shard.tip.range(start, end, { limit: 1 });
+    return some && { start, end };
+  }
+
   /** Deletes some documents whose time has come. True: there may be more. */
   async #expire({ bucket, index }: Expiring): Promise<boolean> {
     if (this.#isClosed || index.state !== "ready") return false;
     const { shard, clock, buckets, namespaceName, use } = this.#parts;
-    const due = new BsonDate(clock.now() - (index.expireAfterSeconds as number) * 1000);
-    const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
-    const dates = keyRangesOf(node)?.ranges ?? [];
-    const [range] = index.fields[0]?.isDescending === true ? inverted(dates) : dates;
-    if (range === undefined) return false;
-    const head = entriesHead(index.id);
-    const [start, end] = [head + range.start, head + range.end];
-    const [some] = shard.tip.range(start, end, { limit: 1 });
-    if (some === undefined) return false;
+    const expired = this.#expiredAt(index, clock.now());
+    if (expired === undefined) return false;
+    const { start, end } = expired;
     let count = 0;
     const expire = (tx: Transaction): boolean => {
       const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);

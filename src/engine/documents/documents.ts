@@ -83,7 +83,8 @@ export class Documents extends BucketDefinitions {
     const onChanged = (): void => this.#keeper.changed();
     const use = new DocumentUse(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
-    const buckets = new Buckets({ ...given, changes, images, use, onChanged, isDiskFull });
+    const hooks = { onChanged, isDiskFull, onWritten: () => this.#keeper.written() };
+    const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
     super(buckets);
     const receipts = new WriteReceipts(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
