@@ -9,6 +9,7 @@
  */
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { REPLACED_MAX } from "../dedup/dedup.ts";
@@ -126,9 +127,8 @@ export class EventChanges {
     return step.store();
   }
 
-  /** The places of events with this id in the dedup index. */
-  placesOf(topic: Topic, id: string): readonly Place[] {
-    const { tip } = this.#shard;
+  /** The places of events with this id in the dedup index. An operation passes itself. */
+  placesOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly Place[] {
     return findById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 

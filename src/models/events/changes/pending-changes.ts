@@ -77,7 +77,7 @@ export class PendingChanges {
     this.#tx = tx;
     this.#change = change;
     this.#hooks = hooks;
-    this.#isDue = change.kind === "reschedule" && change.at <= hooks.wallNow();
+    this.#isDue = change.kind === "reschedule" && change.at <= Math.min(hooks.wallNow(), tx.now);
   }
 
   /** Bytes of the blocks that will be rewritten. */

@@ -189,7 +189,9 @@ export class Publisher {
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
     const { outcome } = this;
     outcome.reset(list.count);
-    this.#wallNow = this.#hooks.wallNow();
+    // The clock moves during an operation. An event that fired before its due time, by the time in
+    // the fired log, would not be found there.
+    this.#wallNow = Math.min(this.#hooks.wallNow(), tx.now);
     try {
       this.#assign(tx, list, how);
       for (const share of this.#shares.values()) this.#store(tx, share);

@@ -90,7 +90,7 @@ export function publishInPlace(
     if (earlier !== undefined) superseded.push(earlier);
     const topic = catalog.find(event.topic);
     if (topic === undefined) continue;
-    const own = changes.placesOf(topic, event.id);
+    const own = changes.placesOf(topic, event.id, tx);
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     places.push(...own);
   }
@@ -119,7 +119,7 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacin
   const messages = Array.from({ length: list.count }, () => bytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = parts.catalog.ensure(tx, ref);
-    const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id));
+    const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id, tx));
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = debounced(given, predecessors, { ...debounce, now: tx.now });
     messages[item] = bytesField(1, bytes);

@@ -112,10 +112,13 @@ export class Batches {
     if (!isJoined(batch)) return;
     const { catalog, changes, clock } = this.#parts;
     const topic = catalog.find(topicRef(batch.namespaceId, batch.join.topic));
-    const places = topic === undefined ? [] : changes.placesOf(topic, batch.join.id);
+    const places = topic === undefined ? [] : changes.placesOf(topic, batch.join.id, tx);
     // An operator may have cancelled the join, or run it early.
-    const held = places.filter((at) => findStored(tx, at.partition, at.offset)?.due === HELD_AT);
-    changes.changeAt(tx, held, { kind: "reschedule", at: Math.max(batch.join.at, clock.now()) });
+    const held = places.filter(({ partition, offset }) => {
+      return findStored(tx, partition, offset)?.due === HELD_AT;
+    });
+    const at = Math.max(batch.join.at, Math.min(clock.now(), tx.now));
+    changes.changeAt(tx, held, { kind: "reschedule", at });
     this.keeper.planExpiry(tx, batch);
   }
 
@@ -124,7 +127,7 @@ export class Batches {
     const { catalog, publish, clock } = this.#parts;
     const list = this.#list;
     const topics = new Map<string, Topic>();
-    list.encodeAll(events, clock.now());
+    list.encodeAll(events, Math.min(clock.now(), tx.now));
     for (const [at, event] of events.entries()) {
       if (list.error[at] !== eventError.none) throw list.refusal(at, event);
       if (topics.has(event.topic)) continue;
